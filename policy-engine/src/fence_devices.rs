@@ -1,9 +1,9 @@
 //! Fence devices that a node may use, with their parameters.
 
-use crate::input;
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::input;
+use crate::cluster::resource::Variant;
 use crate::model::ids::{NodeId, ResourceId};
-use crate::model::resource::Variant;
 use cib_model::{DateTime, Document, Score};
 use std::fmt;
 

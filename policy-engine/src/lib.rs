@@ -15,11 +15,10 @@
 //! which order; `graph` makes the [`transition`] of it; `report` tells people.
 
 mod actions;
+mod cluster;
 pub mod explain;
 pub mod fence_devices;
 mod graph;
-mod history;
-mod input;
 mod model;
 mod ordering;
 mod placement;
@@ -30,8 +29,8 @@ pub mod simulate;
 pub mod survey;
 pub mod transition;
 
+pub use cluster::{Level, Message};
 pub use fence_devices::fence_devices;
-pub use model::cluster::{Level, Message};
 pub use model::score_line::{AssignStage, ScoreLine};
 pub use plan::{Options, Plan, plan};
 pub use simulate::simulate;

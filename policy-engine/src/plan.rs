@@ -1,7 +1,7 @@
 //! The plan: what a scheduling run decided, independent of the input it came from.
 
+use crate::cluster::{Level, Message, Switches};
 use crate::explain::{ExplainError, Explanation, Record};
-use crate::model::cluster::{Level, Message, Switches};
 use crate::model::score_line::ScoreLine;
 use crate::report::summary::Summary;
 use crate::schedule::{schedule, unpack};
@@ -101,7 +101,7 @@ impl Plan {
 /// # Ok::<(), cib_model::ParseError>(())
 /// ```
 pub fn plan(document: &Document, now: DateTime, options: &Options) -> Plan {
-    let generated = crate::input::generate(document);
+    let generated = crate::cluster::input::generate(document);
     let switches = Switches {
         sanitized: options.sanitized,
         scores: options.scores,

@@ -1,8 +1,9 @@
 //! The steps of one scheduling run, in their order.
 
-use crate::model::cluster::{Cluster, Switches};
+use crate::cluster::{Cluster, Switches};
+use crate::cluster::{history, input};
 use crate::transition::Transition;
-use crate::{actions, graph, history, input, ordering, placement};
+use crate::{actions, graph, ordering, placement};
 use cib_model::{DateTime, Document};
 
 /// Reads a document with its status, which is all that status listings need.

@@ -2,10 +2,10 @@
 //! whole, to which orderings of the collective refer.
 
 use super::notify;
+use crate::cluster::Cluster;
+use crate::cluster::resource::Variant;
 use crate::model::action::Order;
-use crate::model::cluster::Cluster;
 use crate::model::ids::{ActionId, ResourceId};
-use crate::model::resource::Variant;
 use crate::model::task::Task;
 use cib_model::Score;
 

@@ -1,9 +1,9 @@
 //! Fencing and shutdown of nodes, and how actions of resources are ordered around them.
 
 use super::notify;
+use crate::cluster::constraint::End;
+use crate::cluster::{Cluster, Level};
 use crate::model::action::{Needs, Order};
-use crate::model::cluster::{Cluster, Level};
-use crate::model::constraint::End;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::task::{Key, Task};
 use std::borrow::Cow;

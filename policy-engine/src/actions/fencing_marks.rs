@@ -1,9 +1,9 @@
 //! Marking nodes for fencing; the actions that fence and unfence them.
 
-use crate::model::cluster::{Cluster, Level};
+use crate::cluster::node::NodeKind;
+use crate::cluster::options::NoQuorumPolicy;
+use crate::cluster::{Cluster, Level};
 use crate::model::ids::{ActionId, NodeId, ResourceId};
-use crate::model::node::NodeKind;
-use crate::model::options::NoQuorumPolicy;
 use crate::model::task::Task;
 use std::borrow::Cow;
 
@@ -197,7 +197,7 @@ impl<'d> Cluster<'d> {
     fn add_device_digests(&mut self, id: ActionId, node: NodeId) {
         let (mut all, mut secure) = (String::new(), String::new());
         for device in self.unfencing_devices() {
-            let digests = crate::history::digest::unfencing(self, device, node);
+            let digests = crate::cluster::history::digest::unfencing(self, device, node);
             let r = self.resource(device);
             let prefix = format!("{}:{}:", r.id, r.agent);
             let (a, s) =

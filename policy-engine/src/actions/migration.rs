@@ -1,9 +1,9 @@
 //! Live migration: `migrate_to` on the source, `migrate_from` on the target, then a stop on the
 //! source.
 
+use crate::cluster::Cluster;
+use crate::cluster::constraint::End;
 use crate::model::action::Order;
-use crate::model::cluster::Cluster;
-use crate::model::constraint::End;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::task::{Key, Task};
 

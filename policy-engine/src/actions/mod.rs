@@ -17,7 +17,7 @@ pub use fencing::{clear_removed_failcounts, create as fence_and_shut_down};
 pub use probes::{create as probe, sort_by_number};
 pub use roles::{adopt_for_summary, because};
 
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 
 /// Creates the actions of all resources, in list order.
 pub fn create(cluster: &mut Cluster<'_>) {

@@ -1,8 +1,8 @@
 //! Notifications: the agents of a clone with `notify=true` are called before and after each of its
 //! operations.
 
+use crate::cluster::Cluster;
 use crate::model::action::Order;
-use crate::model::cluster::Cluster;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::{Key, NotifyPhase, Task};

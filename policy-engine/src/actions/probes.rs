@@ -2,12 +2,12 @@
 //! history of it.
 
 use super::sweep;
-use crate::history::entry::rc;
+use crate::cluster::Cluster;
+use crate::cluster::constraint::End;
+use crate::cluster::history::entry::rc;
+use crate::cluster::resource::Variant;
 use crate::model::action::Order;
-use crate::model::cluster::Cluster;
-use crate::model::constraint::End;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
-use crate::model::resource::Variant;
 use crate::model::role::Role;
 use crate::model::table::ProbeMode;
 use crate::model::task::{Key, Task};
@@ -141,7 +141,7 @@ fn probe_bundle(cluster: &mut Cluster<'_>, r: ResourceId, node: NodeId) -> bool 
 /// one replica may run there.
 fn order_other_containers(
     cluster: &mut Cluster<'_>,
-    replicas: &[crate::model::resource::Replica],
+    replicas: &[crate::cluster::resource::Replica],
     container: ResourceId,
 ) {
     for other in replicas.iter().filter(|o| o.container != container) {

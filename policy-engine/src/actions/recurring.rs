@@ -1,9 +1,9 @@
 //! Recurring operations, usually monitors.
 
-use crate::history::entry::rc;
+use crate::cluster::Cluster;
+use crate::cluster::constraint::End;
+use crate::cluster::history::entry::rc;
 use crate::model::action::Order;
-use crate::model::cluster::Cluster;
-use crate::model::constraint::End;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::{Key, Task};
@@ -47,7 +47,7 @@ fn configured(cluster: &mut Cluster<'_>, r: ResourceId) -> Vec<Recurring> {
     let operations = operations.clone();
     let mut out = Vec::new();
     for op in &operations {
-        let same = |o: &&crate::model::resource::OperationDefinition<'_>| {
+        let same = |o: &&crate::cluster::resource::OperationDefinition<'_>| {
             o.name == op.name && o.interval_ms == op.interval_ms
         };
         if op.interval_ms == 0

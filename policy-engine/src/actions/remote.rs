@@ -1,9 +1,9 @@
 //! Pacemaker Remote nodes: the state of their connections, and how actions are ordered around
 //! starts and stops of these.
 
+use crate::cluster::Cluster;
+use crate::cluster::constraint::End;
 use crate::model::action::Order;
-use crate::model::cluster::Cluster;
-use crate::model::constraint::End;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::{Key, Task};

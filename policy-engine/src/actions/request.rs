@@ -1,10 +1,10 @@
 //! Finds or creates actions, and decides whether they can be executed.
 
-use crate::history::entry::rc;
+use crate::cluster::Cluster;
+use crate::cluster::history::entry::rc;
+use crate::cluster::options::NoQuorumPolicy;
 use crate::model::action::{Action, ActionFlags, Needs, Relations};
-use crate::model::cluster::Cluster;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
-use crate::model::options::NoQuorumPolicy;
 use crate::model::role::Role;
 use crate::model::task::{Key, Task};
 use cib_model::Score;
@@ -231,8 +231,8 @@ impl<'d> Cluster<'d> {
     /// Schedules the removal of a resource's history on a node, after its stop and before its
     /// start.
     pub fn clean_up(&mut self, resource: ResourceId, node: NodeId, optional: bool) {
+        use crate::cluster::constraint::End;
         use crate::model::action::Order;
-        use crate::model::constraint::End;
         let n = self.node(node);
         if self.resource(resource).flags.failed || !n.online || n.unclean {
             return;

@@ -1,9 +1,9 @@
 //! Actions that bring a primitive from its current role to the next: stop, start, promote, demote.
 
+use crate::cluster::resource::MultipleActive;
+use crate::cluster::{Cluster, Level};
 use crate::model::action::Order;
-use crate::model::cluster::{Cluster, Level};
 use crate::model::ids::{NodeId, ResourceId};
-use crate::model::resource::MultipleActive;
 use crate::model::role::Role;
 use crate::model::task::{Key, Task};
 use std::borrow::Cow;

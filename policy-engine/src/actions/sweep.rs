@@ -1,8 +1,8 @@
 //! Which probes are kept together instead of becoming actions of their own: see [`crate::model::sweeps`].
 
-use crate::history::entry::rc;
-use crate::model::cluster::{Cluster, Leaves};
-use crate::model::constraint::End;
+use crate::cluster::constraint::End;
+use crate::cluster::history::entry::rc;
+use crate::cluster::{Cluster, Leaves};
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::table::ProbeMode;
 use crate::model::task::{Key, Task};

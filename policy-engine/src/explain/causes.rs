@@ -2,9 +2,9 @@
 
 use super::chain::Chains;
 use super::roots;
+use crate::cluster::Cluster;
 use crate::graph::belongs;
 use crate::model::action::Order;
-use crate::model::cluster::Cluster;
 use crate::model::ids::{ActionId, ResourceId};
 use crate::model::task::Key;
 use crate::model::trace::{Became, By, Change};

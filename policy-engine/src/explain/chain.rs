@@ -1,7 +1,7 @@
 //! The steps that lead to one entry of a node table.
 
 use super::source::{self, Source};
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::{ColocationId, NodeId, ResourceId};
 use crate::model::trace::{Cause, Placed, Step};
 use cib_model::Score;

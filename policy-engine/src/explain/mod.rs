@@ -55,7 +55,7 @@ pub use promotion::{Promotion, RankContribution, Verdict};
 pub use source::Source;
 pub use together::{Reason, Reasons};
 
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use chain::Chains;
 
 /// Everything that can be told about a plan; independent of the run it comes from.

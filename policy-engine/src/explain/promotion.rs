@@ -2,7 +2,7 @@
 
 use super::chain::{Chains, Contribution};
 use super::source::{self, Source};
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::ResourceId;
 use crate::model::trace::{RankCause, RankStep, Refusal, RoleChoice};
 use cib_model::Score;

@@ -2,8 +2,8 @@
 
 use super::chain::Chains;
 use super::source::Source;
-use crate::model::cluster::Cluster;
-use crate::model::constraint::{Colocation, Location};
+use crate::cluster::Cluster;
+use crate::cluster::constraint::{Colocation, Location};
 use crate::model::ids::{ColocationId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::Task;

@@ -4,9 +4,9 @@
 use super::causes::{Because, Kind};
 use super::chain::Chains;
 use super::placement::state;
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::resource::Variant;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
-use crate::model::resource::Variant;
 use crate::model::role::Role;
 use crate::model::task::{Key, Task};
 use crate::model::trace::{Became, Candidate, Cause, Choice};
@@ -319,7 +319,7 @@ fn failed_inside(cluster: &Cluster<'_>, r: ResourceId) -> Option<ResourceId> {
 /// The failed operation of a resource.
 fn failure_of(cluster: &Cluster<'_>, r: ResourceId) -> Option<Because> {
     let res = cluster.resource(r);
-    let own = |f: &&crate::model::cluster::FailedOperation<'_>| f.resource == r;
+    let own = |f: &&crate::cluster::FailedOperation<'_>| f.resource == r;
     if let Some(failed) = cluster.failed_operations.iter().rev().find(own) {
         let e = failed.element;
         let text = format!(

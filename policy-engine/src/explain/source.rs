@@ -1,6 +1,6 @@
 //! Where a change of a score comes from, in the words of the configuration.
 
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::{ColocationId, LocationId, NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::trace::{Cause, RankCause};

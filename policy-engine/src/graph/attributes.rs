@@ -2,10 +2,10 @@
 //! about clones and guests.
 
 use crate::actions::remote;
+use crate::cluster::Cluster;
+use crate::cluster::resource::Variant;
 use crate::model::action::Action;
-use crate::model::cluster::Cluster;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
-use crate::model::resource::Variant;
 use crate::model::task::{Key, Task};
 use crate::transition::{Attributes, FEATURE_SET, Values};
 use foldhash::{HashMap, HashMapExt, HashSet};

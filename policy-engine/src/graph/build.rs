@@ -4,9 +4,9 @@ use super::element::Elements;
 use super::sweep::Sweeper;
 use super::trigger::{Verdict, belongs, judge};
 use crate::actions::notify;
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::resource::Variant;
 use crate::model::ids::{ActionId, ResourceId};
-use crate::model::resource::Variant;
 use crate::model::task::Task;
 use crate::ordering::effective;
 use crate::transition::{Outline, Synapse, Transition};
@@ -126,7 +126,7 @@ fn visit_bundle<'d>(cluster: &mut Cluster<'d>, r: ResourceId, builder: &mut Buil
 /// Creates the action that updates the maintenance state of Pacemaker Remote nodes, if it has
 /// changed for any.
 fn announce_maintenance(cluster: &mut Cluster<'_>) {
-    let differs = |n: &crate::model::node::Node<'_>| {
+    let differs = |n: &crate::cluster::node::Node<'_>| {
         n.is_pacemaker_remote() && n.maintenance != n.was_in_maintenance
     };
     if cluster.nodes.iter().any(differs) {

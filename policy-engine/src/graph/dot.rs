@@ -1,8 +1,8 @@
 //! The graph in Graphviz DOT format.
 
 use super::build::deduplicate;
+use crate::cluster::Cluster;
 use crate::model::action::Order;
-use crate::model::cluster::Cluster;
 use crate::model::ids::ActionId;
 use crate::model::task::{Key, NotifyPhase, Task};
 use std::fmt::Write;

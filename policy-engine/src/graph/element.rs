@@ -2,9 +2,9 @@
 
 use super::attributes::CommonAttributes;
 use crate::actions::remote;
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::node::Node;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
-use crate::model::node::Node;
 use crate::model::task::{Key, NotifyPhase, Task};
 use crate::transition::{ActionKind, ActionRef, ActionResource, GraphAction};
 use std::sync::Arc;

@@ -3,8 +3,8 @@
 use super::element::Elements;
 use super::trigger::is_trigger;
 use crate::actions::sweep::stand_in;
+use crate::cluster::Cluster;
 use crate::model::action::{Order, Relation};
-use crate::model::cluster::Cluster;
 use crate::model::ids::{ActionId, ResourceId};
 use crate::transition::{Awaited, Kind, Outline, Place, Rows, Run};
 use std::ops::Range;

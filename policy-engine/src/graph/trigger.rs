@@ -1,8 +1,8 @@
 //! Decides which actions belong in the graph, and for which others they wait there. These are
 //! called triggers.
 
+use crate::cluster::Cluster;
 use crate::model::action::{Order, Relation};
-use crate::model::cluster::Cluster;
 use crate::model::ids::ActionId;
 use crate::model::task::Task;
 

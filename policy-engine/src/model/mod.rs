@@ -4,14 +4,8 @@
 //! fill [`action::Actions`], `graph` turns that into the transition.
 
 pub mod action;
-pub mod cluster;
-pub mod constraint;
 pub mod ids;
 pub mod merge_sort;
-pub mod node;
-pub mod node_index;
-pub mod options;
-pub mod resource;
 pub mod role;
 pub mod score_line;
 pub mod sweeps;

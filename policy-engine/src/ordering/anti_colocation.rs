@@ -1,9 +1,9 @@
 //! Orderings of a mandatory anti-colocation: one resource leaves a node, or a role, before the
 //! other gets there.
 
+use crate::cluster::Cluster;
+use crate::cluster::constraint::End;
 use crate::model::action::Order;
-use crate::model::cluster::Cluster;
-use crate::model::constraint::End;
 use crate::model::ids::{ColocationId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::{Key, Task};

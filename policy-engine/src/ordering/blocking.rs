@@ -1,7 +1,7 @@
 //! Blocks resources that must run with another one which cannot start or cannot be promoted.
 
 use super::propagate;
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::{ActionId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::Task;

@@ -1,9 +1,9 @@
 //! Relations that are recorded before their actions exist, and their equivalents for live
 //! migration.
 
+use crate::cluster::Cluster;
+use crate::cluster::constraint::{Deferred, End};
 use crate::model::action::Order;
-use crate::model::cluster::Cluster;
-use crate::model::constraint::{Deferred, End};
 use crate::model::ids::ResourceId;
 use crate::model::task::{Key, Task};
 

@@ -1,8 +1,8 @@
 //! The state of a collective's action, which follows from the actions of its members or instances.
 
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::resource::Variant;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
-use crate::model::resource::Variant;
 use crate::model::task::{Key, Task};
 use crate::model::trace::By;
 use foldhash::HashMap;

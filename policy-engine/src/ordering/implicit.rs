@@ -1,11 +1,11 @@
 //! Orderings and placement rules that every resource has without being configured, such as stop
 //! before start.
 
+use crate::cluster::Cluster;
+use crate::cluster::constraint::{Colocation, End};
+use crate::cluster::resource::{Replica, Variant};
 use crate::model::action::Order;
-use crate::model::cluster::Cluster;
-use crate::model::constraint::{Colocation, End};
 use crate::model::ids::{NodeId, ResourceId};
-use crate::model::resource::{Replica, Variant};
 use crate::model::role::Role;
 use crate::model::task::{Key, Task};
 use crate::model::trace::Cause;
@@ -86,7 +86,7 @@ fn unfencing(cluster: &mut Cluster<'_>, r: ResourceId) {
 /// With a placement strategy that looks at capacity: resources start on a node, or migrate there,
 /// only after those that leave it have freed their share.
 fn utilization(cluster: &mut Cluster<'_>, r: ResourceId) {
-    use crate::model::options::PlacementStrategy;
+    use crate::cluster::options::PlacementStrategy;
     if cluster.options.placement_strategy == PlacementStrategy::Default
         || cluster.resource(r).utilization.is_empty()
     {

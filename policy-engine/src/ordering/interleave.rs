@@ -3,10 +3,10 @@
 
 use super::effective::{effective, instances_for};
 use super::evaluate::{self, Changed};
+use crate::cluster::Cluster;
+use crate::cluster::resource::Variant;
 use crate::model::action::Order;
-use crate::model::cluster::Cluster;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
-use crate::model::resource::Variant;
 use crate::model::task::{Key, Task};
 use crate::placement;
 

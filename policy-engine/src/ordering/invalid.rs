@@ -1,8 +1,8 @@
 //! Drops relations that cannot hold, after propagation.
 
+use crate::cluster::Cluster;
 use crate::graph::is_trigger;
 use crate::model::action::Order;
-use crate::model::cluster::Cluster;
 use crate::model::ids::ActionId;
 use crate::model::task::Task;
 

@@ -1,8 +1,8 @@
 //! Turns deferred relations into relations between actions.
 
+use crate::cluster::Cluster;
+use crate::cluster::constraint::{Deferred, End};
 use crate::model::action::Order;
-use crate::model::cluster::Cluster;
-use crate::model::constraint::{Deferred, End};
 use crate::model::ids::{ActionId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::{Key, Task};

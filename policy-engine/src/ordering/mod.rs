@@ -17,7 +17,7 @@ pub use anti_colocation::anti_colocation;
 pub use effective::{Known, effective};
 pub use interleave::is_interleaved;
 
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 
 /// Creates the relations and applies them until no action changes any more.
 pub fn apply(cluster: &mut Cluster<'_>) {

@@ -3,9 +3,9 @@
 
 use super::interleave;
 use super::materialise::existing;
+use crate::cluster::Cluster;
+use crate::cluster::constraint::{Deferred, End};
 use crate::model::action::{Action, Order};
-use crate::model::cluster::Cluster;
-use crate::model::constraint::{Deferred, End};
 use crate::model::ids::{ActionId, ResourceId};
 use crate::model::task::Task;
 

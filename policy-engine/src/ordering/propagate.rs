@@ -3,8 +3,8 @@
 use super::blocking;
 use super::effective::{instances_for, seen_from};
 use super::evaluate::{self, Changed};
+use crate::cluster::Cluster;
 use crate::model::action::{Order, Relation};
-use crate::model::cluster::Cluster;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::task::{Key, NotifyPhase, Task};
 use crate::model::trace::By;

@@ -1,9 +1,9 @@
 //! Orderings from the configuration (`rsc_order`).
 
-use crate::input::{Reference, ResourceSet, Side};
+use crate::cluster::constraint::End;
+use crate::cluster::input::{Reference, ResourceSet, Side};
+use crate::cluster::{Cluster, Level};
 use crate::model::action::Order;
-use crate::model::cluster::{Cluster, Level};
-use crate::model::constraint::End;
 use crate::model::ids::{ActionId, ResourceId};
 use crate::model::task::{Key, Task};
 use cib_model::Element;

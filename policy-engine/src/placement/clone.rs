@@ -5,7 +5,7 @@ use super::instance_order::sort_instances;
 use super::instances::{self, Limits};
 use super::primitive::consider_dependent;
 use super::{Wish, place as place_resource, promotion, promotion_score, report};
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::ResourceId;
 use crate::model::score_line::AssignStage;
 

@@ -3,7 +3,7 @@
 use super::colocation::attribute;
 use super::preference::node_preference;
 use super::{instances_of, is_blocked};
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role;
 

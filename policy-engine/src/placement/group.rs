@@ -1,7 +1,7 @@
 //! Placement of a group: its members in order.
 
 use super::{Wish, place as place_resource, report};
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::score_line::AssignStage;
 

@@ -3,10 +3,10 @@
 use super::colocation::influence::has_influence;
 use super::colocation::lists::{self, Direction};
 use super::colocation::merge::{self, Mode};
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::resource::Variant;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::merge_sort::merge_sort;
-use crate::model::resource::Variant;
 use cib_model::Score;
 use std::cmp::Ordering;
 

@@ -2,7 +2,7 @@
 
 use super::primitive::undo;
 use super::{Wish, place as place_resource};
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::table::NodeTable;
 use crate::model::trace::{Cause, Choice};

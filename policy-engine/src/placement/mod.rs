@@ -29,9 +29,9 @@ pub use preference::node_preference;
 pub use primitive::unassign;
 pub use sequence::assign;
 
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::resource::Variant;
 use crate::model::ids::{NodeId, ResourceId};
-use crate::model::resource::Variant;
 use crate::model::table::NodeTable;
 use cib_model::Score;
 

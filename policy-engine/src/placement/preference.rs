@@ -3,11 +3,11 @@
 
 use super::hash_order::hash_order;
 use super::utilization;
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::node::Node;
+use crate::cluster::options::PlacementStrategy;
 use crate::model::ids::NodeId;
 use crate::model::merge_sort::merge_sort;
-use crate::model::node::Node;
-use crate::model::options::PlacementStrategy;
 use crate::model::table::NodeTable;
 use cib_model::Score;
 use std::cmp::Ordering;

@@ -1,7 +1,7 @@
 //! Promotion scores, which agents set as node attributes.
 
-use crate::input::HostKind;
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::input::HostKind;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::trace::Cause;
 use cib_model::Score;

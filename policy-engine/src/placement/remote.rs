@@ -1,7 +1,7 @@
 //! Updates a Pacemaker Remote node once its connection is placed, so that resources can be placed
 //! on it.
 
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::ResourceId;
 use crate::model::role::Role;
 

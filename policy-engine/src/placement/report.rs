@@ -2,7 +2,7 @@
 //! lines again.
 
 use super::hash_order::hash_order;
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::score_line::{AssignStage, ScoreLine};
 use cib_model::Score;

@@ -3,10 +3,10 @@
 use super::colocation::merge;
 use super::preference::node_preference;
 use super::{Wish, place, report};
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::options::PlacementStrategy;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::merge_sort::merge_sort;
-use crate::model::options::PlacementStrategy;
 use crate::model::table::NodeTable;
 use cib_model::Score;
 use std::cmp::Ordering;

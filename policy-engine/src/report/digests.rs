@@ -1,8 +1,8 @@
 //! Digests of the parameters of an operation, as they are compared to decide about restarts.
 
-use crate::history::digest::shown;
-use crate::history::entry::Entry;
-use crate::model::cluster::{Cluster, Switches};
+use crate::cluster::history::digest::shown;
+use crate::cluster::history::entry::Entry;
+use crate::cluster::{Cluster, Switches};
 use crate::model::ids::{NodeId, ResourceId};
 use cib_model::{DateTime, Document, Element};
 
@@ -40,7 +40,7 @@ pub fn digests(
     node: &str,
     changed: &[(String, String)],
 ) -> Option<OperationDigests> {
-    let generated = crate::input::generate(document);
+    let generated = crate::cluster::input::generate(document);
     let mut cluster = crate::schedule::unpack(document, &generated, now, Switches::default());
     let r = primitive(&cluster, resource)?;
     let on = cluster.find_node(None, Some(node))?;

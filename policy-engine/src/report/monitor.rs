@@ -21,9 +21,9 @@ use super::selection::{Filter, Selection};
 use super::snapshot::Snapshot;
 use super::status::{self, Display};
 use super::text::Entry;
-use crate::model::cluster::{Cluster, Message, Switches};
-use crate::model::node::NodeKind;
-use crate::model::options::NoQuorumPolicy;
+use crate::cluster::node::NodeKind;
+use crate::cluster::options::NoQuorumPolicy;
+use crate::cluster::{Cluster, Message, Switches};
 use crate::model::role::Role;
 use cib_model::{DateTime, Document, Score};
 use serde::Serialize;
@@ -246,9 +246,9 @@ pub fn monitor_some(
     display: &Display,
     filter: Filter<'_>,
 ) -> Monitored {
-    let generated = crate::input::generate(document);
+    let generated = crate::cluster::input::generate(document);
     let mut cluster = crate::schedule::unpack(document, &generated, now, Switches::default());
-    crate::input::constraints(&mut cluster);
+    crate::cluster::input::constraints(&mut cluster);
     let facts = facts(&cluster);
     let selection = Selection::of(&cluster, filter);
     selection.narrow(&mut cluster);

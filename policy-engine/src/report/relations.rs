@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cib_model::{DateTime, Document, Score};
 
 use super::selection;
-use crate::model::cluster::{Cluster, Switches};
+use crate::cluster::{Cluster, Switches};
 use crate::model::ids::{ColocationId, ResourceId};
 use crate::model::role::Role;
 use crate::placement::colocation::lists::Direction;
@@ -66,9 +66,9 @@ pub fn relations(
     exactly: bool,
     all: bool,
 ) -> Option<Relations> {
-    let generated = crate::input::generate(document);
+    let generated = crate::cluster::input::generate(document);
     let mut cluster = crate::schedule::unpack(document, &generated, now, Switches::default());
-    crate::input::constraints(&mut cluster);
+    crate::cluster::input::constraints(&mut cluster);
     let found = selection::named(&cluster, resource)?;
     let start = if exactly { found } else { cluster.top(found) };
     let tell = |direction| {

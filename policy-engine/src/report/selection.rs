@@ -1,9 +1,9 @@
 //! Limits a status listing to some nodes or resources.
 
 use super::status::{bundle_parts, is_masked_probe};
-use crate::model::cluster::{Cluster, Filtered};
+use crate::cluster::resource::Variant;
+use crate::cluster::{Cluster, Filtered};
 use crate::model::ids::{NodeId, ResourceId};
-use crate::model::resource::Variant;
 use std::collections::BTreeSet;
 
 /// A node and a resource, each by its name or by a tag. Without them everything is shown.

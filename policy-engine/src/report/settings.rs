@@ -4,7 +4,7 @@
 use cib_model::{DateTime, Document};
 
 use super::selection;
-use crate::model::cluster::Switches;
+use crate::cluster::Switches;
 
 /// What a setting is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub fn setting(
     purpose: Purpose,
     name: &str,
 ) -> Option<String> {
-    let generated = crate::input::generate(document);
+    let generated = crate::cluster::input::generate(document);
     let mut cluster = crate::schedule::unpack(document, &generated, now, Switches::default());
     let r = selection::named(&cluster, resource)?;
     match purpose {

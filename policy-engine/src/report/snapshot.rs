@@ -1,10 +1,10 @@
 //! The status of nodes and resources as data, from which XML and JSON are made.
 
 use super::status::{active_any, disabled, displayable_role, node_health};
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::node::NodeKind;
+use crate::cluster::resource::Variant;
 use crate::model::ids::{NodeId, ResourceId};
-use crate::model::node::NodeKind;
-use crate::model::resource::Variant;
 use serde::Serialize;
 
 /// The status of all nodes and resources.

@@ -1,9 +1,9 @@
 //! The transition summary: what changes for each node and resource.
 
 use super::text::Entry;
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::resource::Variant;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
-use crate::model::resource::Variant;
 use crate::model::role::Role;
 use crate::model::task::{Key, Task};
 

@@ -2,7 +2,7 @@
 
 use super::step::Step;
 use super::working::{Agent, Recorded, Working};
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::transition::executor::{Driver, Outcome, Progress, TransitionExecutor};
 use crate::transition::{ActionKind, GraphAction, Transition};
 

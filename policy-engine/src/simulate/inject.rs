@@ -4,7 +4,7 @@ use super::modification::{Modification, NodeChange};
 use super::opspec::OperationSpec;
 use super::step::Step;
 use super::working::{Agent, Recorded, Working, WorkingError};
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 
 /// A change of a ticket's state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]

@@ -1,6 +1,6 @@
 //! What runs where.
 
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::NodeId;
 use crate::model::role::Role;
 use serde::Serialize;

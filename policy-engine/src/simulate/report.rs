@@ -5,7 +5,7 @@ use super::inject::{self, Injections};
 use super::modification::Modification;
 use super::step::Step;
 use super::working::{Working, WorkingError};
-use crate::model::cluster::{Cluster, Switches};
+use crate::cluster::{Cluster, Switches};
 use crate::model::score_line::ScoreLine;
 use crate::report::monitor::Details;
 use crate::report::scores;
@@ -219,7 +219,7 @@ fn stages(
     let mut seen = None;
     if request.shows_status() || request.injections.any() {
         before = working.snapshot();
-        made = crate::input::generate(&before);
+        made = crate::cluster::input::generate(&before);
         seen = look(&before, &made, request, out, data);
         inject_events(&mut working, seen.as_ref(), request, out, errors, data)?;
     }
@@ -233,7 +233,7 @@ fn stages(
         Some(cluster) => cluster,
         None => {
             document = working.snapshot();
-            generated = crate::input::generate(&document);
+            generated = crate::cluster::input::generate(&document);
             read(&document, &generated, request)
         }
     };
@@ -334,7 +334,7 @@ fn tell_executed(
     if !request.quiet || request.data {
         let document = working.document();
         effective_date(request, document, out);
-        let generated = crate::input::generate(document);
+        let generated = crate::cluster::input::generate(document);
         let mut cluster = read(document, &generated, request);
         list_status(&mut cluster, request, out, "Revised Cluster Status", false);
         data.revised_cluster_status = request.data.then(|| Snapshot::of(&cluster, false));

@@ -6,7 +6,7 @@ use super::places::Places;
 use super::signature;
 use super::step::Step;
 use super::working::{Working, WorkingError};
-use crate::model::cluster::{Cluster, Switches};
+use crate::cluster::{Cluster, Switches};
 use crate::report::summary::Summary;
 use crate::schedule::{schedule, unpack};
 use crate::transition::executor::Progress;
@@ -149,7 +149,7 @@ pub fn simulate(
     bounds: &Bounds,
 ) -> Simulation {
     let document = Arc::new(document.clone());
-    let before = Places::of(&read(&document, &crate::input::generate(&document), now));
+    let before = Places::of(&read(&document, &crate::cluster::input::generate(&document), now));
     run(Working::new(document, now.epoch()), before, events, now, bounds)
 }
 
@@ -234,7 +234,7 @@ impl Story<'_> {
             let mut injected = inject::apply(self.working, &one)?;
             self.working.create_nodes = false;
             if !one.operations.is_empty() {
-                let generated = generated.get_or_init(|| crate::input::generate(&start));
+                let generated = generated.get_or_init(|| crate::cluster::input::generate(&start));
                 let cluster = &*cluster.get_or_insert_with(|| read(&start, generated, self.now));
                 inject::apply_operations(self.working, cluster, &one, &mut injected)?;
             }
@@ -246,7 +246,7 @@ impl Story<'_> {
     /// Plans and executes once; how it all ends, if it does.
     fn round(&mut self, bounds: &Bounds) -> Option<(Ending, Places)> {
         let snapshot = self.working.snapshot();
-        let generated = crate::input::generate(&snapshot);
+        let generated = crate::cluster::input::generate(&snapshot);
         let mut cluster = read(&snapshot, &generated, self.now);
         let places = Places::of(&cluster);
         let number = self.rounds.len();

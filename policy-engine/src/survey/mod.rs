@@ -40,7 +40,7 @@ mod scenario;
 pub use outcome::{Fewer, Move, Outcome};
 pub use scenario::{Depth, Fault, QuorumRule, Scenario, Survey};
 
-use crate::model::cluster::Switches;
+use crate::cluster::Switches;
 use crate::schedule::unpack;
 use crate::simulate::{Ending, Places, Simulation, Working, run_story, simulate};
 use cib_model::{DateTime, Document};
@@ -83,7 +83,7 @@ impl Surveyor {
     pub fn prepare(document: &Document, now: DateTime, survey: &Survey) -> Surveyor {
         let baseline = simulate(document, &[], now, &survey.bounds);
         let scenarios = {
-            let generated = crate::input::generate(&baseline.cib);
+            let generated = crate::cluster::input::generate(&baseline.cib);
             let cluster = unpack(&baseline.cib, &generated, now, Switches::default());
             scenario::all(&cluster, survey)
         };

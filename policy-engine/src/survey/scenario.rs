@@ -1,8 +1,8 @@
 //! What fails.
 
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::node::NodeKind;
 use crate::model::ids::{NodeId, ResourceId};
-use crate::model::node::NodeKind;
 use crate::model::role::Role;
 use crate::simulate::{Bounds, Event};
 use serde::Serialize;
@@ -245,7 +245,7 @@ fn monitor_interval(cluster: &Cluster<'_>, r: ResourceId) -> u64 {
     let res = cluster.resource(r);
     let promoted = res.current_role == Role::Promoted;
     let operations = &cluster.definitions[res.definition.index()].operations;
-    let watches = |op: &&crate::model::resource::OperationDefinition<'_>| {
+    let watches = |op: &&crate::cluster::resource::OperationDefinition<'_>| {
         let role = op.element.attribute("role").and_then(Role::parse);
         op.name == "monitor"
             && op.interval_ms > 0

@@ -191,7 +191,7 @@ fn old_names(configuration: Element<'_>) -> Vec<Advice> {
         let new = match old {
             "master-max" if is_meta => "promoted-max",
             "master-node-max" if is_meta => "promoted-node-max",
-            _ if is_option => crate::input::present_name(old)?,
+            _ if is_option => crate::cluster::input::present_name(old)?,
             _ => return None,
         };
         Some(Advice::new(Topic::Name, pair.xml_id(), format!("{old} is called {new} now")))

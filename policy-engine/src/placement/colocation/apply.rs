@@ -2,9 +2,9 @@
 
 use super::attribute;
 use super::{bundle_primary, clone_primary};
-use crate::model::cluster::{Cluster, Level};
+use crate::cluster::resource::Variant;
+use crate::cluster::{Cluster, Level};
 use crate::model::ids::{ColocationId, NodeId, ResourceId};
-use crate::model::resource::Variant;
 use crate::model::role::Role;
 use crate::model::table::NodeTable;
 use crate::model::trace::Cause;

@@ -3,7 +3,7 @@
 //! The values of each attribute are numbered, without regard to letter case, so that two nodes are
 //! compared by two small integers. These numbers are called classes; 0 is a missing value.
 
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::{NodeId, ResourceId};
 use foldhash::{HashMap, HashMapExt};
 use std::borrow::Cow;

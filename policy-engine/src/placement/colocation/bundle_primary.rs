@@ -2,9 +2,9 @@
 
 use super::apply::apply as apply_part;
 use super::clone_primary::{ban_others, give_up_if_mandatory};
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::resource::Replica;
 use crate::model::ids::{ColocationId, NodeId, ResourceId};
-use crate::model::resource::Replica;
 use crate::model::role::Role;
 use crate::placement::is_blocked;
 use crate::placement::preference::node_preference;

@@ -2,9 +2,9 @@
 
 use super::apply::apply as apply_part;
 use super::attribute;
-use crate::model::cluster::{Cluster, Level};
+use crate::cluster::resource::Variant;
+use crate::cluster::{Cluster, Level};
 use crate::model::ids::{ColocationId, NodeId, ResourceId};
-use crate::model::resource::Variant;
 use crate::model::role::Role;
 use crate::model::trace::{Cause, Choice};
 use crate::placement::compatible::{Match, compatible_instance};

@@ -1,6 +1,6 @@
 //! Whether the preferences of a dependent count when its primary is placed.
 
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::{ColocationId, ResourceId};
 
 /// Does the colocation count when the primary, or the given instance of it, is placed?

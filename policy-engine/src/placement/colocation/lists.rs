@@ -1,10 +1,10 @@
 //! The colocations of a resource: its own, and those that it inherits from its group, clone or
 //! bundle.
 
-use crate::model::cluster::Cluster;
-use crate::model::constraint::Colocation;
+use crate::cluster::Cluster;
+use crate::cluster::constraint::Colocation;
+use crate::cluster::resource::Variant;
 use crate::model::ids::{ColocationId, ResourceId};
-use crate::model::resource::Variant;
 use cib_model::Score;
 use std::cmp::Ordering;
 

@@ -4,7 +4,7 @@
 use super::attribute;
 use super::influence::has_influence;
 use super::lists::{self, Direction};
-use crate::model::cluster::{Cluster, Level};
+use crate::cluster::{Cluster, Level};
 use crate::model::ids::{ColocationId, NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::table::{Entry, NodeTable};

@@ -3,8 +3,8 @@
 mod collectives;
 mod primitives;
 
-use crate::input;
-use crate::model::cluster::{Cluster, Switches};
+use crate::cluster::input;
+use crate::cluster::{Cluster, Switches};
 use crate::model::score_line::ScoreLine;
 use crate::ordering;
 use cib_model::{DateTime, Document};

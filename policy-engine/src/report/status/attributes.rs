@@ -1,7 +1,7 @@
 //! Node attributes, with the expected values of connectivity checks.
 
 use super::Display;
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::NodeId;
 use crate::report::text::Entry;
 

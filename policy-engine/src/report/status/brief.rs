@@ -2,7 +2,7 @@
 
 use super::Display;
 use super::primitive::agent_text;
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::ResourceId;
 use crate::report::text::Entry;
 use std::collections::BTreeMap;

@@ -2,9 +2,9 @@
 
 use super::group::described;
 use super::{Display, primitive};
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::resource::Replica;
 use crate::model::ids::ResourceId;
-use crate::model::resource::Replica;
 use crate::report::text::Entry;
 
 /// Existing parts of a bundle, replica by replica.

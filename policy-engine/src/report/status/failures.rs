@@ -1,7 +1,7 @@
 //! Failed operations.
 
 use super::{Display, probe};
-use crate::model::cluster::{Cluster, FailedOperation};
+use crate::cluster::{Cluster, FailedOperation};
 use crate::report::tables::{date, duration_text, execution_text, result_text};
 use crate::report::text::Entry;
 use cib_model::Element;

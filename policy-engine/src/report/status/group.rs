@@ -2,7 +2,7 @@
 
 use super::resources::{active_all, active_any, description, disabled, resource, suffix};
 use super::{Display, brief};
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::ResourceId;
 use crate::report::text::Entry;
 

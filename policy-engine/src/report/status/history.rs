@@ -1,8 +1,8 @@
 //! Fail counts and recorded operations of each node.
 
 use super::Display;
-use crate::history::status::{lrm_resources, node_states};
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::history::status::{lrm_resources, node_states};
 use crate::model::ids::{NodeId, ResourceId};
 use crate::report::monitor::{NodeHistory, PastOperation, ResourceHistory};
 use crate::report::selection::Selection;

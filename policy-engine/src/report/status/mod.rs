@@ -24,7 +24,7 @@ pub use resources::{active_all, active_any, description, disabled};
 
 use super::selection::Selection;
 use super::text::Entry;
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 
 /// What a listing shows.
 #[derive(Debug, Clone, Copy)]

@@ -2,10 +2,10 @@
 
 use super::Display;
 use super::resources;
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::node::{Node, NodeKind};
+use crate::cluster::options::HealthStrategy;
 use crate::model::ids::NodeId;
-use crate::model::node::{Node, NodeKind};
-use crate::model::options::HealthStrategy;
 use crate::report::selection::Selection;
 use crate::report::text::{Entry, bracketed};
 

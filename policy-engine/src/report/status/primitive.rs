@@ -1,7 +1,7 @@
 //! The status line of a primitive.
 
 use super::{Display, probe, resources};
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::report::tables;

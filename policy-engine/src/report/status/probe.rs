@@ -1,7 +1,7 @@
 //! Probes that failed because the agent, or something that it needs, is missing. They count as "not
 //! running", but the status line has the reason.
 
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::ids::{NodeId, ResourceId};
 
 /// Is the history entry such a probe?

@@ -1,9 +1,9 @@
 //! The list of resources, and the test whether a resource is active.
 
 use super::{Display, brief, bundle, clone, group, primitive};
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::resource::Variant;
 use crate::model::ids::ResourceId;
-use crate::model::resource::Variant;
 use crate::model::role::Role;
 use crate::report::text::Entry;
 

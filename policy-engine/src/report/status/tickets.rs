@@ -1,7 +1,7 @@
 //! Tickets and negative location constraints.
 
 use super::Display;
-use crate::model::cluster::Cluster;
+use crate::cluster::Cluster;
 use crate::model::role::Role;
 use crate::report::tables::date;
 use crate::report::text::Entry;

@@ -1,0 +1,325 @@
+//! Digests of the parameters of an operation, and their comparison with recorded ones.
+
+use super::entry::Entry;
+use crate::cluster::Cluster;
+use crate::model::ids::{NodeId, ResourceId};
+use crate::model::task::Task;
+use cib_model::ElementId;
+use cib_model::digest::SECURE_DEFAULT;
+use cib_model::scalar::Version;
+use cib_text::digest::{META_TIMEOUT, is_digest_parameter, md5_hex, parameters_text};
+use foldhash::HashMap;
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+/// Result of comparing a recorded operation with its present definition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verdict {
+    /// Same parameters.
+    Match,
+    /// The entry has no digest.
+    Unknown,
+    /// Parameters changed, none of them known to need a restart.
+    Mismatch,
+    /// A parameter changed whose change needs a restart.
+    Restart,
+}
+
+/// Digests of one operation of a resource on a node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Digests {
+    /// Of all parameters.
+    pub all: Rc<str>,
+    /// Of those whose change needs a restart; only for an agent that can reload.
+    pub restart: Option<Rc<str>>,
+    /// The history entry for which the digests were computed; it lists the secret parameters.
+    first: ElementId,
+    /// The operation's definition has parameters of its own.
+    own_parameters: bool,
+}
+
+/// Digests already computed.
+#[derive(Debug, Default)]
+pub(crate) struct Cache {
+    /// By resource, node, task, interval.
+    operations: HashMap<(ResourceId, NodeId, Task, u64), Rc<Digests>>,
+    /// By the text they cover: many resources have the same parameters, or none.
+    texts: HashMap<String, Rc<str>>,
+}
+
+impl Cache {
+    fn hash(&mut self, parameters: &Parameters<'_>) -> Rc<str> {
+        let text = canonical(parameters);
+        if let Some(known) = self.texts.get(&text) {
+            return Rc::clone(known);
+        }
+        let digest: Rc<str> = md5_hex(&text).into();
+        self.texts.insert(text, Rc::clone(&digest));
+        digest
+    }
+}
+
+/// Digests of a fence device's parameters. A change of these means that the node has to be unfenced
+/// again.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UnfencingDigests {
+    /// Of all parameters.
+    pub all: String,
+    /// Of those that are not secret.
+    pub secure: String,
+}
+
+/// Digests, each with the parameters that it covers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Shown {
+    /// Of all parameters.
+    pub all: (String, Vec<(String, String)>),
+    /// Of those that are not secret.
+    pub secure: (String, Vec<(String, String)>),
+    /// Of those whose change needs a restart; only for an agent that can reload.
+    pub restart: Option<(String, Vec<(String, String)>)>,
+}
+
+type Parameters<'d> = BTreeMap<Cow<'d, str>, Cow<'d, str>>;
+
+/// Literal that stands for the restart digest of an entry whose failure expired.
+const EXPIRED: &str = "calculated-failure-timeout";
+
+/// Feature set from which secure digests cover operation parameters.
+const SECURE_WITH_OPERATION: &str = "3.16.0";
+
+/// Computes the digests of the entry's operation, or takes them from the cache.
+pub fn compute<'d>(
+    cluster: &mut Cluster<'d>,
+    r: ResourceId,
+    node: NodeId,
+    entry: &Entry<'d>,
+) -> Rc<Digests> {
+    let key = (r, node, cluster.actions.task(entry.task), entry.interval_ms);
+    if let Some(known) = cluster.history.digests.operations.get(&key) {
+        return Rc::clone(known);
+    }
+    let set = ParameterSet::of(cluster, r, entry.task, entry.interval_ms, node);
+    let restart_digest = recorded_restart_digest(cluster, entry);
+    let cache = &mut cluster.history.digests;
+    let digests = Rc::new(Digests {
+        all: cache.hash(&set.all),
+        restart: restart_digest.map(|_| cache.hash(&set.restart(entry.force_restart()))),
+        first: entry.element.id(),
+        own_parameters: set.own_parameters,
+    });
+    cluster.history.digests.operations.insert(key, Rc::clone(&digests));
+    digests
+}
+
+/// Digests of a fence device for unfencing a node.
+pub fn unfencing(cluster: &mut Cluster<'_>, device: ResourceId, node: NodeId) -> UnfencingDigests {
+    let feature_set = cluster.document.root().attribute("crm_feature_set").unwrap_or("");
+    let set = ParameterSet::of(cluster, device, "stonith-on", 0, node);
+    UnfencingDigests {
+        all: hash(&set.all),
+        secure: hash(&set.secure(cluster, device, feature_set, &names(SECURE_DEFAULT))),
+    }
+}
+
+/// Digests of any operation, with some parameters replaced.
+pub fn shown<'d>(
+    cluster: &mut Cluster<'d>,
+    r: ResourceId,
+    node: NodeId,
+    (task, interval_ms): (&str, u64),
+    entry: Option<&Entry<'d>>,
+    changed: &[(String, String)],
+) -> Shown {
+    let mut set = ParameterSet::of(cluster, r, task, interval_ms, node);
+    for (name, value) in changed {
+        for parameters in [&mut set.all, &mut set.resource] {
+            parameters.insert(name.clone().into(), value.clone().into());
+        }
+    }
+    let secrets = names(entry.and_then(|entry| entry.secure_params()).unwrap_or(SECURE_DEFAULT));
+    let feature_set = entry.and_then(|entry| entry.feature_set()).unwrap_or("");
+    let covered = |parameters: &Parameters<'d>| {
+        let listed = parameters.iter().map(|(name, value)| (name.to_string(), value.to_string()));
+        (hash(parameters), listed.collect())
+    };
+    Shown {
+        all: covered(&set.all),
+        secure: covered(&set.secure(cluster, r, feature_set, &secrets)),
+        restart: entry
+            .filter(|entry| entry.restart_digest().is_some())
+            .map(|entry| covered(&set.restart(entry.force_restart()))),
+    }
+}
+
+/// Compares a history entry with the present definition of its operation.
+pub fn compare<'d>(
+    cluster: &mut Cluster<'d>,
+    r: ResourceId,
+    node: NodeId,
+    entry: &Entry<'d>,
+) -> Verdict {
+    let digests = compute(cluster, r, node, entry);
+    let restart = recorded_restart_digest(cluster, entry);
+    if let (Some(computed), Some(recorded)) = (&digests.restart, restart)
+        && **computed != *recorded
+    {
+        return Verdict::Restart;
+    }
+    match entry.digest() {
+        None => Verdict::Unknown,
+        Some(recorded) if recorded == &*digests.all => Verdict::Match,
+        Some(_) if entry.interval_ms == 0 && digests.own_parameters => Verdict::Restart,
+        Some(_) => Verdict::Mismatch,
+    }
+}
+
+/// Do the parameters differ only in secret ones?
+pub fn only_secrets_changed<'d>(
+    cluster: &mut Cluster<'d>,
+    r: ResourceId,
+    node: NodeId,
+    entry: &Entry<'d>,
+) -> bool {
+    let Some(recorded) = entry.secure_digest() else { return false };
+    let first = compute(cluster, r, node, entry).first;
+    let first = Entry::read(cluster.document.element(first));
+    let feature_set = first.feature_set().unwrap_or("");
+    let secrets = names(first.secure_params().unwrap_or(""));
+    let set = ParameterSet::of(cluster, r, entry.task, entry.interval_ms, node);
+    hash(&set.secure(cluster, r, feature_set, &secrets)) == recorded
+}
+
+/// The recorded restart digest. A recurring operation whose failure expired has one that matches
+/// nothing, so that it is scheduled again.
+fn recorded_restart_digest<'d>(cluster: &Cluster<'d>, entry: &Entry<'d>) -> Option<&'d str> {
+    let expired = cluster.history.expired_recurring.contains(&entry.element.id());
+    if expired { entry.digest().map(|_| EXPIRED) } else { entry.restart_digest() }
+}
+
+/// Parameters of one operation.
+struct ParameterSet<'d> {
+    /// What the full digest covers.
+    all: Parameters<'d>,
+    /// What older secure digests cover: the resource's own.
+    resource: Parameters<'d>,
+    own_parameters: bool,
+}
+
+impl<'d> ParameterSet<'d> {
+    /// Collects the parameters of the resource, then those of the operation. The first value of a
+    /// name wins.
+    fn of(
+        cluster: &mut Cluster<'d>,
+        r: ResourceId,
+        task: &str,
+        interval_ms: u64,
+        node: NodeId,
+    ) -> ParameterSet<'d> {
+        let mut resource = Parameters::new();
+        if let Some(host) = address_override(cluster, r) {
+            resource.insert("addr".into(), host);
+        }
+        for (name, value) in cluster.parameters(r, Some(node)).iter() {
+            resource.entry(name.into()).or_insert(value.into());
+        }
+        let operation = cluster.operation_parameters(r, task, interval_ms, Some(node));
+        let mut all = resource.clone();
+        let mut own_parameters = false;
+        for (name, value) in operation.iter() {
+            own_parameters = true;
+            all.entry(name.into()).or_insert(value.into());
+        }
+        let timeout = (interval_ms > 0)
+            .then(|| {
+                all.remove(META_TIMEOUT).or_else(|| {
+                    cluster
+                        .operation_meta(r, task, interval_ms, Some(node), false)
+                        .remove("timeout")
+                })
+            })
+            .flatten();
+        filter(&mut all);
+        if let Some(timeout) = timeout {
+            all.insert(META_TIMEOUT.into(), timeout);
+        }
+        ParameterSet { all, resource, own_parameters }
+    }
+
+    /// The parameters whose change needs a restart. `list` has their names; without it all count.
+    fn restart(&self, list: Option<&str>) -> Parameters<'d> {
+        let mut out = self.all.clone();
+        if let Some(list) = list {
+            let names = names(list);
+            out.retain(|name, _| names.contains(&&**name));
+        }
+        out
+    }
+
+    /// The parameters without the secret ones. Entries of older feature sets cover fewer
+    /// parameters.
+    fn secure(
+        &self,
+        cluster: &Cluster<'d>,
+        r: ResourceId,
+        feature_set: &str,
+        secrets: &[&str],
+    ) -> Parameters<'d> {
+        let legacy =
+            !feature_set.is_empty() && Version(feature_set) < Version(SECURE_WITH_OPERATION);
+        let mut out = if legacy { self.resource.clone() } else { self.all.clone() };
+        if legacy && cluster.resource(r).flags.fence_device {
+            out.retain(|name, _| !is_fencing_parameter(name));
+        }
+        out.retain(|name, _| !secrets.contains(&&**name));
+        filter(&mut out);
+        out
+    }
+}
+
+fn filter(parameters: &mut Parameters<'_>) {
+    parameters.retain(|name, _| is_digest_parameter(name));
+}
+
+/// The names in a list of parameters, as history entries have them.
+fn names(list: &str) -> Vec<&str> {
+    list.split_ascii_whitespace().collect()
+}
+
+/// The host's name, for a bundle connection that has it as address.
+fn address_override<'d>(cluster: &Cluster<'d>, r: ResourceId) -> Option<Cow<'d, str>> {
+    let resource = cluster.resource(r);
+    if !resource.address_from_host {
+        return None;
+    }
+    let container = resource.launcher?;
+    let host = cluster.assigned_node(container).or_else(|| cluster.current_node(container))?;
+    Some(cluster.node(host).name.clone())
+}
+
+/// Is it a parameter that the fencer uses itself and does not pass to the agent?
+fn is_fencing_parameter(name: &str) -> bool {
+    const NAMES: [&str; 9] = [
+        "provides",
+        "stonith-timeout",
+        "pcmk_action_limit",
+        "pcmk_delay_base",
+        "pcmk_delay_max",
+        "pcmk_host_argument",
+        "pcmk_host_check",
+        "pcmk_host_list",
+        "pcmk_host_map",
+    ];
+    NAMES.contains(&name)
+        || (name.starts_with("pcmk_")
+            && ["_action", "_timeout", "_retries"].iter().any(|end| name.ends_with(end)))
+}
+
+fn hash(parameters: &Parameters<'_>) -> String {
+    md5_hex(canonical(parameters))
+}
+
+fn canonical(parameters: &Parameters<'_>) -> String {
+    parameters_text(parameters.iter().map(|(name, value)| (&**name, &**value)))
+}

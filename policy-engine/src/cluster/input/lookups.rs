@@ -1,0 +1,137 @@
+//! Indexes that make references between parts of the input cheap.
+
+use super::sections::Sections;
+use crate::cluster::Cluster;
+use crate::model::ids::{DefinitionId, NodeId, ResourceId};
+use cib_model::document::References;
+use cib_model::nvpair::{Blocks, NameValues};
+use cib_model::{Document, Element};
+use foldhash::{HashMap, HashMapExt};
+use smallvec::SmallVec;
+use std::borrow::Cow;
+use std::fmt;
+use std::rc::Rc;
+
+/// Whose parameters an entry of the cache holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum ParameterOwner {
+    /// All resources of a definition: nothing depends on the node.
+    Definition(DefinitionId),
+    /// One resource on one node, or without node.
+    Resource(ResourceId, Option<NodeId>),
+}
+
+/// The resources that an id names: one, mostly.
+#[derive(Debug, Default)]
+struct Named {
+    /// Those whose own id it is, in order of creation.
+    own: SmallVec<[ResourceId; 2]>,
+    /// Those whose history bears it, in order of recording.
+    by_history: SmallVec<[ResourceId; 2]>,
+}
+
+/// Indexes over the document and the resources made from it.
+pub struct Lookups<'d> {
+    /// Resolves `id-ref` in the document.
+    pub references: References<'d>,
+    /// Wrapper in the generated document by number of the element it belongs to.
+    pub(super) wrappers: HashMap<usize, Element<'d>>,
+    /// Definition by element: (is generated, number).
+    pub(super) definitions: HashMap<(bool, usize), DefinitionId>,
+    /// What a clone is made of.
+    pub(super) cloned: HashMap<ResourceId, Element<'d>>,
+    /// Resources by id.
+    by_id: HashMap<Box<str>, Named>,
+    /// The sections of the document.
+    pub(super) sections: Sections<'d>,
+    /// What owners without blocks have.
+    pub(super) no_blocks: Rc<Blocks<'d>>,
+    /// Blocks already read, by owner and name.
+    pub(super) blocks: HashMap<(bool, usize, &'static str), Rc<Blocks<'d>>>,
+    /// Instance attributes are evaluated once for each resource and node.
+    pub(super) parameters: HashMap<ParameterOwner, Rc<NameValues<'d>>>,
+}
+
+impl fmt::Debug for Lookups<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Lookups").field("resources", &self.by_id.len()).finish_non_exhaustive()
+    }
+}
+
+impl<'d> Lookups<'d> {
+    /// The location constraints, in document order.
+    pub fn locations(&self) -> impl Iterator<Item = Element<'d>> {
+        let section = self.sections.constraints.into_iter();
+        section.flat_map(|constraints| constraints.children_named("rsc_location"))
+    }
+
+    /// Empty indexes over a document and what was generated for it.
+    pub fn new(document: &'d Document, generated: &'d Document) -> Lookups<'d> {
+        let numbered = |e: Element<'d>| Some((e.attribute("of")?.parse().ok()?, e));
+        Lookups {
+            references: References::new(document),
+            wrappers: generated.root().children().filter_map(numbered).collect(),
+            definitions: HashMap::new(),
+            cloned: HashMap::new(),
+            by_id: HashMap::new(),
+            sections: Sections::default(),
+            no_blocks: Rc::default(),
+            blocks: HashMap::new(),
+            parameters: HashMap::new(),
+        }
+    }
+
+    /// What was generated for an element of the document.
+    pub(super) fn wrapper(&self, of: Element<'d>) -> Option<Element<'d>> {
+        let is_original = std::ptr::eq(of.document(), self.references.document());
+        if is_original { self.wrappers.get(&of.id().index()).copied() } else { None }
+    }
+
+    /// Names an element across both documents.
+    pub(super) fn element_key(&self, element: Element<'d>) -> (bool, usize) {
+        (!std::ptr::eq(element.document(), self.references.document()), element.id().index())
+    }
+
+    pub(super) fn register(&mut self, id: &str, resource: ResourceId) {
+        self.by_id.entry(id.into()).or_default().own.push(resource);
+    }
+
+    /// Forgets every resource made from `first` on.
+    pub(super) fn forget_from(&mut self, first: ResourceId, ids: &[Box<str>]) {
+        for id in ids {
+            if let Some(named) = self.by_id.get_mut(id) {
+                named.own.retain(|r| *r < first);
+            }
+        }
+    }
+}
+
+impl<'d> Cluster<'d> {
+    /// The first resource in list order, depth first, whose own or history id is `id`.
+    pub fn find_resource(&self, id: &str) -> Option<ResourceId> {
+        let Named { own, by_history } = self.lookups.by_id.get(id)?;
+        match (own.as_slice(), by_history.as_slice()) {
+            ([only], []) | ([], [only]) => Some(*only),
+            _ => own.iter().chain(by_history).copied().min_by_key(|r| {
+                let top = self.outermost(*r);
+                (self.order.iter().position(|t| *t == top).unwrap_or(usize::MAX), *r)
+            }),
+        }
+    }
+
+    /// Sets the id under which history of this resource is recorded, where it differs from the
+    /// resource's own (instances of anonymous clones).
+    pub fn set_history_id(&mut self, resource: ResourceId, id: Option<Cow<'d, str>>) {
+        let old = self.resource_mut(resource).history_id.take();
+        if let Some(old) = old
+            && let Some(named) = self.lookups.by_id.get_mut(old.as_ref())
+        {
+            named.by_history.retain(|r| *r != resource);
+        }
+        if let Some(new) = &id {
+            let named = self.lookups.by_id.entry(new.as_ref().into()).or_default();
+            named.by_history.push(resource);
+        }
+        self.resource_mut(resource).history_id = id;
+    }
+}
