@@ -1,138 +1,104 @@
 //! A node's side of the join: it accepts the offer of a DC, says how new its CIB is, and once
 //! admitted reports what it runs.
 
-use cib_model::Document;
 use cib_model::model::CibVersion;
-use cluster_mailbox::Certificate;
-use cluster_mailbox::mutation::{Mutation, planted};
 use cluster_mailbox::{
-    AttributesRequest, CibOperation, ControllerPeer, ExecutorRequest, JoinGeneration, NodeId, Now,
-    Outputs, Room, SharedDocument,
+    Certificate, CibOperation, ControllerPeer, Ending, ExecutorRequest, JoinGeneration, NodeId,
+    Room, SharedDocument,
 };
 
-use super::join::compatible;
-use super::peers::Expected;
-use super::{Call, Controller, State, Timer};
+use crate::attributes;
+use crate::context::{Call, Context, Expected};
 
-impl Controller {
-    /// A DC offers to let this node in.
-    pub(super) fn offered(
-        &mut self,
-        now: Now,
-        from: NodeId,
-        round: u32,
-        leaving: bool,
-        feature_set: &str,
-        out: &mut Outputs,
-    ) {
-        if matches!(self.state, State::Starting | State::Stopping | State::Terminate) {
-            return;
-        }
-        if self.lead.is_some() && from != self.me && planted(Mutation::IgnoreOtherDc) {
-            return;
-        }
-        if self.lead.is_some() && from != self.me {
-            log::warn!("controller: another DC: {}", self.peers.name(from));
-            return self.start_election(now, out);
-        }
-        if !compatible(feature_set, &self.feature_set) {
-            log::error!(
-                "controller: the cluster's feature set {feature_set} is not ours ({})",
-                self.feature_set
-            );
-            return out.end(cluster_mailbox::Ending::Fatal);
-        }
-        if !self.peers.is_active(from) {
-            return;
-        }
-        (self.dc, self.let_in) = (Some(from), None);
-        self.peers.entry(from).expected =
-            Some(if leaving { Expected::Down } else { Expected::Member });
-        if self.lead.is_none() {
-            self.become_state(now, State::Pending, out);
-            self.timers.arm(Timer::DcDeadtime, now.elapsed + self.options.dc_deadtime);
-        }
-        self.cib(CibOperation::Generation, Some(Call::Generation { dc: from, round }), out);
-    }
+/// A node that is being let in. The DC joins itself in the same way.
+#[derive(Debug, Default)]
+pub(crate) struct Joiner {
+    /// The DC that has let this node in and in which round, until it is told what runs here.
+    let_in: Option<(NodeId, u32)>,
+}
 
-    pub(super) fn send_join_request(
-        &mut self,
-        dc: NodeId,
-        round: u32,
-        root: &SharedDocument,
-        out: &mut Outputs,
-    ) {
-        if self.dc != Some(dc) {
-            return;
-        }
-        let generation = JoinGeneration {
-            certificate: Certificate::read(root.root()),
-            version: CibVersion::of(root.root(), -1).fields(),
-            schema: root.root().attribute("validate-with").map(str::to_owned),
-        };
-        let request = ControllerPeer::JoinRequest {
-            round,
-            feature_set: self.feature_set.clone(),
-            generation,
-        };
-        self.to_node(dc, request, out);
+impl Joiner {
+    /// Follows the DC that has made an offer.
+    pub fn accept(&mut self, cx: &mut Context, dc: NodeId, round: u32, leaving: bool) {
+        (cx.dc, self.let_in) = (Some(dc), None);
+        expect_of_dc(cx, dc, leaving);
+        cx.cib(CibOperation::Generation, Some(Call::Generation { dc, round }));
     }
 
     /// Let in, or not.
-    pub(super) fn join_result(
+    pub fn join_result(
         &mut self,
+        cx: &mut Context,
         from: NodeId,
         round: u32,
         accepted: bool,
         leaving: bool,
-        out: &mut Outputs,
     ) {
-        if self.dc != Some(from) || matches!(self.state, State::Starting | State::Stopping) {
+        if cx.dc != Some(from) {
             return;
         }
         if !accepted {
-            log::error!("controller: {} does not let this node in", self.peers.name(from));
-            return out.end(cluster_mailbox::Ending::Fatal);
+            log::error!("controller: {} does not let this node in", cx.peers.name(from));
+            return cx.out.end(Ending::Fatal);
         }
-        self.peers.entry(from).expected =
-            Some(if leaving { Expected::Down } else { Expected::Member });
-        let mut update = Document::new("attrd");
-        let root = update.root_id();
-        for (name, value) in [
-            ("task", "update"),
-            ("attr_name", "#feature-set"),
-            ("attr_value", self.understood.as_str()),
-            ("attr_host", self.name.as_str()),
-        ] {
-            update.set_attribute(root, name, value);
-        }
-        let message = SharedDocument::new(update);
-        out.here(Room::Attributes, AttributesRequest { token: 0, message });
+        expect_of_dc(cx, from, leaving);
+        let (name, understood) = (cx.name.clone(), cx.understood.clone());
+        attributes::set(cx, &name, "#feature-set", &understood);
         // What the last DC has ordered may be on its way to the executor.
         self.let_in = Some((from, round));
-        out.here(Room::Executor, ExecutorRequest::Echo(round));
+        cx.out.here(Room::Executor, ExecutorRequest::Echo(round));
     }
 
-    /// The executor has accepted all that was ordered before this node was let in: it can tell what it has.
-    pub(super) fn confirm_join(&mut self, now: Now, round: u32, out: &mut Outputs) {
-        let Some((dc, _)) = self.let_in.take_if(|(_, of)| *of == round) else { return };
-        if self.dc != Some(dc) || matches!(self.state, State::Stopping | State::Terminate) {
-            return;
+    /// The executor has accepted all that was ordered before this round. Gives the DC that waits for a confirmation.
+    pub fn echoed(&mut self, cx: &Context, round: u32) -> Option<NodeId> {
+        let (dc, _) = self.let_in.take_if(|(_, of)| *of == round)?;
+        cx.dc.filter(|followed| *followed == dc)
+    }
+}
+
+fn expect_of_dc(cx: &mut Context, dc: NodeId, leaving: bool) {
+    cx.peers.entry(dc).expected = Some(if leaving { Expected::Down } else { Expected::Member });
+}
+
+pub fn send_join_request(cx: &mut Context, dc: NodeId, round: u32, root: &SharedDocument) {
+    if cx.dc != Some(dc) {
+        return;
+    }
+    let generation = JoinGeneration {
+        certificate: Certificate::read(root.root()),
+        version: CibVersion::of(root.root(), -1).fields(),
+        schema: root.root().attribute("validate-with").map(str::to_owned),
+    };
+    let request =
+        ControllerPeer::JoinRequest { round, feature_set: cx.feature_set.clone(), generation };
+    cx.tell_node(dc, request);
+}
+
+/// Whether a node with feature set `theirs` may join a DC with `dcs`: it must know every feature
+/// that the DC uses.
+pub(super) fn compatible(dcs: &str, theirs: &str) -> bool {
+    let parts = |text: &str| {
+        let mut numbers = text.split('.').map(|part| part.parse::<u32>().ok());
+        Some((numbers.next()??, numbers.next()??))
+    };
+    match (parts(dcs), parts(theirs)) {
+        (Some((major, minor)), Some((own_major, own_minor))) => {
+            major == own_major && minor <= own_minor
         }
-        let state = self.resources.node_state(self.me, &self.name).into();
-        let Controller { resources, remotes, me, .. } = self;
-        let is_connected = |node: &str| remotes.host(node) == Some(*me);
-        let remote = resources.elsewhere(is_connected);
-        let remote = remote.into_iter().map(SharedDocument::new).collect();
-        // What the controller before this one ordered through connections that are gone has no end here.
-        resources.keep(is_connected);
-        let connected = remotes.connected().map(|(node, _)| node).filter(|node| is_connected(node));
-        let connected = connected.map(str::to_owned).collect::<Vec<_>>();
-        if self.lead.is_some() {
-            // A message to itself could be overtaken by a result, which would then be written over.
-            return self.confirmed(dc, round, state, remote, &connected, out);
-        }
-        self.to_node(dc, ControllerPeer::JoinConfirm { round, state, remote, connected }, out);
-        self.become_state(now, State::NotDc, out);
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::compatible;
+
+    #[test]
+    fn newer_nodes_may_join_older_clusters_and_not_the_other_way() {
+        assert!(compatible("3.20.5", "3.20.1"));
+        assert!(compatible("3.19.0", "3.20.0"));
+        assert!(!compatible("3.20.5", "3.19.9"));
+        assert!(!compatible("3.20.5", "4.20.5"));
+        assert!(!compatible("3.20.5", "junk"));
     }
 }

@@ -6,15 +6,16 @@ use cib_model::model::TransitionKey;
 use cib_model::patch::{Change, Content};
 use cib_model::{Document, Element};
 use cluster_mailbox::mutation::{Mutation, planted};
-use cluster_mailbox::{
-    AttributesRequest, CibChanged, HistoryRecord, Now, Outputs, Room, SharedDocument,
-};
+use cluster_mailbox::{CibChanged, HistoryRecord};
 use policy_engine::transition::GraphAction;
 use policy_engine::transition::executor::{CompletionAction, INFINITY};
 
-use super::history::{CANCELLED, RESENT};
-use super::task::Task;
-use super::{Call, Controller, Timer, modify_status};
+use super::{Leader, Timer};
+use crate::attributes;
+use crate::context::{Call, Context};
+use crate::resources::history::{CANCELLED, INVALID, RESENT, history_document};
+use crate::status::modify_status;
+use crate::task::Task;
 
 /// Looks an attribute of a history entry up.
 type Attributes<'e> = Box<dyn Fn(&str) -> Option<&'e str> + 'e>;
@@ -49,14 +50,6 @@ fn tells_of_attributes(change: &Change) -> bool {
     change.path().contains("/transient_attributes") || creates(change, "transient_attributes")
 }
 
-fn write_attributes_anew(out: &mut Outputs) {
-    let mut message = Document::new("attrd");
-    let root = message.root_id();
-    message.set_attribute(root, "task", "refresh");
-    let message = SharedDocument::new(message);
-    out.here(Room::Attributes, AttributesRequest { token: 0, message });
-}
-
 /// One history entry that appeared or changed.
 struct Appeared<'e> {
     node: String,
@@ -72,20 +65,13 @@ impl Appeared<'_> {
     }
 }
 
-impl Controller {
-    /// Asks for changed options. A DC also looks whether the change needs another transition.
-    pub(super) fn cib_changed(&mut self, now: Now, changed: &CibChanged, out: &mut Outputs) {
+impl Leader {
+    /// Looks whether a change needs another transition.
+    pub fn cib_changed(&mut self, cx: &mut Context, changed: &CibChanged) {
         let patch = &changed.patch;
-        if changed.touches_options() {
-            self.ask_options(out);
-        }
-        if self.lead.is_none() {
-            return;
-        }
         let client = changed.origin.client.as_str();
         let internal = OWN.contains(&client);
-        if client == "controller" && changed.origin.node != self.me && patch.touches("/cib/status")
-        {
+        if client == "controller" && changed.origin.node != cx.me && patch.touches("/cib/status") {
             self.recorded(changed.origin.node);
         }
         if !internal && !CAREFUL.contains(&client) {
@@ -93,13 +79,13 @@ impl Controller {
                 log::warn!(
                     "controller: {client} changed the status by hand; all nodes tell theirs anew"
                 );
-                return self.tell_anew(now, out);
+                return self.tell_anew(cx);
             }
             if patch.changes.iter().any(tells_of_attributes) {
                 log::warn!(
                     "controller: {client} changed attributes by hand; they are written anew"
                 );
-                write_attributes_anew(out);
+                attributes::write_anew(cx);
             }
         }
         for change in &patch.changes {
@@ -111,58 +97,54 @@ impl Controller {
             if moved && !path.starts_with("/cib/configuration/resources") {
                 continue;
             }
-            if self.is_configuration(change) {
+            if is_configuration(change) {
                 if self.only_own_options(change, &changed.origin.client) {
                     continue;
                 }
-                return self.restart_transition(now, "Configuration change", out);
+                return self.restart_transition(cx, "Configuration change");
             }
             if path.contains("/tickets") || creates(change, "tickets") {
-                return self.restart_transition(now, "Ticket attribute change", out);
+                return self.restart_transition(cx, "Ticket attribute change");
             }
             if tells_of_attributes(change) {
                 let removed = matches!(change, Change::Delete { .. });
                 self.failures_counted(change);
                 self.timers.cancel(&Timer::Written);
                 if !(removed && self.is_expected_down(path)) {
-                    self.restart_transition(now, "Transient attribute change", out);
+                    self.restart_transition(cx, "Transient attribute change");
                 }
                 continue;
             }
-            self.status_changed(now, change, internal, out);
+            self.status_changed(cx, change, internal);
         }
     }
 
     /// Has every node join again, with its history, and all attributes written again.
-    fn tell_anew(&mut self, now: Now, out: &mut Outputs) {
-        write_attributes_anew(out);
-        self.offer_to_all(now, out);
-    }
-
-    fn is_configuration(&self, change: &Change) -> bool {
-        change.path().starts_with("/cib/configuration") || creates(change, "configuration")
+    fn tell_anew(&mut self, cx: &mut Context) {
+        attributes::write_anew(cx);
+        self.offer_to_all(cx);
     }
 
     /// Options that a DC writes when it takes over are no reason to plan: the join is.
     fn only_own_options(&self, change: &Change, client: &str) -> bool {
         client == "controller"
             && change.path().starts_with("/cib/configuration/crm_config")
-            && self.state < super::State::PolicyEngine
+            && !self.stage.is_joined()
     }
 
     fn is_expected_down(&self, path: &str) -> bool {
-        let run = self.lead.as_ref().and_then(|lead| lead.run.as_ref());
+        let run = self.run.as_ref();
         match (run, quoted(path, "node_state")) {
             (Some(run), Some(id)) => run.takes_down(id).is_some(),
             _ => false,
         }
     }
 
-    fn status_changed(&mut self, now: Now, change: &Change, internal: bool, out: &mut Outputs) {
+    fn status_changed(&mut self, cx: &mut Context, change: &Change, internal: bool) {
         match change {
-            Change::Delete { path, .. } => self.removed(now, path, internal, out),
+            Change::Delete { path, .. } => self.removed(cx, path, internal),
             Change::Create { parent, content: Content::Element(content), .. } => {
-                self.created(now, parent, content, out);
+                self.created(cx, parent, content);
             }
             Change::Modify { path, name, result, .. } if name == "lrm_rsc_op" => {
                 let node = quoted(path, "node_state").unwrap_or_default();
@@ -170,20 +152,15 @@ impl Controller {
                 let get = |name: &str| {
                     result.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
                 };
-                let node = self.node_name(node);
-                self.result(now, &Appeared { node, resource, get: Box::new(get) }, out);
+                let node = node_name(cx, node);
+                self.result(cx, &Appeared { node, resource, get: Box::new(get) });
             }
             _ => {}
         }
     }
 
-    fn node_name(&self, xml_id: &str) -> String {
-        let node = self.peers.by_xml_id(xml_id);
-        node.map_or_else(|| xml_id.to_owned(), |node| self.peers.name(node).to_owned())
-    }
-
-    fn created(&mut self, now: Now, parent: &str, content: &Document, out: &mut Outputs) {
-        let outer_node = quoted(parent, "node_state").map(|id| self.node_name(id));
+    fn created(&mut self, cx: &mut Context, parent: &str, content: &Document) {
+        let outer_node = quoted(parent, "node_state").map(|id| node_name(cx, id));
         let outer_resource = quoted(parent, "lrm_resource").map(str::to_owned);
         let entries: Vec<Element<'_>> =
             content.root().descendants().filter(|element| element.name() == "lrm_rsc_op").collect();
@@ -197,31 +174,31 @@ impl Controller {
                 resource: resource.or_else(|| outer_resource.clone()).unwrap_or_default(),
                 get: Box::new(move |name| entry.attribute(name)),
             };
-            self.result(now, &appeared, out);
+            self.result(cx, &appeared);
         }
     }
 
-    fn removed(&mut self, now: Now, path: &str, internal: bool, out: &mut Outputs) {
+    fn removed(&mut self, cx: &mut Context, path: &str, internal: bool) {
         let last = path.rsplit('/').next().unwrap_or_default();
         if last.starts_with("lrm_rsc_op") {
-            let node = self.node_name(quoted(path, "node_state").unwrap_or_default());
+            let node = node_name(cx, quoted(path, "node_state").unwrap_or_default());
             let id = quoted(path, "lrm_rsc_op").unwrap_or_default().to_owned();
-            let run = self.lead.as_mut().and_then(|lead| lead.run.as_mut());
+            let run = self.run.as_mut();
             let cancelled = run.and_then(|run| run.cancels.remove(&(id, node)));
             match cancelled {
                 Some(number) => drop(self.confirm_action(number, false)),
-                None => self.restart_transition(now, "Resource operation removal", out),
+                None => self.restart_transition(cx, "Resource operation removal"),
             }
         } else if last.starts_with("lrm[") || last == "lrm" || last.starts_with("node_state") {
             // What this controller removes itself, at a join or after fencing, it has planned for.
             if !internal && !self.is_expected_down(path) {
-                self.restart_transition(now, "Resource state removal", out);
+                self.restart_transition(cx, "Resource state removal");
             }
         }
     }
 
     /// Takes a result that was recorded in the CIB or acknowledged directly.
-    fn result(&mut self, now: Now, entry: &Appeared<'_>, out: &mut Outputs) {
+    fn result(&mut self, cx: &mut Context, entry: &Appeared<'_>) {
         let Some(text) = (entry.get)("transition-key") else { return };
         if planted(Mutation::IgnoreFailures) && entry.is_unexpected(text) {
             return;
@@ -237,11 +214,11 @@ impl Controller {
             rc => rc,
         };
         let Some(key) = TransitionKey::parse(text) else {
-            return self.restart_transition(now, "Bad event", out);
+            return self.restart_transition(cx, "Bad event");
         };
         let recurring = number("interval").is_some_and(|interval| interval > 0);
-        let ours = key.uuid == self.uuid;
-        let run = self.lead.as_ref().and_then(|lead| lead.run.as_ref());
+        let ours = key.uuid == cx.uuid;
+        let run = self.run.as_ref();
         let current =
             run.is_some_and(|run| ours && i64::from(key.transition) == run.id && !run.is_over());
         let action = run.filter(|_| current && key.action >= 0);
@@ -252,50 +229,49 @@ impl Controller {
         if status == CANCELLED && rc == key.target_rc {
             // No result: it matters to a transition that waits for one, and to nobody else.
             if let Some(action) = action {
-                self.action_ended(now, &action, false, out);
+                self.action_ended(cx, &action, false);
             }
             return;
         }
-        if status != 9 && rc != key.target_rc {
-            self.count_failure(now, entry, &key, ignore, out);
+        if status != INVALID && rc != key.target_rc {
+            self.count_failure(cx, entry, &key, ignore);
         }
         if key.transition == -1 {
-            self.restart_transition(now, "Unexpected event", out);
+            self.restart_transition(cx, "Unexpected event");
         } else if !ours || key.action < 0 {
-            self.restart_transition(now, "Foreign event", out);
+            self.restart_transition(cx, "Foreign event");
         } else if !current {
             let reason = if recurring { "Change in recurring result" } else { "Old event" };
-            self.restart_transition(now, reason, out);
+            self.restart_transition(cx, reason);
         } else if let Some(action) = action {
-            self.action_ended(now, &action, rc != key.target_rc && !ignore, out);
+            self.action_ended(cx, &action, rc != key.target_rc && !ignore);
         } else {
-            self.restart_transition(now, "Unknown event", out);
+            self.restart_transition(cx, "Unknown event");
         }
     }
 
-    fn action_ended(&mut self, now: Now, action: &GraphAction, failed: bool, out: &mut Outputs) {
+    fn action_ended(&mut self, cx: &mut Context, action: &GraphAction, failed: bool) {
         let number = action.head.id;
         if !self.confirm_action(number, failed) {
             return;
         }
-        let run = self.lead.as_ref().and_then(|lead| lead.run.as_ref());
+        let run = self.run.as_ref();
         if failed {
             let priority = run.map_or(0, |run| run.executor.failure_priority(number));
-            self.abort(now, priority, CompletionAction::Restart, "Event failed", out);
+            self.abort(cx, priority, CompletionAction::Restart, "Event failed");
         } else if run.is_some_and(|run| run.precedes_promotion(action)) {
             // The score that it has set was not planned with, and may come to the CIB later than its result.
-            self.abort(now, INFINITY, CompletionAction::Restart, "New promotion score", out);
+            self.abort(cx, INFINITY, CompletionAction::Restart, "New promotion score");
         }
     }
 
     /// Counts a failure, once, in the node's transient attributes.
     fn count_failure(
         &mut self,
-        now: Now,
+        cx: &mut Context,
         entry: &Appeared<'_>,
         key: &TransitionKey,
         ignore: bool,
-        out: &mut Outputs,
     ) {
         let get = |name: &str| (entry.get)(name).unwrap_or_default();
         let task = match get("operation") {
@@ -307,7 +283,7 @@ impl Controller {
             return;
         }
         let interval = get("interval");
-        let run = self.lead.as_ref().and_then(|lead| lead.run.as_ref());
+        let run = self.run.as_ref();
         let offset = match Task::named(task) {
             Task::Start => {
                 run.and_then(|run| run.failed_start_offset.clone()).unwrap_or("INFINITY".into())
@@ -324,32 +300,16 @@ impl Controller {
         let value = if infinite { "INFINITY" } else { "value++" };
         let name = format!("{}#{task}_{interval}", entry.resource);
         log::info!("controller: {} failed on {}", get("operation_key"), entry.node);
-        let mut message = Document::new("attrd");
-        let root = message.root_id();
-        message.set_attribute(root, "task", "update");
-        let epoch = now.epoch().to_string();
-        let mut updates = vec![(format!("last-failure-{name}"), epoch.as_str())];
+        let epoch = cx.now.epoch().to_string();
+        let (last, count) = (format!("last-failure-{name}"), format!("fail-count-{name}"));
+        let mut values = vec![(last.as_str(), epoch.as_str())];
         if !ignore {
-            updates.push((format!("fail-count-{name}"), value));
+            values.push((&count, value));
         }
-        let is_remote = if self.remotes.is_up(&entry.node).is_some() { "1" } else { "0" };
-        for (name, value) in updates {
-            let op = message.append_element(root, "op");
-            for (key, text) in [
-                ("task", "update"),
-                ("attr_name", name.as_str()),
-                ("attr_value", value),
-                ("attr_host", entry.node.as_str()),
-                ("attr_is_remote", is_remote),
-            ] {
-                message.set_attribute(op, key, text);
-            }
-        }
-        let message = SharedDocument::new(message);
-        out.here(Room::Attributes, AttributesRequest { token: 0, message });
+        attributes::set_together(cx, &entry.node, &values);
         if !ignore {
             // Planned with the count, what follows need not be planned twice.
-            self.timers.arm(Timer::Count, now.elapsed + COUNTED_WITHIN);
+            self.timers.arm(Timer::Count, cx.now.elapsed + COUNTED_WITHIN);
         }
     }
 
@@ -369,65 +329,63 @@ impl Controller {
     }
 
     /// A result that is not recorded.
-    pub(super) fn acknowledged(&mut self, now: Now, record: &HistoryRecord, out: &mut Outputs) {
-        if self.lead.is_none() {
-            return;
-        }
+    pub fn acknowledged(&mut self, cx: &mut Context, record: &HistoryRecord) {
         let node = record.get("on_node").unwrap_or_default().to_owned();
         let get = |name: &str| record.get(name);
         let entry = Appeared { node, resource: record.resource.clone(), get: Box::new(get) };
-        self.result(now, &entry, out);
+        self.result(cx, &entry);
     }
+}
 
-    /// Records a result in place of the one that did not come.
-    pub(super) fn record_lost(
-        &mut self,
-        now: Now,
-        action: &GraphAction,
-        key: &str,
-        out: &mut Outputs,
-    ) {
-        let (Some(resource), Some((node, id))) = (&action.resource, action.head.node.as_deref())
-        else {
-            return;
-        };
-        if !lrm::history::is_recordable(&action.head.operation) {
-            return;
-        }
-        let interval = action.attributes.get("CRM_meta_interval").unwrap_or("0");
-        let name = if interval == "0" { "last_failure" } else { &*action.head.operation };
-        let entry_id = match name {
-            "last_failure" => format!("{}_last_failure_0", resource.id),
-            _ => format!("{}_{name}_{interval}", resource.id),
-        };
-        let entry: Vec<(String, String)> = [
-            ("id", entry_id.as_str()),
-            ("operation_key", &*action.head.operation_key),
-            ("operation", &*action.head.operation),
-            ("crm-debug-origin", "controller"),
-            ("crm_feature_set", policy_engine::transition::FEATURE_SET),
-            ("transition-key", key),
-            ("transition-magic", &format!("2:1;{key}")),
-            ("exit-reason", "Local executor did not return result in time"),
-            ("on_node", node),
-            ("call-id", "-1"),
-            ("rc-code", "1"),
-            ("op-status", "2"),
-            ("interval", interval),
-            ("last-rc-change", &now.epoch().to_string()),
-        ]
-        .into_iter()
-        .map(|(name, value)| (name.to_owned(), value.to_owned()))
-        .collect();
-        let agent = cluster_mailbox::AgentName {
-            class: resource.class.clone(),
-            provider: resource.provider.clone(),
-            kind: resource.agent.clone(),
-        };
-        let state =
-            super::history::history_document(id, node, &resource.id, &agent, &[&entry], None);
-        self.write(vec![modify_status(state)], Call::Write { what: "lost action" }, out);
+fn node_name(cx: &Context, xml_id: &str) -> String {
+    let node = cx.peers.by_xml_id(xml_id);
+    node.map_or_else(|| xml_id.to_owned(), |node| cx.peers.name(node).to_owned())
+}
+
+/// Records a result in place of the one that did not come.
+pub(super) fn record_lost(cx: &mut Context, action: &GraphAction, key: &str) {
+    let (Some(resource), Some((node, id))) = (&action.resource, action.head.node.as_deref()) else {
+        return;
+    };
+    if !lrm::history::is_recordable(&action.head.operation) {
+        return;
     }
+    let interval = action.attributes.get("CRM_meta_interval").unwrap_or("0");
+    let name = if interval == "0" { "last_failure" } else { &*action.head.operation };
+    let entry_id = match name {
+        "last_failure" => format!("{}_last_failure_0", resource.id),
+        _ => format!("{}_{name}_{interval}", resource.id),
+    };
+    let entry: Vec<(String, String)> = [
+        ("id", entry_id.as_str()),
+        ("operation_key", &*action.head.operation_key),
+        ("operation", &*action.head.operation),
+        ("crm-debug-origin", "controller"),
+        ("crm_feature_set", policy_engine::transition::FEATURE_SET),
+        ("transition-key", key),
+        ("transition-magic", &format!("2:1;{key}")),
+        ("exit-reason", "Local executor did not return result in time"),
+        ("on_node", node),
+        ("call-id", "-1"),
+        ("rc-code", "1"),
+        ("op-status", "2"),
+        ("interval", interval),
+        ("last-rc-change", &cx.now.epoch().to_string()),
+    ]
+    .into_iter()
+    .map(|(name, value)| (name.to_owned(), value.to_owned()))
+    .collect();
+    let agent = cluster_mailbox::AgentName {
+        class: resource.class.clone(),
+        provider: resource.provider.clone(),
+        kind: resource.agent.clone(),
+    };
+    let state = history_document(id, node, &resource.id, &agent, &[&entry], None);
+    cx.write(vec![modify_status(state)], Call::Write { what: "lost action" });
+}
+
+fn is_configuration(change: &Change) -> bool {
+    change.path().starts_with("/cib/configuration") || creates(change, "configuration")
 }
 
 fn creates(change: &Change, name: &str) -> bool {

@@ -3,78 +3,76 @@
 
 use cluster_mailbox::operation::acceptance;
 use cluster_mailbox::{
-    CibOperation, ControllerPeer, ExecutorPlace, ExecutorRequest, NodeId, Now, Operation, Outputs,
+    CibOperation, ControllerPeer, ExecutorPlace, ExecutorRequest, NodeId, Operation,
 };
 
-use crate::acknowledge::acknowledgement;
-use crate::calls::{Beginning, Call, delete_all, modify_status};
-use crate::history::{INVALID, history_document};
-use crate::{Controller, State};
+use super::Resources;
+use super::acknowledge::acknowledgement;
+use super::history::{INVALID, history_document};
+use crate::context::{Beginning, Call, Context};
+use crate::state::State;
+use crate::status::{delete_all, modify_status};
 
-impl Controller {
+impl Resources {
     /// Tells all that something is about to begin there, also where operations under way are not to be shown.
-    pub(crate) fn begin_there(
+    pub(super) fn begin_there(
         &mut self,
-        now: Now,
+        cx: &mut Context,
         from: NodeId,
         node: &str,
         operation: Operation,
-        out: &mut Outputs,
     ) {
         let place = ExecutorPlace::Remote(node.to_owned());
-        let Some(accepted) = acceptance(now, node, &operation, None) else {
-            return self.ask_executor(&place, ExecutorRequest::Execute(operation), out);
+        let Some(accepted) = acceptance(cx.now, node, &operation, None) else {
+            return cx.ask_executor(&place, ExecutorRequest::Execute(operation));
         };
         let (resource, agent) = (&accepted.resource, &accepted.agent);
         let state = history_document(node, node, resource, agent, &[&accepted.entry], None);
-        self.resources.begun(&place, accepted);
-        if let Some(known) = self.resources.known(&place, &operation.resource) {
+        self.places.begun(&place, accepted);
+        if let Some(known) = self.places.known(&place, &operation.resource) {
             known.announced = Some(operation.key.clone());
         }
-        let (node, ring) = (node.to_owned(), self.ring());
+        let (node, ring) = (node.to_owned(), cx.ring());
         let call = Call::Begin(Box::new(Beginning { from, node, operation, ring }));
         let update = modify_status(state);
-        self.cib(CibOperation::Update { update, dry_run: false }, Some(call), out);
+        cx.cib(CibOperation::Update { update, dry_run: false }, Some(call));
     }
 
     /// The members of the ring have been told, or not all of them.
-    pub(crate) fn told_of_beginning(
+    pub fn told_of_beginning(
         &mut self,
-        now: Now,
+        cx: &mut Context,
         beginning: Beginning,
         is_told: bool,
-        out: &mut Outputs,
+        state: State,
     ) {
         let Beginning { from, node, operation, ring } = beginning;
         let place = ExecutorPlace::Remote(node.clone());
         // A later order takes its place, and what was ordered through a connection ends with it.
-        let known = self.resources.known(&place, &operation.resource);
+        let known = self.places.known(&place, &operation.resource);
         let is_wanted = known
             .is_some_and(|known| known.announced.take_if(|key| *key == operation.key).is_some());
-        let is_led = self.dc == Some(from) && self.state.may_act();
-        let all_know = is_told && self.is_ring_settled() && self.ring() == ring;
+        let is_led = cx.dc == Some(from) && state.may_act();
+        let all_know = is_told && cx.is_ring_settled() && cx.ring() == ring;
         if is_wanted && is_led && all_know {
-            return self.ask_executor(&place, ExecutorRequest::Execute(operation), out);
+            return cx.ask_executor(&place, ExecutorRequest::Execute(operation));
         }
         let Operation { resource, agent, action, key, .. } = operation;
         log::info!(
             "controller: {action} of {resource} on {node} is not begun: things have changed"
         );
-        if let Some(known) = self.resources.known(&place, &resource) {
+        if let Some(known) = self.places.known(&place, &resource) {
             known.withdraw(&key);
         }
         // The resource is looked for there again. What is left of its history may tell of an earlier life.
         let announced = format!("lrm_rsc_op[@transition-key='{key}' and @op-status='-1']");
         let there = format!("//node_state[@uname='{node}']//lrm_resource[@id='{resource}']");
-        self.change_history(delete_all(format!("{there}[{announced}]")), out);
-        if let Some(dc) = self.dc {
+        cx.change_history(delete_all(format!("{there}[{announced}]")));
+        if let Some(dc) = cx.dc {
             let reason = Some("Things have changed since it was ordered");
             let record =
                 acknowledgement(&node, &resource, agent, &action, &key, 1, INVALID, reason);
-            self.to_node(dc, ControllerPeer::Acknowledge(record), out);
-        }
-        if self.state == State::Stopping {
-            self.leave_when_idle(now, out);
+            cx.tell_node(dc, ControllerPeer::Acknowledge(record));
         }
     }
 }

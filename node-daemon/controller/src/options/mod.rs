@@ -1,5 +1,7 @@
 //! The cluster options that a controller follows.
 
+pub(crate) mod alerts;
+
 use std::time::Duration;
 
 use cib_model::document::References;
@@ -40,7 +42,7 @@ pub struct Options {
     /// Part of the processors' power that may be used, from 0 (no matter how much) to 1.
     pub load_threshold: f64,
     /// Alerts to send.
-    pub alerts: Vec<super::alerts::Alert>,
+    pub alerts: Vec<alerts::Alert>,
     /// Id of the `nvpair` of an option, and its value, for those that a DC writes.
     pub written: Vec<(String, String, String)>,
     /// Id of the set that such options go to.
@@ -75,7 +77,7 @@ impl Options {
     /// Reads them from a `configuration`; what is invalid has its default.
     pub fn read(configuration: &Document, now: DateTime) -> Options {
         let root = configuration.root();
-        let mut options = Options { alerts: super::alerts::read(root, now), ..Options::default() };
+        let mut options = Options { alerts: alerts::read(root, now), ..Options::default() };
         let Some(crm_config) = root.child("crm_config") else { return options };
         let references = References::new(configuration);
         let mut values = NameValues::default();

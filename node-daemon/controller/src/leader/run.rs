@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use cib_model::scalar::parse_interval_ms;
 use cluster_mailbox::is_connection;
+use fencing::clock::Timers;
 use policy_engine::transition::executor::{Driver, Outcome, TransitionExecutor};
 use policy_engine::transition::{ActionKind, GraphAction, Synapse, Transition};
 
-use super::task::Task;
+use crate::task::Task;
 
 /// A transition being carried out.
 pub(super) struct Run {
@@ -29,10 +30,16 @@ pub(super) struct Run {
     /// Actions under way that burden no node.
     pub idle: BTreeSet<u32>,
     /// Nodes that are to be down once an action is done, by the action's task.
-    pub downed: Vec<(String, String)>,
+    pub downed: Vec<(Task, String)>,
     /// Cancellations under way: operation key and node to action.
     pub cancels: BTreeMap<(String, String), u32>,
     pub shutdown: bool,
+    /// Actions that the fencer has, by the token of the request: their number and target.
+    pub fences: BTreeMap<u64, (u32, String)>,
+    /// When actions under way count as lost, by their number.
+    pub deadlines: Timers<u32>,
+    /// Where the synapse of an action is, by its number.
+    positions: BTreeMap<u32, usize>,
 }
 
 impl Run {
@@ -61,6 +68,14 @@ impl Run {
             downed: Vec::new(),
             cancels: BTreeMap::new(),
             shutdown: false,
+            fences: BTreeMap::new(),
+            deadlines: Timers::default(),
+            positions: transition
+                .synapses()
+                .iter()
+                .map(|step| step.action.head.id)
+                .zip(0..)
+                .collect(),
             executor: TransitionExecutor::new(transition),
         }
     }
@@ -76,8 +91,7 @@ impl Run {
 
     /// An action of this transition.
     pub fn action(&self, number: u32) -> Option<&GraphAction> {
-        let synapses = &self.executor.transition().synapses();
-        synapses.iter().map(|synapse| &synapse.action).find(|action| action.head.id == number)
+        Some(&self.executor.transition().synapses()[*self.positions.get(&number)?].action)
     }
 
     /// Whether an action is a start whose agent has a say in a promotion of this transition.
@@ -91,8 +105,8 @@ impl Run {
     }
 
     /// The task of a started action that takes this node down.
-    pub fn takes_down(&self, xml_id: &str) -> Option<&str> {
-        self.downed.iter().find(|(_, id)| id == xml_id).map(|(task, _)| task.as_str())
+    pub fn takes_down(&self, xml_id: &str) -> Option<Task> {
+        self.downed.iter().find(|(_, id)| id == xml_id).map(|(task, _)| *task)
     }
 
     /// How many steps may be under way when so many may burden the nodes; 0 for no limit. To wait for a machine
@@ -106,6 +120,7 @@ impl Run {
     }
 
     pub fn release_job(&mut self, number: u32) {
+        self.deadlines.cancel(&number);
         self.idle.remove(&number);
         let Some(action) = self.action(number).cloned() else { return };
         for node in job_nodes(&action) {
@@ -177,7 +192,7 @@ fn is_migration(action: &GraphAction) -> bool {
 
 /// Whether an action is over only when its result is there.
 pub(super) fn is_awaited(action: &GraphAction) -> bool {
-    !action.attributes.get("CRM_meta_op_no_wait").is_some_and(super::options::is_true)
+    !action.attributes.get("CRM_meta_op_no_wait").is_some_and(crate::options::is_true)
 }
 
 /// Whether all there is to an action is to wait: for the fencer, or for a Pacemaker Remote node.

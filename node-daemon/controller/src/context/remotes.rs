@@ -1,47 +1,32 @@
-//! Pacemaker Remote nodes, guest nodes among them: machines without a cluster stack, on which a
-//! cluster node runs agents through a connection.
-//!
-//! The connection is a resource, `ocf:pacemaker:remote`, whose agent is a part of the executor.
-//! This module follows from its start and loss what the controller has to do: `connection` at the
-//! node that has it, `beginning` for what is begun through it, `news` at all others, and `state` for
-//! what the CIB and the attribute manager are told.
-
-mod beginning;
-mod connection;
-mod news;
-mod state;
+//! What a controller knows of the Pacemaker Remote nodes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_mailbox::{ExecutorPlace, NodeId, Now};
-
-pub(super) use state::removal_of_unheard_of;
-
-use super::Controller;
+use cluster_mailbox::{NodeId, Now};
 
 /// A Pacemaker Remote node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Remote {
+pub(crate) struct Remote {
     /// It was connected to and has neither been stopped nor fenced since.
-    up: bool,
+    pub up: bool,
     /// The cluster node that has the connection.
-    host: Option<NodeId>,
+    pub host: Option<NodeId>,
     /// Since when, in milliseconds of this node's clock.
-    connected: i64,
+    pub connected: i64,
     /// When the node that had the connection was lost.
-    orphaned: Option<Duration>,
+    pub orphaned: Option<Duration>,
     /// When its executor began, in milliseconds of this node's clock, if it tells.
-    began: Option<i64>,
+    pub began: Option<i64>,
     /// All have heard that it is up.
-    told: bool,
+    pub told: bool,
     /// It is not to be managed: a lost connection is no failure.
-    in_maintenance: bool,
+    pub in_maintenance: bool,
 }
 
 /// All Pacemaker Remote nodes that were ever connected to, by name, which is their id in the CIB.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Remotes(BTreeMap<String, Remote>);
+pub(crate) struct Remotes(BTreeMap<String, Remote>);
 
 impl Remotes {
     /// The cluster node that is connected to a Pacemaker Remote node.
@@ -59,6 +44,11 @@ impl Remotes {
         self.0.iter().filter_map(|(name, remote)| Some((name.as_str(), remote.host?)))
     }
 
+    /// Those that one cluster node is connected to.
+    pub fn connected_to(&self, host: NodeId) -> Vec<String> {
+        self.connected().filter(|(_, at)| *at == host).map(|(node, _)| node.to_owned()).collect()
+    }
+
     /// A cluster node is gone, and its connections with it.
     pub fn host_lost(&mut self, host: NodeId, elapsed: Duration) {
         for remote in self.0.values_mut().filter(|remote| remote.host == Some(host)) {
@@ -67,13 +57,13 @@ impl Remotes {
     }
 
     /// For how long the executor of a node that is up has been running, in milliseconds.
-    fn running(&self, node: &str, now: Now) -> Option<u64> {
+    pub fn running(&self, node: &str, now: Now) -> Option<u64> {
         self.0.get(node).filter(|remote| remote.up)?.began.map(|began| passed(began, now))
     }
 
     /// Whether the executor that has been running for so long may be another than the one that was known to be up.
     /// Clocks are off by a thousandth at most.
-    fn is_new(&self, node: &str, running_ms: Option<u64>, now: Now) -> bool {
+    pub fn is_new(&self, node: &str, running_ms: Option<u64>, now: Now) -> bool {
         let (Some(expected), Some(running)) = (self.running(node, now), running_ms) else {
             return false;
         };
@@ -81,11 +71,11 @@ impl Remotes {
     }
 
     /// For how long its host has been connected to a node, in milliseconds.
-    fn connected_for(&self, node: &str, now: Now) -> u64 {
+    pub fn connected_for(&self, node: &str, now: Now) -> u64 {
         self.0.get(node).map_or(0, |remote| passed(remote.connected, now))
     }
 
-    fn entry(&mut self, node: &str) -> &mut Remote {
+    pub fn entry(&mut self, node: &str) -> &mut Remote {
         self.0.entry(node.to_owned()).or_default()
     }
 }
@@ -98,7 +88,7 @@ const ROUNDED: u64 = 1100;
 const YOUNG: u64 = 3000;
 
 /// What was so many milliseconds ago, by this node's clock. That may be before this node began.
-fn ago(milliseconds: u64, now: Now) -> i64 {
+pub(crate) fn ago(milliseconds: u64, now: Now) -> i64 {
     let now = i64::try_from(now.elapsed.as_millis()).unwrap_or(i64::MAX);
     now - i64::try_from(milliseconds).unwrap_or(i64::MAX)
 }
@@ -106,14 +96,4 @@ fn ago(milliseconds: u64, now: Now) -> i64 {
 /// How many milliseconds have passed since.
 fn passed(since: i64, now: Now) -> u64 {
     u64::try_from(ago(0, now).saturating_sub(since)).unwrap_or(0)
-}
-
-impl Controller {
-    /// Whether this node can ask the executor of a place.
-    pub(super) fn reaches(&self, place: &ExecutorPlace) -> bool {
-        match place {
-            ExecutorPlace::Here => true,
-            ExecutorPlace::Remote(node) => self.remotes.host(node) == Some(self.me),
-        }
-    }
 }

@@ -4,22 +4,19 @@
 //! manager, since all other daemons wait for that process; here they do not.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use cluster_mailbox::{ControllerPeer, NodeId, Now, Outputs, Strain};
+use cluster_mailbox::{ControllerPeer, NodeId, Strain};
 
-use super::{Controller, Timer};
-
-/// How often a node looks how it does.
-const PERIOD: Duration = Duration::from_secs(30);
+use super::Peers;
+use crate::options::Options;
 
 /// Tells the load average of the last minute.
 pub type Meter = Box<dyn FnMut() -> f64 + Send>;
 
 /// What a controller knows of load.
 #[derive(Default)]
-pub(super) struct Load {
-    meter: Option<Meter>,
+pub(crate) struct Load {
+    pub meter: Option<Meter>,
     /// What all were told last.
     told: Option<(Strain, u32)>,
     /// What others told: how they do, and how much they do at most.
@@ -50,65 +47,54 @@ fn limit_under(strain: Strain, most: u32) -> u32 {
     left.max(1)
 }
 
-impl Controller {
-    /// The same, with a look at the machine's load.
-    #[must_use]
-    pub fn with_meter(mut self, meter: Meter) -> Controller {
-        self.load.meter = Some(meter);
-        self
-    }
-
-    /// Looks how this node does, and tells all when that has changed.
-    pub(super) fn measure_load(&mut self, now: Now, out: &mut Outputs) {
-        let Some(meter) = &mut self.load.meter else { return };
-        let strain = strain_of(meter(), cores(), self.options.load_threshold);
-        let report = (strain, self.own_job_limit());
-        if self.load.told != Some(report) {
-            if strain != Strain::None {
-                log::info!("controller: this machine's load is high: less will be done at once");
-            }
-            self.load.told = Some(report);
-            self.to_all(ControllerPeer::Load { strain, limit: report.1 }, out);
+impl Load {
+    /// Looks how this node does. Gives what all are to be told, if that has changed.
+    pub fn measure(&mut self, options: &Options) -> Option<ControllerPeer> {
+        let strain = strain_of(self.meter.as_mut()?(), cores(), options.load_threshold);
+        let report = (strain, own_job_limit(options));
+        if self.told.replace(report) == Some(report) {
+            return None;
         }
-        self.timers.arm(Timer::Load, now.elapsed + PERIOD);
-    }
-
-    pub(super) fn told_load(&mut self, from: NodeId, strain: Strain, limit: u32) {
-        self.load.reports.insert(from, (strain, limit));
-    }
-
-    /// Whoever comes anew into the group has heard of nothing.
-    pub(super) fn tell_load_again(&mut self, out: &mut Outputs) {
-        if let Some((strain, limit)) = self.load.told {
-            self.to_all(ControllerPeer::Load { strain, limit }, out);
+        if strain != Strain::None {
+            log::info!("controller: this machine's load is high: less will be done at once");
         }
+        self.last_report()
     }
 
-    fn own_job_limit(&self) -> u32 {
-        match self.options.node_action_limit {
-            0 => 2 * cores(),
-            limit => limit,
-        }
+    /// For whoever comes anew into the group.
+    pub fn last_report(&self) -> Option<ControllerPeer> {
+        self.told.map(|(strain, limit)| ControllerPeer::Load { strain, limit })
+    }
+
+    pub fn take_report(&mut self, from: NodeId, strain: Strain, limit: u32) {
+        self.reports.insert(from, (strain, limit));
     }
 
     /// How much each node does at once, by name; and the limit of those that have told nothing.
-    pub(super) fn job_limits(&self) -> (BTreeMap<String, u32>, u32) {
+    pub fn job_limits(&self, peers: &Peers, options: &Options) -> (BTreeMap<String, u32>, u32) {
         let limit = |(node, (strain, most)): (&NodeId, &(Strain, u32))| {
-            (self.peers.name(*node).to_owned(), limit_under(*strain, *most))
+            (peers.name(*node).to_owned(), limit_under(*strain, *most))
         };
-        (self.load.reports.iter().map(limit).collect(), self.own_job_limit())
+        (self.reports.iter().map(limit).collect(), own_job_limit(options))
     }
 
     /// How many steps of a transition may be under way when nodes are overloaded; 0 for no limit.
-    pub(super) fn batch_limit(&self, wanted: usize) -> usize {
-        let active = self.peers.active();
+    pub fn batch_limit(&self, peers: &Peers, wanted: usize) -> usize {
+        let active = peers.active();
         let overloaded = |node: &&NodeId| {
-            self.load.reports.get(node).is_some_and(|(strain, _)| *strain == Strain::High)
+            self.reports.get(node).is_some_and(|(strain, _)| *strain == Strain::High)
         };
         match active.iter().find(overloaded) {
             Some(_) if wanted == 0 || wanted > active.len() / 2 => (active.len() / 2).max(1),
             _ => wanted,
         }
+    }
+}
+
+fn own_job_limit(options: &Options) -> u32 {
+    match options.node_action_limit {
+        0 => 2 * cores(),
+        limit => limit,
     }
 }
 

@@ -7,19 +7,19 @@ use cib_model::Document;
 use cluster_mailbox::{Acceptance, AgentName, ExecutorPlace, NodeId};
 
 /// What marks history that is sent again with a confirmation of a join: failures in it were counted.
-pub(super) const RESENT: &str = "build_active_RAs";
+pub(crate) const RESENT: &str = "build_active_RAs";
 
 // Execution statuses of operations.
-pub(super) const DONE: i32 = 0;
-pub(super) const CANCELLED: i32 = 1;
-pub(super) const INVALID: i32 = 9;
+pub(crate) const DONE: i32 = 0;
+pub(crate) const CANCELLED: i32 = 1;
+pub(crate) const INVALID: i32 = 9;
 
 /// The attributes of a history entry.
-pub(super) type Entry = Vec<(String, String)>;
+pub(crate) type Entry = Vec<(String, String)>;
 
 /// What is known of one resource on this node.
 #[derive(Debug, Clone)]
-pub(super) struct Known {
+pub(crate) struct Known {
     pub agent: AgentName,
     /// Parameters with which it was last started or found running, for its stop.
     pub started_with: Option<BTreeMap<String, String>>,
@@ -94,23 +94,23 @@ fn get<'e>(entry: &'e Entry, name: &str) -> Option<&'e str> {
     entry.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
 }
 
-pub(super) fn id_of(entry: &Entry) -> Option<&str> {
+pub(crate) fn id_of(entry: &Entry) -> Option<&str> {
     get(entry, "id")
 }
 
 /// All resources that one executor knows.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Resources(BTreeMap<String, Known>);
+struct Place(BTreeMap<String, Known>);
 
 /// What runs on this node, and on the Pacemaker Remote nodes to which it is connected.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Places(BTreeMap<ExecutorPlace, Resources>);
+pub(crate) struct Places(BTreeMap<ExecutorPlace, Place>);
 
 impl Places {
     /// The resources known at this place; there may be none.
     pub fn of(&mut self, place: &ExecutorPlace) -> &mut BTreeMap<String, Known> {
         if !self.0.contains_key(place) {
-            self.0.insert(place.clone(), Resources::default());
+            self.0.insert(place.clone(), Place::default());
         }
         &mut self.0.get_mut(place).expect("just made").0
     }
@@ -181,7 +181,7 @@ impl Places {
 
     /// Whether operations are under way that are not repeated.
     pub fn is_busy(&self) -> bool {
-        self.0.values().any(Resources::is_busy)
+        self.0.values().any(Place::is_busy)
     }
 
     /// Whether services may run on this node. Connections and fencing devices are none.
@@ -197,7 +197,7 @@ impl Places {
     }
 }
 
-impl Resources {
+impl Place {
     fn node_state(&self, node: NodeId, name: &str) -> Document {
         let mut document = Document::new("node_state");
         let root = document.root_id();
@@ -247,7 +247,7 @@ fn set_agent(document: &mut Document, element: cib_model::ElementId, id: &str, a
 }
 
 /// History entries as a part of a status section.
-pub(super) fn history_document(
+pub(crate) fn history_document(
     node_id: &str,
     node: &str,
     resource: &str,

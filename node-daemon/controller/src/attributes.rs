@@ -1,0 +1,81 @@
+//! What a controller asks of the attribute manager.
+
+use cib_model::Document;
+use cluster_mailbox::{ActionRequest, AttributesRequest, Room};
+
+use crate::context::Context;
+
+/// Sets an attribute of a cluster node.
+pub fn set(cx: &mut Context, node: &str, name: &str, value: &str) {
+    tell(cx, &update(node, name, value));
+}
+
+/// Sets an attribute of a Pacemaker Remote node.
+pub fn set_remote(cx: &mut Context, node: &str, name: &str, value: &str) {
+    tell(cx, &[&update(node, name, value)[..], &[IS_REMOTE]].concat());
+}
+
+/// Sets several attributes of a node of any kind, so that they come to the CIB together.
+pub fn set_together(cx: &mut Context, node: &str, values: &[(&str, &str)]) {
+    let mut message = message(&[("task", "update")]);
+    let kind = cx.remotes.is_up(node).map(|_| IS_REMOTE);
+    for (name, value) in values {
+        let op = message.append_element(message.root_id(), "op");
+        for (key, text) in update(node, name, value).into_iter().chain(kind) {
+            message.set_attribute(op, key, text);
+        }
+    }
+    send(cx, message);
+}
+
+/// Has the attribute managers drop what the node has.
+pub fn drop_all(cx: &mut Context, node: &str) {
+    tell(cx, &[("task", "peer-remove"), ("attr_host", node), ("reap", "0")]);
+}
+
+/// Tells the attribute managers what kind of node it is: without that they do not know its id in the CIB.
+pub fn mark_remote(cx: &mut Context, node: &str) {
+    let nothing = ("attr_name", "probe_complete");
+    tell(cx, &[("task", "update"), nothing, ("attr_host", node), IS_REMOTE]);
+}
+
+/// Has all attributes written to the CIB again.
+pub fn write_anew(cx: &mut Context) {
+    tell(cx, &[("task", "refresh")]);
+}
+
+/// Drops the counts of failures that an action names.
+pub fn clear_failures(cx: &mut Context, action: &ActionRequest, resource: &str) {
+    let mut pairs = vec![
+        ("task", "clear-failure"),
+        ("attr_resource", resource),
+        ("attr_host", &action.on_node),
+    ];
+    let interval = format!("{}ms", action.meta("CRM_meta_clear_failure_interval").unwrap_or("0"));
+    if let Some(operation) = action.meta("CRM_meta_clear_failure_op") {
+        pairs.extend([("attr_clear_operation", operation), ("attr_clear_interval", &interval)]);
+    }
+    tell(cx, &pairs);
+}
+
+const IS_REMOTE: (&str, &str) = ("attr_is_remote", "1");
+
+fn update<'t>(node: &'t str, name: &'t str, value: &'t str) -> [(&'t str, &'t str); 4] {
+    [("task", "update"), ("attr_name", name), ("attr_value", value), ("attr_host", node)]
+}
+
+fn message(pairs: &[(&str, &str)]) -> Document {
+    let mut message = Document::new("attrd");
+    for (name, value) in pairs {
+        message.set_attribute(message.root_id(), name, value);
+    }
+    message
+}
+
+fn tell(cx: &mut Context, pairs: &[(&str, &str)]) {
+    send(cx, message(pairs));
+}
+
+fn send(cx: &mut Context, message: Document) {
+    cx.out.here(Room::Attributes, AttributesRequest { token: 0, message: message.into() });
+}

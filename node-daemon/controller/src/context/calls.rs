@@ -1,0 +1,114 @@
+//! Requests to the CIB manager that are not answered yet.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cluster_mailbox::{CibOperation, CibRequest, CibUpdate, NodeId, Operation, Room, Scope};
+
+use super::Context;
+
+/// The token of requests whose answer nobody waits for.
+const NO_ANSWER: u64 = 0;
+
+/// What an answer of the CIB manager is for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Call {
+    /// The cluster options, asked for again when they have changed.
+    Options,
+    /// How new our CIB is, for a request to join in this round.
+    Generation { dc: NodeId, round: u32 },
+    /// The CIB is the same everywhere.
+    Synchronised { round: u32, from: NodeId },
+    /// The nodes whose states the cluster's CIB has.
+    Known { round: u32 },
+    /// The nodes on which the last DC was still looking for services.
+    Unexplored,
+    /// A node's history is in the CIB.
+    Confirmed { node: NodeId, round: u32 },
+    /// The CIB to plan for; only the latest counts.
+    Plan { number: u64 },
+    /// A change that planning waits for.
+    Write { what: &'static str },
+    /// A node is recorded as fenced.
+    Fenced,
+    /// All nodes are told what is about to begin on a Pacemaker Remote node.
+    Begin(Box<Beginning>),
+}
+
+/// An operation that waits until all know of it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Beginning {
+    /// The DC that wants it.
+    pub from: NodeId,
+    /// The Pacemaker Remote node.
+    pub node: String,
+    pub operation: Operation,
+    /// The ring whose members are told.
+    pub ring: u64,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Calls {
+    last_token: u64,
+    open: BTreeMap<u64, Call>,
+    /// Those that a DC waits for before it plans.
+    awaited: BTreeSet<u64>,
+}
+
+impl Calls {
+    /// What the answer with this token is for.
+    pub fn answered(&mut self, token: u64) -> Option<Call> {
+        self.awaited.remove(&token);
+        self.open.remove(&token)
+    }
+
+    pub fn any_awaited(&self) -> bool {
+        !self.awaited.is_empty()
+    }
+
+    /// A new DC does not wait for what was asked before it led.
+    pub fn await_none(&mut self) {
+        self.awaited.clear();
+    }
+}
+
+impl Context {
+    pub fn token(&mut self) -> u64 {
+        self.calls.last_token += 1;
+        self.calls.last_token
+    }
+
+    /// Asks the CIB manager.
+    pub fn cib(&mut self, operation: CibOperation, call: Option<Call>) -> u64 {
+        let token = match call {
+            Some(call) => {
+                let token = self.token();
+                self.calls.open.insert(token, call);
+                token
+            }
+            None => NO_ANSWER,
+        };
+        let client = "controller".to_owned();
+        self.out.here(Room::Cib, CibRequest { token, operation, client, user: None });
+        token
+    }
+
+    /// Asks the CIB manager; while this controller leads, planning waits for the answer.
+    pub fn await_cib(&mut self, operation: CibOperation, call: Call) {
+        let token = self.cib(operation, Some(call));
+        self.calls.awaited.insert(token);
+    }
+
+    /// Changes the CIB; while this controller leads, planning waits for it.
+    pub fn write(&mut self, updates: Vec<CibUpdate>, call: Call) {
+        self.await_cib(CibOperation::Transaction(updates), call);
+    }
+
+    pub fn change_history(&mut self, update: CibUpdate) {
+        self.cib(CibOperation::Update { update, dry_run: false }, None);
+    }
+
+    pub fn ask_options(&mut self) {
+        let scope = Scope::Section("configuration".to_owned());
+        self.cib(CibOperation::Query { scope, children: true }, Some(Call::Options));
+    }
+}

@@ -1,0 +1,166 @@
+//! What a controller knows in every role, and how it speaks to the other subsystems.
+
+mod calls;
+mod load;
+mod peers;
+mod remotes;
+
+use std::collections::BTreeMap;
+
+use cluster_mailbox::mutation::{Mutation, planted};
+use cluster_mailbox::{
+    Body, ControllerPeer, ExecutorPlace, ExecutorRequest, Membership, NodeId, Now, Outputs,
+    RemoteOrder, RemoteRequest, Room,
+};
+use policy_engine::transition::FEATURE_SET;
+
+use crate::options::Options;
+use crate::state::State;
+
+pub(crate) use calls::{Beginning, Call};
+pub use load::Meter;
+pub use peers::{Expected, Peer, Peers, Phase};
+pub(crate) use remotes::ago;
+
+use calls::Calls;
+use load::Load;
+use remotes::Remotes;
+
+/// Given to a role with each input.
+pub(crate) struct Context {
+    /// When the input at hand came.
+    pub now: Now,
+    /// What the input at hand has led to so far.
+    pub out: Outputs,
+    pub me: NodeId,
+    pub name: String,
+    /// Tells our transitions from others'.
+    pub uuid: String,
+    pub has_watchdog: bool,
+    /// What this release of the cluster's software can do.
+    pub feature_set: String,
+    /// What the command lines on this node understand; the cluster claims no more.
+    pub understood: String,
+    /// As messaging has it.
+    pub cluster_name: Option<String>,
+    /// Seconds east of UTC.
+    pub utc_offset: i32,
+    pub options: Options,
+    pub membership: Option<Membership>,
+    pub ever_quorate: bool,
+    pub peers: Peers,
+    pub remotes: Remotes,
+    pub load: Load,
+    /// The only node whose orders are taken.
+    pub dc: Option<NodeId>,
+    /// The last round of joins that this node began; no later term as DC uses a number again.
+    pub round: u32,
+    pub shutting_down: bool,
+    /// Failed attempts since the last success, by target.
+    pub fence_failures: BTreeMap<String, u32>,
+    pub calls: Calls,
+}
+
+impl Context {
+    pub fn new(me: NodeId, name: &str, seed: u64) -> Context {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let hex = |digits: usize, random: &mut fastrand::Rng| -> String {
+            (0..digits).map(|_| char::from_digit(random.u32(0..16), 16).unwrap_or('0')).collect()
+        };
+        let uuid = [8, 4, 4, 4, 12].map(|digits| hex(digits, &mut random)).join("-");
+        let mut peers = Peers::default();
+        name.clone_into(&mut peers.entry(me).name);
+        Context {
+            now: Now::default(),
+            out: Outputs::default(),
+            me,
+            name: name.to_owned(),
+            uuid,
+            has_watchdog: false,
+            feature_set: FEATURE_SET.to_owned(),
+            understood: FEATURE_SET.to_owned(),
+            cluster_name: None,
+            utc_offset: 0,
+            options: Options::default(),
+            membership: None,
+            ever_quorate: false,
+            peers,
+            remotes: Remotes::default(),
+            load: Load::default(),
+            dc: None,
+            round: 0,
+            shutting_down: false,
+            fence_failures: BTreeMap::new(),
+            calls: Calls::default(),
+        }
+    }
+
+    pub fn is_quorate(&self) -> bool {
+        let settled = self.is_ring_settled();
+        self.membership.as_ref().is_some_and(|membership| membership.quorate && settled)
+    }
+
+    pub fn is_ring_settled(&self) -> bool {
+        let early = planted(Mutation::ActBeforeVerdict);
+        self.membership.as_ref().is_some_and(|membership| membership.settled || early)
+    }
+
+    /// Sequence number of the last ring with a verdict.
+    pub fn ring(&self) -> u64 {
+        self.membership.as_ref().map_or(0, |membership| membership.sequence)
+    }
+
+    pub fn tell_all(&mut self, message: ControllerPeer) {
+        self.out.all(Room::Controller, Body::from(Box::new(message)));
+    }
+
+    pub fn tell_node(&mut self, node: NodeId, message: ControllerPeer) {
+        self.out.node(node, Room::Controller, Body::from(Box::new(message)));
+    }
+
+    /// The name of the node whose executor is meant.
+    pub fn name_at<'n>(&'n self, place: &'n ExecutorPlace) -> &'n str {
+        match place {
+            ExecutorPlace::Here => &self.name,
+            ExecutorPlace::Remote(node) => node,
+        }
+    }
+
+    /// Whose executor a node's name means.
+    pub fn place_of(&self, node: &str) -> ExecutorPlace {
+        if node.is_empty() || node.eq_ignore_ascii_case(&self.name) {
+            ExecutorPlace::Here
+        } else {
+            ExecutorPlace::Remote(node.to_owned())
+        }
+    }
+
+    /// Whether this node can ask the executor of a place.
+    pub fn reaches(&self, place: &ExecutorPlace) -> bool {
+        match place {
+            ExecutorPlace::Here => true,
+            ExecutorPlace::Remote(node) => self.remotes.host(node) == Some(self.me),
+        }
+    }
+
+    pub fn ask_executor(&mut self, place: &ExecutorPlace, request: ExecutorRequest) {
+        match place {
+            ExecutorPlace::Here => self.out.here(Room::Executor, request),
+            ExecutorPlace::Remote(node) => {
+                let (node, order) = (node.clone(), RemoteOrder::Executor(request));
+                self.out.here(Room::Executor, RemoteRequest { node, order });
+            }
+        }
+    }
+
+    /// Logs a change of state. A node that wants to leave says so again whenever it comes to rest under a DC.
+    pub fn state_changed(&mut self, before: State, after: State) {
+        if before == after {
+            return;
+        }
+        log::info!("controller: State transition {before} -> {after}");
+        if self.shutting_down && matches!(after, State::NotDc | State::Idle) {
+            self.tell_all(ControllerPeer::ShutdownRequest);
+        }
+    }
+}

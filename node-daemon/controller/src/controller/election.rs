@@ -1,0 +1,185 @@
+//! Who leads: elections, and offers of a DC.
+
+use cluster_mailbox::mutation::{Mutation, planted};
+use cluster_mailbox::{ControllerPeer, ElectionBallot, Ending, NodeId, Services};
+use quorum::election::{Input, Output};
+
+use super::Controller;
+use crate::joiner::compatible;
+use crate::leader::Leader;
+use crate::resources::Confirmation;
+use crate::role::{Pending, Role};
+use crate::state::State;
+
+impl Controller {
+    fn tell_election(&mut self, input: Input) {
+        if let Err(error) = self.election.handle(self.cx.now.elapsed, self.cx.now.cpu, input) {
+            log::debug!("controller: {error}");
+        }
+    }
+
+    /// Tells the election who came and went.
+    pub(super) fn elect_among(&mut self, changed: &[(NodeId, bool)]) {
+        for (node, online) in changed {
+            let input = if *online {
+                Input::Joined((*node).into())
+            } else {
+                Input::Left { node: (*node).into(), was_controller: self.cx.dc == Some(*node) }
+            };
+            self.tell_election(input);
+        }
+    }
+
+    pub(super) fn start_election(&mut self) {
+        if !self.role.takes_part() {
+            return;
+        }
+        self.cx.dc = None;
+        match &mut self.role {
+            Role::Leader(leader) => leader.contest(&mut self.cx),
+            _ => self.take_role(Role::Candidate),
+        }
+        self.tell_election(Input::Start);
+        self.drain_election();
+    }
+
+    pub(super) fn ballot(&mut self, from: NodeId, ballot: &ElectionBallot) {
+        let ballot = match ballot.read() {
+            Ok(ballot) => ballot,
+            Err(error) => return log::warn!("controller: from node {from}: {error}"),
+        };
+        let eligible = self.role.takes_part();
+        self.tell_election(Input::Eligible(eligible));
+        self.tell_election(Input::Ballot { from: from.into(), ballot });
+        self.check_election();
+    }
+
+    /// Sees whether the election is won by the votes that are in.
+    pub(super) fn check_election(&mut self) {
+        if self.state() == State::Election {
+            self.tell_election(Input::Check);
+        }
+        self.drain_election();
+    }
+
+    pub(super) fn election_timeout(&mut self) {
+        if self.election.poll_timeout().is_some_and(|at| at <= self.cx.now.elapsed) {
+            self.tell_election(Input::Timeout);
+            self.drain_election();
+            self.proceed();
+        }
+    }
+
+    fn drain_election(&mut self) {
+        while let Some(output) = self.election.poll_output() {
+            match output {
+                Output::Broadcast(ballot) => {
+                    self.cx.tell_all(ControllerPeer::Ballot(ElectionBallot::new(&ballot)));
+                }
+                Output::Send { to, ballot } => {
+                    let ballot = ControllerPeer::Ballot(ElectionBallot::new(&ballot));
+                    self.cx.tell_node(to.into(), ballot);
+                }
+                Output::Restart => self.start_election(),
+                Output::Lost => self.election_lost(),
+                Output::Won => self.take_over(),
+                Output::Storm => log::warn!("controller: an unusual number of elections"),
+            }
+        }
+    }
+
+    fn election_lost(&mut self) {
+        self.cx.dc = None;
+        if self.role.takes_part() {
+            self.take_role(Role::Pending(Pending::new(&self.cx)));
+        }
+    }
+
+    fn take_over(&mut self) {
+        if self.state() == State::Election {
+            let fenced = std::mem::take(&mut self.fenced_to_record);
+            // Not by `take_role`: a DC that is elected again releases nothing.
+            self.role = Role::Leader(Box::new(Leader::take_over(&mut self.cx, fenced)));
+        }
+    }
+
+    /// Calls an election before `dc-deadtime` is over, if waiting is of no use.
+    pub(super) fn consider_election(&mut self) {
+        if matches!(&self.role, Role::Pending(pending) if pending.may_elect_at_once(&self.cx)) {
+            log::info!("controller: all nodes are here and none of them leads");
+            self.start_election();
+        }
+    }
+
+    /// Tells all whom this controller follows.
+    pub(super) fn greet(&mut self) {
+        let dc = if self.leads() { Some(self.cx.me) } else { self.cx.dc };
+        let pending = matches!(self.role, Role::Pending(_) | Role::Candidate);
+        let services = match self.resources.may_serve() {
+            false => Services::None,
+            true if self.gives_up => Services::Abandoned,
+            true => Services::Running,
+        };
+        self.cx.tell_all(ControllerPeer::Hello { dc, pending, services });
+    }
+
+    pub(super) fn greeted(&mut self, from: NodeId, dc: Option<NodeId>, pending: bool) {
+        self.cx.peers.entry(from).hello = Some((dc, pending));
+        if self.leads() && from != self.cx.me {
+            if dc == Some(from) && !planted(Mutation::IgnoreOtherDc) {
+                log::warn!("controller: another DC: {}", self.cx.peers.name(from));
+                return self.start_election();
+            }
+            if pending {
+                self.as_leader(|leader, cx| leader.announced(cx, from));
+            }
+        }
+        self.consider_election();
+    }
+
+    /// A DC offers to let this node in.
+    pub(super) fn offered(&mut self, from: NodeId, round: u32, leaving: bool, feature_set: &str) {
+        if !self.role.takes_part() {
+            return;
+        }
+        if self.leads() && from != self.cx.me && planted(Mutation::IgnoreOtherDc) {
+            return;
+        }
+        if self.leads() && from != self.cx.me {
+            log::warn!("controller: another DC: {}", self.cx.peers.name(from));
+            return self.start_election();
+        }
+        if !compatible(feature_set, &self.cx.feature_set) {
+            log::error!(
+                "controller: the cluster's feature set {feature_set} is not ours ({})",
+                self.cx.feature_set
+            );
+            return self.cx.out.end(Ending::Fatal);
+        }
+        if !self.cx.peers.is_active(from) {
+            return;
+        }
+        if !self.leads() {
+            self.take_role(Role::Pending(Pending::new(&self.cx)));
+        }
+        if let Some(joiner) = self.role.joiner() {
+            joiner.accept(&mut self.cx, from, round, leaving);
+        }
+    }
+
+    /// The executor has accepted all that was ordered before this node was let in: it can tell what it has.
+    pub(super) fn confirm_join(&mut self, round: u32) {
+        let Some(dc) = self.role.joiner().and_then(|joiner| joiner.echoed(&self.cx, round)) else {
+            return;
+        };
+        let confirmation = self.resources.confirm(&self.cx);
+        if let Role::Leader(leader) = &mut self.role {
+            // A message to itself could be overtaken by a result, which would then be written over.
+            return leader.confirmed(&mut self.cx, dc, round, confirmation);
+        }
+        let Confirmation { state, remote, connected } = confirmation;
+        self.cx.tell_node(dc, ControllerPeer::JoinConfirm { round, state, remote, connected });
+        self.fenced_to_record.clear();
+        self.take_role(Role::Follower);
+    }
+}

@@ -1,0 +1,197 @@
+//! Which part takes which envelope.
+
+use cib_model::{DateTime, Document};
+use cluster_mailbox::{
+    ActionRequest, Address, AttributesAnswer, Body, CibAnswer, ControllerPeer, ControllerRequest,
+    Ending, Envelope, ExecutorEvent, ExecutorPlace, NodeId, RemoteState, Room, Services,
+};
+
+use super::Controller;
+use crate::context::Call;
+use crate::options::Options;
+use crate::remote::Presence;
+use crate::resources::Confirmation;
+use crate::role::Role;
+use crate::task::Task;
+use crate::{alerts, joiner, leader, remote, requests};
+
+impl Controller {
+    pub(super) fn input(&mut self, Envelope { from, body, .. }: Envelope) {
+        match body {
+            Body::ControllerPeer(message) => self.peer_message(from.node, *message),
+            Body::CibChanged(changed) => {
+                if changed.touches_options() {
+                    self.cx.ask_options();
+                }
+                self.as_leader(|leader, cx| leader.cib_changed(cx, &changed));
+            }
+            Body::CibAnswer(answer) => self.cib_answer(answer),
+            Body::ExecutorEvent(ExecutorEvent::Echo(round)) => self.confirm_join(round),
+            Body::ExecutorEvent(event) => self.executor_event(event),
+            Body::RemoteEvent(event) => self.resources.remote_event(&mut self.cx, event),
+            Body::ScheduleAnswer(answer) => {
+                self.as_leader(|leader, cx| leader.scheduled(cx, answer))
+            }
+            Body::FenceAnswer(answer) => {
+                self.as_leader(|leader, cx| leader.fence_answer(cx, answer))
+            }
+            Body::FencerNotice(notice) => self.fencing_notice(&notice),
+            Body::Membership(membership) => self.ring_changed(membership),
+            Body::GroupView(view) => self.group_changed(view),
+            Body::ControllerRequest(request) => self.client_request(from, request),
+            Body::ControllerAnswer(answer) => self.clients.answered_elsewhere(&mut self.cx, answer),
+            Body::AttributesAnswer(AttributesAnswer::Written(values)) => {
+                alerts::attributes(&mut self.cx, &values)
+            }
+            Body::AttributesAnswer(answer) => {
+                self.as_leader(|leader, cx| leader.attributes_told(cx, answer))
+            }
+            Body::Stop => self.shut_down(),
+            other => log::warn!("controller: unexpected {other:?}"),
+        }
+    }
+
+    fn peer_message(&mut self, from: NodeId, message: ControllerPeer) {
+        match message {
+            ControllerPeer::Hello { dc, pending, services } => {
+                self.cx.peers.entry(from).serves(services);
+                if services == Services::None {
+                    self.serving.remove(&from);
+                } else {
+                    self.serving.insert(from);
+                }
+                self.greeted(from, dc, pending);
+            }
+            ControllerPeer::Ballot(ballot) => self.ballot(from, &ballot),
+            ControllerPeer::JoinAnnounce => self.as_leader(|leader, cx| leader.announced(cx, from)),
+            ControllerPeer::JoinOffer { round, leaving, feature_set } => {
+                self.offered(from, round, leaving, &feature_set);
+            }
+            ControllerPeer::JoinRequest { round, feature_set, generation } => {
+                self.as_leader(|leader, cx| {
+                    leader.requested(cx, from, round, &feature_set, generation)
+                });
+            }
+            ControllerPeer::JoinResult { round, accepted, leaving } => {
+                if let Some(joiner) = self.role.joiner() {
+                    joiner.join_result(&mut self.cx, from, round, accepted, leaving);
+                }
+            }
+            ControllerPeer::JoinConfirm { round, state, remote, connected } => {
+                let confirmation = Confirmation { state, remote, connected };
+                self.as_leader(|leader, cx| leader.confirmed(cx, from, round, confirmation));
+            }
+            ControllerPeer::Invoke(action) => self.invoked(from, action),
+            ControllerPeer::Acknowledge(record) => {
+                self.as_leader(|leader, cx| leader.acknowledged(cx, &record))
+            }
+            ControllerPeer::ShutdownRequest => self.shutdown_requested(from),
+            ControllerPeer::DoShutdown => self.told_to_stop(from),
+            ControllerPeer::RemoteState { node, state } => {
+                self.remote_told(from, &node, state);
+            }
+            ControllerPeer::RemoteMaintenance(nodes) => {
+                for (node, in_maintenance) in nodes {
+                    self.cx.remotes.entry(&node).in_maintenance = in_maintenance;
+                }
+            }
+            ControllerPeer::Request(request) => {
+                let from = Address { node: from, room: Room::Controller };
+                self.client_request(from, *request);
+            }
+            ControllerPeer::Forget { id, name } => {
+                requests::forget_node(&mut self.cx, id, name.as_deref())
+            }
+            ControllerPeer::Load { strain, limit } => self.cx.load.take_report(from, strain, limit),
+        }
+    }
+
+    fn invoked(&mut self, from: NodeId, action: ActionRequest) {
+        let starts = self.cx.dc == Some(from) && Task::named(&action.operation) == Task::Start;
+        if starts && self.cx.shutting_down {
+            self.as_leader(|leader, cx| leader.await_own_wish(cx));
+        }
+        self.resources.invoked(&mut self.cx, from, action, self.role.state());
+    }
+
+    fn remote_told(&mut self, from: NodeId, node: &str, state: RemoteState) {
+        let Some(presence) = remote::told(&mut self.cx, from, node, state) else { return };
+        self.as_leader(|leader, cx| match presence {
+            Presence::Came => leader.restart_transition(cx, "Pacemaker Remote node integrated"),
+            Presence::Lost => leader.remote_lost(cx, node),
+        });
+    }
+
+    fn executor_event(&mut self, event: ExecutorEvent) {
+        let recalled = matches!(event, ExecutorEvent::Recalled { .. });
+        self.resources.executor_event(&mut self.cx, &ExecutorPlace::Here, event);
+        if recalled && let Role::Starting(starting) = &mut self.role {
+            starting.recalled = true;
+            self.begin();
+        }
+    }
+
+    fn client_request(&mut self, from: Address, request: ControllerRequest) {
+        if matches!(request, ControllerRequest::Shutdown) {
+            return self.shut_down();
+        }
+        self.clients.request(&mut self.cx, &mut self.resources, self.role.state(), from, request);
+    }
+
+    fn cib_answer(&mut self, answer: CibAnswer) {
+        let Some(call) = self.cx.calls.answered(answer.token) else { return };
+        match (call, answer.result) {
+            (Call::Options, Ok(Some(document))) => self.configure(&document),
+            (Call::Options, other) => {
+                log::error!("controller: no configuration: {other:?}");
+                if let Role::Starting(starting) = &mut self.role {
+                    starting.options_refused(&self.cx);
+                }
+            }
+            (Call::Generation { dc, round }, Ok(Some(root))) => {
+                joiner::send_join_request(&mut self.cx, dc, round, &root)
+            }
+            (Call::Generation { .. }, _) => {}
+            (Call::Synchronised { round, from }, result) => {
+                self.as_leader(|leader, cx| leader.synchronised(cx, round, from, result.err()));
+            }
+            (Call::Known { round }, result) => {
+                let states = result.ok().flatten();
+                self.as_leader(|_, cx| leader::known(cx, round, states.as_deref()));
+            }
+            (Call::Unexplored, result) => {
+                let states = result.ok().flatten();
+                leader::unexplored(&mut self.cx, states.as_deref());
+            }
+            (Call::Confirmed { node, round }, result) => {
+                self.as_leader(|leader, cx| leader.confirm_written(cx, node, round, result.err()));
+            }
+            (Call::Plan { number }, Ok(Some(cib))) => {
+                self.as_leader(|leader, cx| leader.plan(cx, number, cib.into_document()));
+            }
+            (Call::Plan { .. }, _) => {}
+            (Call::Write { what }, Err(error)) => log::error!("controller: {what}: {error}"),
+            (Call::Fenced, Err(error)) => {
+                log::error!("controller: a fenced node could not be recorded: {error}");
+                self.cx.out.end(Ending::Failed);
+            }
+            (Call::Write { .. } | Call::Fenced, Ok(_)) => {}
+            (Call::Begin(beginning), result) => {
+                let state = self.state();
+                self.resources.told_of_beginning(&mut self.cx, *beginning, result.is_ok(), state);
+            }
+        }
+    }
+
+    fn configure(&mut self, configuration: &Document) {
+        let date = DateTime::from_epoch(self.cx.now.epoch(), self.cx.utc_offset);
+        self.cx.options = Options::read(configuration, date);
+        // A later change of the options does not take this back while the controller runs.
+        self.panics_without_quorum |= self.cx.has_watchdog && self.cx.options.panic_without_quorum;
+        if let Role::Starting(starting) = &mut self.role {
+            starting.configured = true;
+            self.begin();
+        }
+        self.as_leader(|_, cx| leader::write_leader_options(cx));
+    }
+}

@@ -1,0 +1,169 @@
+//! Who is in the ring and in the group of controllers, and what their coming and going means.
+
+use std::time::Duration;
+
+use cluster_mailbox::{
+    Ending, FenceRequest, FenceVerb, FencerNotice, FencingTask, GroupView, Membership, NodeId, Room,
+};
+
+use super::{Controller, Timer};
+use crate::context::{Expected, Phase};
+use crate::role::Role;
+use crate::state::State;
+use crate::{alerts, remote, status};
+
+/// How long after a node has come the fencers exchange their histories.
+const ACQUAINTED: Duration = Duration::from_secs(5);
+
+impl Controller {
+    pub(super) fn ring_changed(&mut self, membership: Membership) {
+        let changed = self.cx.peers.take_membership(&membership, self.cx.now.epoch());
+        let was_settled = self.cx.is_ring_settled();
+        self.cx.membership = Some(membership);
+        for (node, member) in changed {
+            alerts::node(&mut self.cx, node, member);
+            self.await_controller(node);
+            if member {
+                self.as_leader(|_, cx| status::write_node_state(cx, node));
+            } else {
+                self.node_lost(node);
+            }
+        }
+        if self.cx.is_ring_settled() {
+            if self.cx.is_quorate() {
+                self.cx.ever_quorate = true;
+            } else if self.cx.ever_quorate && self.panics_without_quorum {
+                log::error!("controller: quorum is lost; this machine is to be taken down");
+                return self.cx.out.end(Ending::Panic);
+            }
+            self.as_leader(|leader, cx| {
+                leader.tell_quorum(cx);
+                leader.let_in_waiting(cx);
+            });
+            self.begin();
+            if !was_settled {
+                self.consider_election();
+            }
+        }
+    }
+
+    pub(super) fn group_changed(&mut self, view: GroupView) {
+        let here = view.members.contains(&self.cx.me);
+        let was_here = self.cx.peers.get(self.cx.me).is_some_and(|me| me.online);
+        if was_here && !here && !self.role.has_left() {
+            log::error!("controller: no longer in the group");
+            return self.cx.out.end(Ending::Failed);
+        }
+        let changed = self.cx.peers.take_group(&view.members, self.cx.now.epoch());
+        self.elect_among(&changed);
+        for (node, online) in &changed {
+            self.await_controller(*node);
+            if *online {
+                self.as_leader(|_, cx| status::write_node_state(cx, *node));
+            } else {
+                self.node_lost(*node);
+            }
+        }
+        self.begin();
+        if changed.iter().any(|(_, online)| *online) && self.state() != State::Starting {
+            remote::tell_connections(&mut self.cx);
+            self.greet();
+            if let Some(report) = self.cx.load.last_report() {
+                self.cx.tell_all(report);
+            }
+            if self.leads() || self.cx.dc.is_none() {
+                self.timers.arm(Timer::FencingHistory, self.cx.now.elapsed + ACQUAINTED);
+            }
+        }
+        if self.state() == State::Election && changed.iter().any(|(_, online)| *online) {
+            // Whoever came has not heard the vote, and its word is needed.
+            self.start_election();
+        }
+        self.check_election();
+        self.consider_election();
+    }
+
+    /// A node's controller, or the node itself, is gone.
+    fn node_lost(&mut self, node: NodeId) {
+        if node == self.cx.me {
+            return;
+        }
+        let peer = self.cx.peers.entry(node);
+        peer.phase = Phase::None;
+        let wished = matches!(peer.expected, Some(Expected::Leaving | Expected::Down));
+        if matches!(self.role, Role::Pending(_)) && wished && self.serving.contains(&node) {
+            // Not let in yet, this node has no CIB that tells whether the services there were stopped.
+            peer.expected = Some(Expected::Member);
+        }
+        self.cx.remotes.host_lost(node, self.cx.now.elapsed);
+        if self.cx.dc == Some(node) {
+            self.cx.dc = None;
+            self.start_election();
+        }
+        self.as_leader(|leader, cx| leader.member_lost(cx, node));
+    }
+
+    /// A member without a controller is fenced after a time, if it is configured so.
+    fn await_controller(&mut self, node: NodeId) {
+        let timeout = self.cx.options.node_pending_timeout;
+        let waits = self.cx.peers.get(node).is_some_and(|peer| peer.member && !peer.online);
+        if waits && !timeout.is_zero() {
+            self.timers.arm(Timer::NodePending(node), self.cx.now.elapsed + timeout);
+        } else {
+            self.timers.cancel(&Timer::NodePending(node));
+        }
+    }
+
+    /// Has all fencers tell each other what was fenced.
+    pub(super) fn share_fencing_history(&mut self) {
+        let (client, task) = ("controller".to_owned(), FencingTask::SynchroniseHistory);
+        self.cx.out.here(Room::Fencer, FenceRequest { token: 0, client, task });
+    }
+
+    /// Takes news of fencing, which the controllers of all nodes get.
+    pub(super) fn fencing_notice(&mut self, notice: &FencerNotice) {
+        alerts::fencing(&mut self.cx, notice);
+        if FenceVerb::from_name(&notice.action) == Some(FenceVerb::On) {
+            return;
+        }
+        let target = self.cx.peers.by_name(&notice.target);
+        log::info!(
+            "controller: {} was{} terminated ({}) by {} on behalf of {}",
+            notice.target,
+            if notice.result.ok { "" } else { " not" },
+            notice.action,
+            notice.delegate.as_deref().unwrap_or("the cluster"),
+            notice.client,
+        );
+        if notice.result.ok && target == Some(self.cx.me) {
+            log::error!("controller: this node was allegedly just fenced");
+            return self.cx.out.end(if self.cx.options.panic_when_fenced {
+                Ending::Panic
+            } else {
+                Ending::Fatal
+            });
+        }
+        if notice.result.ok {
+            remote::drop_fenced(&mut self.cx, &notice.target);
+        }
+        match &mut self.role {
+            Role::Leader(leader) => leader.fencing_notice(&mut self.cx, notice),
+            _ => self.note_fencing(notice, target),
+        }
+    }
+
+    /// Whoever does not lead remembers, to know it if the lead falls to it.
+    fn note_fencing(&mut self, notice: &FencerNotice, target: Option<NodeId>) {
+        if !notice.result.ok {
+            *self.cx.fence_failures.entry(notice.target.clone()).or_default() += 1;
+            return;
+        }
+        self.cx.fence_failures.remove(&notice.target);
+        if let Some(node) = target {
+            self.cx.peers.entry(node).expected = Some(Expected::Down);
+            if self.cx.dc.is_none() || self.cx.dc == Some(node) {
+                self.fenced_to_record.insert(notice.target.clone());
+            }
+        }
+    }
+}

@@ -1,0 +1,286 @@
+//! The controller as a whole: it hands each input to the part that it is for, and changes the role.
+
+mod election;
+mod inputs;
+mod leaving;
+mod members;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use ::fencing::clock::Timers;
+use cluster_mailbox::{
+    CibOperation, ControllerPeer, Ending, Envelope, ExecutorRequest, Interest, NodeId, Now,
+    Outputs, Room, Subsystem, candidate,
+};
+use quorum::election::{Candidate, Election, FeatureSetError};
+
+use crate::context::{Context, Meter, Peers, Phase};
+use crate::leader::{Leader, Next};
+use crate::options::Options;
+use crate::requests::Clients;
+use crate::resources::Resources;
+use crate::role::{Pending, Role, Starting};
+use crate::state::State;
+
+/// How often a node looks at its load.
+const LOAD_PERIOD: Duration = Duration::from_secs(30);
+
+/// The timers that outlast a change of role.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Timer {
+    /// A node that has come does not know what was fenced before.
+    FencingHistory,
+    /// An orderly shutdown takes too long.
+    Escalation,
+    /// A member without a controller.
+    NodePending(NodeId),
+    Load,
+}
+
+/// The controller of one node. See the [crate](crate).
+pub struct Controller {
+    cx: Context,
+    role: Role,
+    election: Election,
+    resources: Resources,
+    clients: Clients,
+    timers: Timers<Timer>,
+    panics_without_quorum: bool,
+    /// It leaves without having been led out.
+    gives_up: bool,
+    /// Nodes whose last word was that services run there.
+    serving: BTreeSet<NodeId>,
+    /// Nodes fenced while nobody led, to be recorded by whoever leads next.
+    fenced_to_record: BTreeSet<String>,
+}
+
+impl Controller {
+    /// The controller of a node. `seed` must differ between starts.
+    pub fn new(me: NodeId, name: &str, seed: u64) -> Controller {
+        Controller {
+            cx: Context::new(me, name, seed),
+            role: Role::Starting(Starting::default()),
+            election: Election::new(candidate(me, name, Options::default().election_timeout)),
+            resources: Resources::default(),
+            clients: Clients::default(),
+            timers: Timers::default(),
+            panics_without_quorum: false,
+            gives_up: false,
+            serving: BTreeSet::new(),
+            fenced_to_record: BTreeSet::new(),
+        }
+    }
+
+    /// The same, on a node whose watchdog is fed.
+    #[must_use]
+    pub fn with_watchdog(mut self, there: bool) -> Controller {
+        self.cx.has_watchdog = there;
+        self
+    }
+
+    /// The same of another release, as there are while a cluster is upgraded node by node.
+    ///
+    /// # Errors
+    /// When it is no feature set.
+    pub fn of_release(mut self, feature_set: &str) -> Result<Controller, FeatureSetError> {
+        let own = candidate(self.cx.me, &self.cx.name, Options::default().election_timeout);
+        let version = feature_set.parse()?;
+        self.election = Election::new(Candidate { version, ..own });
+        feature_set.clone_into(&mut self.cx.feature_set);
+        Ok(self)
+    }
+
+    /// The same on a node with command lines of this feature set.
+    #[must_use]
+    pub fn with_clients_of(mut self, feature_set: &str) -> Controller {
+        feature_set.clone_into(&mut self.cx.understood);
+        self
+    }
+
+    /// The same in a cluster of this name.
+    #[must_use]
+    pub fn with_cluster_name(mut self, name: Option<String>) -> Controller {
+        self.cx.cluster_name = name;
+        self
+    }
+
+    /// The same with a time zone, in seconds east of UTC, for the times that alerts tell and for rules about
+    /// the calendar.
+    #[must_use]
+    pub fn with_utc_offset(mut self, seconds: i32) -> Controller {
+        self.cx.utc_offset = seconds;
+        self
+    }
+
+    /// The same, with a look at the machine's load.
+    #[must_use]
+    pub fn with_meter(mut self, meter: Meter) -> Controller {
+        self.cx.load.meter = Some(meter);
+        self
+    }
+
+    /// The state as tools show it.
+    pub fn state(&self) -> State {
+        self.role.state()
+    }
+
+    /// The DC it follows.
+    pub fn dc(&self) -> Option<NodeId> {
+        self.cx.dc
+    }
+
+    /// Whether this node is the DC.
+    pub fn leads(&self) -> bool {
+        matches!(self.role, Role::Leader(_))
+    }
+
+    /// Whether it has nothing to do and waits for nothing.
+    pub fn is_settled(&self) -> bool {
+        match &self.role {
+            Role::Follower => true,
+            Role::Leader(leader) => leader.is_settled(&self.cx),
+            _ => false,
+        }
+    }
+
+    /// Whether every active node is in.
+    pub fn all_in(&self) -> bool {
+        self.state() >= State::PolicyEngine
+            && self
+                .cx
+                .peers
+                .iter()
+                .all(|(_, peer)| !peer.is_active() || peer.phase == Phase::Confirmed)
+    }
+
+    /// What it knows of the nodes.
+    pub fn peers(&self) -> &Peers {
+        &self.cx.peers
+    }
+
+    fn take_role(&mut self, role: Role) {
+        let before = self.state();
+        if let Role::Leader(leader) = std::mem::replace(&mut self.role, role) {
+            leader.release(&mut self.cx);
+        }
+        self.cx.state_changed(before, self.role.state());
+    }
+
+    /// Does something if this node is the DC.
+    fn as_leader(&mut self, act: impl FnOnce(&mut Leader, &mut Context)) {
+        if let Role::Leader(leader) = &mut self.role {
+            act(leader, &mut self.cx);
+        }
+    }
+
+    /// Leaves the first role once all it waits for is there.
+    fn begin(&mut self) {
+        if matches!(&self.role, Role::Starting(starting) if starting.is_ready(&self.cx)) {
+            self.take_role(Role::Pending(Pending::new(&self.cx)));
+            self.greet();
+            self.cx.tell_all(ControllerPeer::JoinAnnounce);
+            self.measure_load();
+        }
+    }
+
+    /// Does whatever has become possible.
+    fn proceed(&mut self) {
+        match &mut self.role {
+            Role::Leader(leader) if self.cx.out.ended.is_none() => {
+                let next = leader.proceed(&mut self.cx);
+                self.follow_up(next);
+            }
+            Role::Stopping if !self.resources.is_busy() => {
+                self.take_role(Role::Ended);
+                self.cx.out.end(Ending::Done);
+            }
+            _ => {}
+        }
+    }
+
+    fn follow_up(&mut self, next: Next) {
+        match next {
+            Next::Stay => {}
+            Next::Elect => self.start_election(),
+            Next::Leave => self.stop_now(),
+        }
+    }
+
+    fn measure_load(&mut self) {
+        if let Some(report) = self.cx.load.measure(&self.cx.options) {
+            self.cx.tell_all(report);
+        }
+        if self.cx.load.meter.is_some() {
+            self.timers.arm(Timer::Load, self.cx.now.elapsed + LOAD_PERIOD);
+        }
+    }
+
+    /// Handles one time-out. False if none is due.
+    fn next_timeout(&mut self) -> bool {
+        let now = self.cx.now.elapsed;
+        if self.role.poll_timeout().is_some_and(|at| at <= now) {
+            let next = self.role.handle_timeout(&mut self.cx);
+            self.follow_up(next);
+            return true;
+        }
+        let Some(timer) = self.timers.pop_due(now) else { return false };
+        match timer {
+            Timer::Load => self.measure_load(),
+            Timer::FencingHistory => self.share_fencing_history(),
+            Timer::Escalation => {
+                log::error!("controller: shutdown takes too long; stopping now");
+                self.give_up();
+            }
+            Timer::NodePending(_) => {
+                self.as_leader(|leader, cx| leader.restart_transition(cx, "Node pending timed out"))
+            }
+        }
+        true
+    }
+
+    /// Lends the time and the outputs to the context while `work` runs.
+    fn turn(&mut self, now: Now, out: &mut Outputs, work: impl FnOnce(&mut Controller)) {
+        self.cx.now = now;
+        std::mem::swap(&mut self.cx.out, out);
+        work(self);
+        std::mem::swap(&mut self.cx.out, out);
+    }
+}
+
+impl Subsystem for Controller {
+    fn room(&self) -> Room {
+        Room::Controller
+    }
+
+    fn start(&mut self, now: Now, out: &mut Outputs) {
+        self.turn(now, out, |Controller { cx, .. }| {
+            cx.out.here(Room::Executor, ExecutorRequest::Recall);
+            cx.cib(CibOperation::Subscribe(Interest::Options), None);
+            cx.ask_options();
+        });
+    }
+
+    fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
+        self.turn(now, out, |controller| {
+            controller.input(envelope);
+            controller.proceed();
+        });
+    }
+
+    fn handle_timeout(&mut self, now: Now, out: &mut Outputs) {
+        self.turn(now, out, |controller| {
+            while controller.next_timeout() {
+                controller.proceed();
+            }
+            controller.election_timeout();
+        });
+    }
+
+    fn poll_timeout(&self) -> Option<Duration> {
+        [self.timers.next(), self.role.poll_timeout(), self.election.poll_timeout()]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+}

@@ -1,0 +1,56 @@
+//! Nodes that are away, and of which the CIB does not tell what they run.
+
+use cib_model::Document;
+use cluster_mailbox::{CibOperation, NodeId, Scope, Services};
+
+use crate::context::{Call, Context, Expected};
+
+/// Asks the CIB which nodes it has a state of, if any is missing.
+pub(super) fn ask_who_is_known(cx: &mut Context) {
+    if cx.peers.iter().any(|(_, peer)| peer.is_missing()) {
+        cx.await_cib(states("@crmd"), Call::Known { round: cx.round });
+    }
+}
+
+/// Of whom the cluster's CIB knows. It may come from a node that has begun anew and has forgotten what ran where:
+/// a node that is missing there was not seen to leave in order, and nobody knows what it still runs.
+pub fn known(cx: &mut Context, round: u32, states: Option<&Document>) {
+    if round != cx.round {
+        return;
+    }
+    let is_known = |node: NodeId| {
+        let id = node.to_string();
+        let mut states = states.iter().flat_map(|states| states.root().descendants());
+        states.any(|state| state.attribute("id") == Some(&id))
+    };
+    for (node, peer) in cx.peers.iter_mut() {
+        if peer.is_missing() && !is_known(node) {
+            log::warn!("controller: the cluster has forgotten {}, which is away", peer.name);
+            peer.expected = Some(Expected::Member);
+        }
+    }
+}
+
+/// Asks the CIB which nodes the last DC has let in and was still looking for services on.
+pub(super) fn ask_who_is_unexplored(cx: &mut Context) {
+    let looking = "lrm//lrm_rsc_op[@op-status='-1' and @interval='0']";
+    let unexplored = format!("@join='member' and (not(lrm//lrm_rsc_op) or {looking})");
+    cx.await_cib(states(&unexplored), Call::Unexplored);
+}
+
+/// What runs on these nodes the CIB does not know: an executor may have begun anew under running services. Should
+/// such a node be gone, and nobody has said how it left, it has to be fenced.
+pub fn unexplored(cx: &mut Context, states: Option<&Document>) {
+    let states = states.iter().flat_map(|states| states.root().descendants());
+    let nodes = states.filter_map(|state| cx.peers.by_xml_id(state.attribute("id")?));
+    for node in nodes.collect::<Vec<_>>() {
+        let peer = cx.peers.entry(node);
+        peer.seen = true;
+        peer.serves(Services::Running);
+    }
+}
+
+fn states(condition: &str) -> CibOperation {
+    let expression = format!("/cib/status/node_state[{condition}]");
+    CibOperation::Query { scope: Scope::XPath { expression, multiple: true }, children: false }
+}

@@ -1,0 +1,118 @@
+//! How each kind of action is begun.
+
+use std::time::Duration;
+
+use cluster_mailbox::{
+    ActionRequest, AgentName, ControllerPeer, FenceRequest, FenceVerb, FencingTask, Room,
+};
+use policy_engine::transition::{ActionKind, GraphAction};
+
+use super::fencing::record_fenced;
+use super::run::{Run, is_awaited, task};
+use crate::context::{Context, Expected, Phase};
+use crate::remote;
+use crate::task::Task;
+
+impl Run {
+    pub fn transition_key(&self, cx: &Context, action: &GraphAction) -> String {
+        let target = action.attributes.get("CRM_meta_op_target_rc").unwrap_or("0");
+        let id = self.id;
+        format!("{}:{id}:{target}:{}", action.head.id, cx.uuid)
+    }
+
+    pub fn initiate(&mut self, cx: &mut Context, action: &GraphAction) {
+        self.downed.extend(action.downed.iter().map(|id| (task(action), id.clone())));
+        match (action.head.kind, task(action)) {
+            (ActionKind::Pseudo, Task::Maintain) => {
+                remote::change_maintenance(cx, &action.maintenance);
+            }
+            (ActionKind::Pseudo, Task::Fence) => {
+                // A guest went with what it runs in.
+                if let Some(node) = &action.head.node {
+                    record_fenced(cx, &node.0);
+                }
+            }
+            (ActionKind::Pseudo, _) => {}
+            (ActionKind::Cluster, Task::Fence) => self.fence(cx, action),
+            (ActionKind::Cluster, Task::ShutDown) => {
+                let node = action.head.node.as_deref().and_then(|(name, _)| cx.peers.by_name(name));
+                if let Some(node) = node {
+                    cx.peers.entry(node).expected = Some(Expected::Down);
+                    cx.tell_node(node, ControllerPeer::DoShutdown);
+                }
+            }
+            _ => self.send_action(cx, action),
+        }
+    }
+
+    fn send_action(&mut self, cx: &mut Context, action: &GraphAction) {
+        let head = &action.head;
+        let on_node = head.node.as_deref().map(|(name, _)| name.clone()).unwrap_or_default();
+        let through = head.router_node.clone().unwrap_or_else(|| on_node.clone());
+        let request = ActionRequest {
+            operation: head.operation.to_string(),
+            on_node: on_node.clone(),
+            resource: action.resource.as_ref().map(|r| (r.id.clone(), r.long_id.clone())),
+            agent: action.resource.as_ref().map(|r| AgentName {
+                class: r.class.clone(),
+                provider: r.provider.clone(),
+                kind: r.agent.clone(),
+            }),
+            attributes: (&action.attributes).into(),
+            transition_key: self.transition_key(cx, action),
+            shutdown_lock: action.shutdown_lock,
+        };
+        log::debug!("controller: initiating {} on {on_node}", head.operation_key);
+        if task(action) == Task::Cancel {
+            self.note_cancel(action, &on_node);
+        }
+        let local = head.mode_cib;
+        let target = if local { Some(cx.me) } else { cx.peers.by_name(&through) };
+        match target {
+            Some(node) if cx.peers.is_active(node) => {
+                cx.tell_node(node, ControllerPeer::Invoke(request));
+            }
+            _ => log::error!("controller: {} cannot be asked for {}", through, head.operation_key),
+        }
+        if is_awaited(action) {
+            let meta = |name: &str| {
+                let millis = action.attributes.get(name).and_then(|text| text.parse::<u64>().ok());
+                Duration::from_millis(millis.unwrap_or(0))
+            };
+            let delay = self.network_delay;
+            let timeout = meta("CRM_meta_timeout") + meta("CRM_meta_start_delay");
+            let wait = if timeout.is_zero() { 2 * delay } else { timeout + delay };
+            self.deadlines.arm(head.id, cx.now.elapsed + wait);
+        }
+    }
+
+    fn note_cancel(&mut self, action: &GraphAction, node: &str) {
+        let meta = |name: &str| action.attributes.get(name).unwrap_or("");
+        let resource = action.resource.as_ref().map_or("", |resource| resource.id.as_str());
+        let (operation, interval) = (meta("CRM_meta_operation"), meta("CRM_meta_interval"));
+        let key = format!("{resource}_{operation}_{interval}");
+        self.cancels.insert((key, node.to_owned()), action.head.id);
+    }
+
+    fn fence(&mut self, cx: &mut Context, action: &GraphAction) {
+        let Some((target, _)) = action.head.node.as_deref().cloned() else { return };
+        let verb = action.attributes.get("CRM_meta_stonith_action");
+        let verb = verb.and_then(FenceVerb::from_name).unwrap_or(FenceVerb::Reboot);
+        let delay = action.attributes.get("CRM_meta_priority_fencing_delay");
+        let confirmed = cx.peers.iter().filter(|(_, p)| p.phase == Phase::Confirmed).count();
+        let timeout = self.fencing_timeout;
+        let token = cx.token();
+        self.fences.insert(token, (action.head.id, target.clone()));
+        let client = format!("controller.{}", cx.me);
+        let task = FencingTask::Fence {
+            target,
+            action: verb,
+            timeout_s: u32::try_from(timeout.as_secs().max(1)).unwrap_or(u32::MAX),
+            delay_s: delay.and_then(|text| text.parse().ok()).unwrap_or(0),
+            tolerance_s: 0,
+            allow_self: confirmed == 1,
+            by_id: false,
+        };
+        cx.out.here(Room::Fencer, FenceRequest { token, client, task });
+    }
+}

@@ -1,0 +1,293 @@
+//! The join protocol: the DC offers membership, nodes accept, the newest CIB becomes everybody's,
+//! and each node confirms with the history of its resources. This is the DC's side; a node's side
+//! is in `joiner`.
+
+use std::collections::BTreeMap;
+
+use cluster_mailbox::{
+    CibError, CibUpdate, ControllerPeer, JoinGeneration, NodeId, SharedDocument,
+};
+
+use super::run::Run;
+use super::stage::{Integration, Planning, Stage};
+use super::{Leader, Next, Timer, absent};
+use crate::context::{Call, Context, Expected, Peer, Phase};
+use crate::joiner::compatible;
+use crate::remote::removal_of_unheard_of;
+use crate::resources::Confirmation;
+use crate::status;
+use crate::status::modify_status;
+
+/// What the DC keeps of joins from one phase to the next.
+#[derive(Debug, Default)]
+pub(super) struct Join {
+    /// The CIB here is that of the cluster.
+    pub has_cib: bool,
+    /// Nodes whose CIB could not be had.
+    failed: Vec<NodeId>,
+    /// Nodes whose confirmations are being written to the CIB, and whether a node has recorded something itself since
+    /// it confirmed: its older confirmation is written over that.
+    written: BTreeMap<NodeId, bool>,
+}
+
+impl Leader {
+    /// A new round: everybody joins again.
+    pub(super) fn offer_to_all(&mut self, cx: &mut Context) {
+        cx.round = cx.round.checked_add(1).unwrap_or(1);
+        self.join.written.clear();
+        self.join.has_cib = false;
+        for (_, peer) in cx.peers.iter_mut() {
+            peer.phase = Phase::None;
+        }
+        self.halt_transition();
+        self.enter(cx, Stage::Integration(Integration::new(cx)));
+        for node in cx.peers.active() {
+            offer(cx, node);
+        }
+    }
+
+    /// A node wants in: offer to it, and to this node, whose history is to be as fresh.
+    pub fn announced(&mut self, cx: &mut Context, from: NodeId) {
+        let waiting = cx.peers.get(from).is_some_and(|peer| peer.phase <= Phase::None);
+        if !cx.peers.is_active(from) || !waiting {
+            return;
+        }
+        self.halt_transition();
+        if !matches!(self.stage, Stage::Integration(_)) {
+            self.enter(cx, Stage::Integration(Integration::new(cx)));
+        }
+        offer(cx, from);
+        if from != cx.me && cx.peers.get(cx.me).is_some_and(|me| me.phase != Phase::Welcomed) {
+            offer(cx, cx.me);
+        }
+    }
+
+    /// Offers to those that said that they wait before they counted as members.
+    pub fn let_in_waiting(&mut self, cx: &mut Context) {
+        let waits = |peer: &Peer| peer.is_active() && matches!(peer.hello, Some((_, true)));
+        let waiting = cx.peers.iter().filter(|(_, peer)| waits(peer)).map(|(node, _)| node);
+        for node in waiting.collect::<Vec<_>>() {
+            self.announced(cx, node);
+        }
+    }
+
+    /// A node accepts the offer.
+    pub fn requested(
+        &mut self,
+        cx: &mut Context,
+        from: NodeId,
+        round: u32,
+        feature_set: &str,
+        generation: JoinGeneration,
+    ) {
+        if round != cx.round {
+            return;
+        }
+        let Stage::Integration(integration) = &mut self.stage else {
+            // Late: it is let in by an offer of its own.
+            cx.peers.entry(from).phase = Phase::None;
+            return self.announced(cx, from);
+        };
+        if cx.peers.get(from).is_none_or(|peer| peer.phase != Phase::Welcomed) {
+            return;
+        }
+        let refused = self.join.failed.contains(&from)
+            || !compatible(&cx.feature_set, feature_set)
+            || !integration.weigh(cx, from, &generation);
+        let active = cx.peers.is_active(from);
+        let peer = cx.peers.entry(from);
+        if refused || !active {
+            log::error!("controller: {} is refused", peer.name);
+            (peer.phase, peer.expected) = (Phase::Refused, Some(Expected::Banned));
+        } else {
+            (peer.phase, peer.expected) = (Phase::Integrated, Some(Expected::Member));
+        }
+    }
+
+    /// Takes the next step of the join if everybody has taken the last one.
+    pub(super) fn check_join(&mut self, cx: &mut Context) {
+        if self.stage.is_joined() {
+            return;
+        }
+        let awaits_result = cx.peers.any_in(Phase::Integrated) || cx.peers.any_in(Phase::Refused);
+        let is_quiet = cx.is_ring_settled() && self.run.as_ref().is_none_or(Run::is_over);
+        match &mut self.stage {
+            Stage::Integration(integration) if !cx.peers.any_in(Phase::Welcomed) => {
+                if awaits_result {
+                    let finalization = integration.finish(cx);
+                    self.enter(cx, Stage::Finalization(finalization));
+                    self.check_join(cx);
+                } else if cx.peers.get(cx.me).is_some_and(|me| me.phase == Phase::Confirmed) {
+                    // Whoever wanted in is gone again.
+                    self.joined(cx);
+                }
+            }
+            Stage::Finalization(finalization) if !finalization.synchronising => {
+                if !awaits_result {
+                    let open =
+                        cx.peers.any_in(Phase::Welcomed) || cx.peers.any_in(Phase::Finalized);
+                    if !open && !cx.calls.any_awaited() {
+                        self.joined(cx);
+                    }
+                } else if is_quiet && finalization.is_outdated(cx) {
+                    self.offer_to_all(cx);
+                } else if is_quiet {
+                    finalization.synchronise(cx);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    pub fn synchronised(
+        &mut self,
+        cx: &mut Context,
+        round: u32,
+        from: NodeId,
+        error: Option<CibError>,
+    ) {
+        let Stage::Finalization(finalization) = &mut self.stage else { return };
+        if round != cx.round {
+            return;
+        }
+        finalization.synchronising = false;
+        if let Some(error) = error {
+            log::error!("controller: the CIB of node {from} cannot be had: {error}");
+            if !matches!(error, CibError::NotConnected) {
+                self.join.failed.push(from);
+            }
+            return self.offer_to_all(cx);
+        }
+        self.join.has_cib = true;
+        let mut updates = Vec::new();
+        for (node, phase) in cx.peers.iter().map(|(n, p)| (n, p.phase)).collect::<Vec<_>>() {
+            if !matches!(phase, Phase::Integrated | Phase::Refused) {
+                continue;
+            }
+            updates.extend(status::former_entries(cx, node));
+            updates.push(status::node_entry(cx, node));
+            let accepted = phase == Phase::Integrated;
+            if accepted {
+                cx.peers.entry(node).phase = Phase::Finalized;
+            } else {
+                cx.peers.entry(node).phase = Phase::None;
+            }
+            let leaving = cx.shutting_down;
+            cx.tell_node(node, ControllerPeer::JoinResult { round, accepted, leaving });
+        }
+        cx.write(updates, Call::Write { what: "nodes" });
+        absent::ask_who_is_known(cx);
+    }
+
+    /// A node is in, and tells what it has.
+    pub fn confirmed(
+        &mut self,
+        cx: &mut Context,
+        from: NodeId,
+        round: u32,
+        confirmation: Confirmation,
+    ) {
+        let Confirmation { state, remote, connected } = confirmation;
+        let finalized = cx.peers.get(from).is_some_and(|peer| peer.phase == Phase::Finalized);
+        if round != cx.round || !finalized {
+            return;
+        }
+        cx.peers.entry(from).phase = Phase::Confirmed;
+        self.join.written.insert(from, false);
+        let name = cx.peers.name(from).to_owned();
+        let mut updates = status::history_removal(cx, &name);
+        for node in &connected {
+            updates.push(removal_of_unheard_of(node, &under_way(node, &remote)));
+        }
+        let states = std::iter::once(state).chain(remote);
+        updates.extend(states.map(|state| modify_status(state.into_document())));
+        updates.extend(cx.peers.node_state(from).map(modify_status));
+        cx.write(updates, Call::Confirmed { node: from, round });
+    }
+
+    pub fn confirm_written(
+        &mut self,
+        cx: &mut Context,
+        node: NodeId,
+        round: u32,
+        error: Option<CibError>,
+    ) {
+        if round != cx.round {
+            return;
+        }
+        let is_outdated = self.join.written.remove(&node) == Some(true);
+        if let Some(error) = error {
+            log::error!("controller: the history of node {node} cannot be recorded: {error}");
+            self.offer_to_all(cx);
+        } else if is_outdated {
+            log::info!("controller: {} confirms once more", cx.peers.name(node));
+            cx.peers.entry(node).phase = Phase::None;
+            self.announced(cx, node);
+        }
+    }
+
+    /// A node's controller has recorded something in the status section.
+    pub(super) fn recorded(&mut self, node: NodeId) {
+        if let Some(is_outdated) = self.join.written.get_mut(&node) {
+            *is_outdated = true;
+        }
+    }
+
+    /// Everybody is in.
+    fn joined(&mut self, cx: &mut Context) {
+        let mut updates: Vec<CibUpdate> = Vec::new();
+        for (node, _) in cx.peers.iter().filter(|(_, peer)| peer.seen) {
+            updates.push(status::node_entry(cx, node));
+            updates.extend(status::node_state(cx, node));
+        }
+        self.enter(cx, Stage::Planning(Planning::Waiting));
+        cx.write(updates, Call::Write { what: "node states" });
+        self.told_quorum = None;
+        self.tell_quorum(cx);
+        self.cancel_transition();
+        self.timers.cancel(&Timer::TransitionDelay);
+        // The former DC, if this one leads because the other's controller has failed.
+        let has_lost_its_controller = |(_, peer): &(NodeId, &Peer)| {
+            peer.member && !peer.online && peer.expected == Some(Expected::Member)
+        };
+        let waits_for = cx.peers.iter().find(has_lost_its_controller).map(|(node, _)| node);
+        if let Some(node) = waits_for {
+            self.await_return(cx, node);
+        }
+        self.want_calculation();
+    }
+}
+
+fn offer(cx: &mut Context, node: NodeId) {
+    let peer = cx.peers.entry(node);
+    if !peer.is_active() {
+        return;
+    }
+    peer.phase = Phase::Welcomed;
+    let offer = ControllerPeer::JoinOffer {
+        round: cx.round,
+        leaving: cx.shutting_down,
+        feature_set: cx.feature_set.clone(),
+    };
+    cx.tell_node(node, offer);
+}
+
+/// Gives up on nodes that do not answer the offer. If none has, a DC is elected anew.
+pub(super) fn go_on_without_the_silent(cx: &mut Context) -> Next {
+    for (_, peer) in cx.peers.iter_mut().filter(|(_, peer)| peer.phase == Phase::Welcomed) {
+        log::warn!("controller: {} does not answer the offer", peer.name);
+        peer.phase = Phase::None;
+    }
+    if cx.peers.any_in(Phase::Integrated) { Next::Stay } else { Next::Elect }
+}
+
+/// Resources with an operation that is under way on a Pacemaker Remote node, of parts of `node_state` elements.
+fn under_way<'d>(node: &str, states: &'d [SharedDocument]) -> Vec<&'d str> {
+    let states = states.iter().map(|state| state.root());
+    let there = states.filter(|state| state.attribute("uname") == Some(node));
+    let operations = there.flat_map(|state| state.descendants());
+    let pending = operations.filter(|operation| {
+        ["op-status", "interval"].map(|name| operation.attribute(name)) == [Some("-1"), Some("0")]
+    });
+    pending.filter_map(|operation| operation.parent()?.attribute("id")).collect()
+}

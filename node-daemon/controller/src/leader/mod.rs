@@ -1,0 +1,195 @@
+//! The DC: it lets nodes `join`, has the next transition calculated (`schedule`), carries it out (`transition`,
+//! `fencing`) and watches the CIB for `results`.
+
+mod absent;
+mod actions;
+mod fencing;
+mod join;
+mod results;
+mod run;
+mod schedule;
+mod stage;
+mod transition;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use ::fencing::clock::Timers;
+use cluster_mailbox::{CibOperation, Ending, Interest};
+
+use crate::context::{Context, Expected};
+use crate::joiner::Joiner;
+use crate::state::State;
+
+use join::Join;
+use run::Run;
+use stage::{Planning, Stage};
+
+pub(crate) use absent::{known, unexplored};
+pub(crate) use schedule::write_leader_options;
+
+/// Time in which a DC's own wish to leave reaches the CIB through the ring.
+const HEARING: Duration = Duration::from_millis(100);
+
+/// Whether a role goes on.
+#[must_use]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Next {
+    Stay,
+    /// A DC has to be elected.
+    Elect,
+    /// This node has led itself out of the cluster.
+    Leave,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Timer {
+    /// The phase has lasted as long as it may. Ends with the phase.
+    Stage,
+    /// More nodes may come after quorum came back.
+    QuorumGained,
+    /// A pause before the next transition.
+    TransitionDelay,
+    /// Calculations are wanted faster than they may be made.
+    Pace,
+    /// A failure is not yet counted.
+    Count,
+    /// An attribute that has just changed is not yet in the CIB.
+    Written,
+}
+
+/// What a controller has while it leads.
+pub(crate) struct Leader {
+    pub joiner: Joiner,
+    stage: Stage,
+    join: Join,
+    /// The last transition. What is under way of it ends in whatever phase follows.
+    run: Option<Run>,
+    timers: Timers<Timer>,
+    /// Until when planning waits for attributes to come to the CIB.
+    patience: Option<Duration>,
+    /// A calculation is wanted as soon as it may be made.
+    wanted: bool,
+    /// When the next calculation would be due if they were made at an even pace.
+    paced: Duration,
+    /// What the CIB was last told of quorum.
+    told_quorum: Option<bool>,
+}
+
+impl Leader {
+    /// Leads from now on. `fenced` are the nodes that were fenced while nobody led.
+    pub fn take_over(cx: &mut Context, fenced: BTreeSet<String>) -> Leader {
+        log::info!("controller: this node is DC now");
+        cx.calls.await_none();
+        cx.dc = Some(cx.me);
+        cx.peers.entry(cx.me).expected = Some(Expected::Member);
+        cx.cib(CibOperation::Primary(true), None);
+        cx.cib(CibOperation::Subscribe(Interest::Leading), None);
+        absent::ask_who_is_unexplored(cx);
+        for name in fenced {
+            fencing::record_fenced(cx, &name);
+        }
+        cx.ask_options();
+        let mut leader = Leader {
+            joiner: Joiner::default(),
+            stage: Stage::Contested,
+            join: Join::default(),
+            run: None,
+            timers: Timers::default(),
+            patience: None,
+            wanted: false,
+            paced: cx.now.elapsed,
+            told_quorum: None,
+        };
+        leader.offer_to_all(cx);
+        leader
+    }
+
+    pub fn release(self, cx: &mut Context) {
+        log::info!("controller: no longer DC");
+        cx.cib(CibOperation::Primary(false), None);
+        cx.cib(CibOperation::Subscribe(Interest::Options), None);
+    }
+
+    /// An election begins.
+    pub fn contest(&mut self, cx: &mut Context) {
+        self.enter(cx, Stage::Contested);
+    }
+
+    pub fn state(&self) -> State {
+        self.stage.state()
+    }
+
+    pub fn is_settled(&self, cx: &Context) -> bool {
+        matches!(self.stage, Stage::Idle) && !cx.calls.any_awaited() && !self.wanted
+    }
+
+    /// This node has said again that it wants to leave: no plan is made before that can have been heard.
+    pub fn await_own_wish(&mut self, cx: &Context) {
+        self.timers.arm(Timer::TransitionDelay, cx.now.elapsed + HEARING);
+    }
+
+    /// Does whatever has become possible.
+    pub fn proceed(&mut self, cx: &mut Context) -> Next {
+        self.check_join(cx);
+        let next = self.pass(cx);
+        if next == Next::Stay {
+            self.calculate_if_wanted(cx);
+        }
+        next
+    }
+
+    pub fn poll_timeout(&self) -> Option<Duration> {
+        let action = self.run.as_ref().and_then(|run| run.deadlines.next());
+        self.timers.next().into_iter().chain(action).min()
+    }
+
+    /// Handles one time-out that is due.
+    pub fn handle_timeout(&mut self, cx: &mut Context) -> Next {
+        let now = cx.now.elapsed;
+        match self.timers.pop_due(now) {
+            Some(Timer::Stage) => return self.stage_timed_out(cx),
+            Some(Timer::QuorumGained) => self.restart_transition(cx, "Quorum gained"),
+            Some(Timer::TransitionDelay) => self.want_calculation(),
+            Some(Timer::Pace | Timer::Count | Timer::Written) => {}
+            None => {
+                if let Some(number) = self.run.as_mut().and_then(|run| run.deadlines.pop_due(now)) {
+                    self.action_lost(cx, number);
+                }
+            }
+        }
+        Next::Stay
+    }
+
+    fn enter(&mut self, cx: &mut Context, stage: Stage) {
+        cx.state_changed(self.stage.state(), stage.state());
+        let limit = match stage {
+            Stage::Integration(_) => Some(cx.options.integration_timeout),
+            Stage::Finalization(_) => Some(cx.options.finalization_timeout),
+            Stage::Planning(Planning::Gathering { .. }) => Some(schedule::TOLD_WITHIN),
+            Stage::Planning(Planning::Calculating { .. }) => Some(schedule::PATIENCE),
+            Stage::Idle => self.recheck_after(cx),
+            Stage::Contested | Stage::Planning(Planning::Waiting) | Stage::Executing => None,
+        };
+        self.stage = stage;
+        match limit {
+            Some(limit) => self.timers.arm(Timer::Stage, cx.now.elapsed + limit),
+            None => self.timers.cancel(&Timer::Stage),
+        }
+    }
+
+    fn stage_timed_out(&mut self, cx: &mut Context) -> Next {
+        match self.stage {
+            Stage::Integration(_) => return join::go_on_without_the_silent(cx),
+            Stage::Finalization(_) => self.offer_to_all(cx),
+            Stage::Planning(Planning::Gathering { token, .. }) => schedule::query_cib(cx, token),
+            Stage::Planning(Planning::Calculating { .. }) => {
+                log::error!("controller: the scheduler does not answer");
+                cx.out.end(Ending::Failed);
+            }
+            Stage::Idle => self.want_calculation(),
+            Stage::Contested | Stage::Planning(Planning::Waiting) | Stage::Executing => {}
+        }
+        Next::Stay
+    }
+}

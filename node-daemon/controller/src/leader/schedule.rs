@@ -1,0 +1,260 @@
+//! Asks the scheduler for the next transition.
+
+use std::time::Duration;
+
+use cib_model::nvpair::BOOTSTRAP_OPTIONS;
+use cib_model::{Document, Version};
+use cluster_mailbox::recent::{Recent, WRITTEN_WITHIN};
+use cluster_mailbox::{
+    AttributesAnswer, CibOperation, CibUpdate, PACEMAKER, Room, ScheduleAnswer, ScheduleRequest,
+    Scope, SharedDocument, recent,
+};
+use quorum::election::FeatureSet;
+
+use super::run::Run;
+use super::stage::{Planning, Stage};
+use super::{Leader, Timer};
+use crate::context::{Call, Context};
+
+/// How long the scheduler may take.
+pub(super) const PATIENCE: Duration = Duration::from_secs(120);
+/// How long to wait after quorum came back, for more nodes to come.
+const QUORUM_GAINED: Duration = Duration::from_secs(5);
+/// Least time between calculations in the long run: changes that come one after the other are planned for
+/// together.
+const PACE: Duration = Duration::from_millis(20);
+/// How long the attribute manager may take to tell what has just changed.
+pub(super) const TOLD_WITHIN: Duration = Duration::from_millis(100);
+/// So many may be made without a pause.
+const BURST: u32 = 6;
+
+/// The lowest feature set that a node has told of its command lines.
+fn understood_by_all(cib: &Document) -> Option<&str> {
+    let states = cib.root().child("status")?.children_named("node_state");
+    let own = states.filter_map(|state| state.child("transient_attributes"));
+    let sets = own.flat_map(|attributes| attributes.children_named("instance_attributes"));
+    sets.flat_map(|set| set.children_named("nvpair"))
+        .filter(|pair| pair.attribute("name") == Some("#feature-set"))
+        .filter_map(|pair| pair.attribute("value"))
+        .filter(|value| value.parse::<FeatureSet>().is_ok())
+        .min_by_key(|value| Version(value))
+}
+
+impl Leader {
+    /// A new calculation, as soon as one may be made.
+    pub(super) fn want_calculation(&mut self) {
+        self.wanted = true;
+        self.call_off_calculation();
+    }
+
+    /// Answers to the calculation under way count no longer. False if there is none.
+    pub(super) fn call_off_calculation(&mut self) -> bool {
+        let Stage::Planning(planning) = &mut self.stage else { return false };
+        self.timers.cancel(&Timer::Stage);
+        !matches!(std::mem::replace(planning, Planning::Waiting), Planning::Waiting)
+    }
+
+    /// Begins a calculation if one is wanted, nothing of ours is under way and the ring is settled.
+    pub(super) fn calculate_if_wanted(&mut self, cx: &mut Context) {
+        let may = cx.is_ring_settled() && self.stage.is_joined() && self.join.has_cib;
+        let busy = cx.calls.any_awaited() || self.run.as_ref().is_some_and(|run| !run.is_over());
+        let pauses = [Timer::TransitionDelay, Timer::Count, Timer::Pace, Timer::Written];
+        if !self.wanted || !may || busy || pauses.iter().any(|pause| self.timers.is_armed(pause)) {
+            return;
+        }
+        let due = self.paced.max(cx.now.elapsed);
+        if due > cx.now.elapsed + PACE * BURST {
+            return self.timers.arm(Timer::Pace, due - PACE * BURST);
+        }
+        self.paced = due + PACE;
+        self.wanted = false;
+        let token = cx.token();
+        self.enter(cx, Stage::Planning(Planning::Gathering { token, recent: Recent::default() }));
+        cx.out.here(Room::Attributes, recent::question(token));
+    }
+
+    /// The attribute manager tells what has just changed.
+    pub fn attributes_told(&mut self, cx: &mut Context, answer: AttributesAnswer) {
+        let Stage::Planning(Planning::Gathering { token: asked, recent }) = &mut self.stage else {
+            return;
+        };
+        match answer {
+            AttributesAnswer::Values { token, name: Some(name), values } if token == *asked => {
+                recent.add(name, values);
+            }
+            AttributesAnswer::Accepted { token } | AttributesAnswer::Refused { token, .. }
+                if token == *asked =>
+            {
+                self.timers.cancel(&Timer::Stage);
+                query_cib(cx, token);
+            }
+            _ => {}
+        }
+    }
+
+    /// The CIB is here: put in what only the controller knows, and ask.
+    pub fn plan(&mut self, cx: &mut Context, number: u64, mut cib: Document) {
+        let quorate = cx.is_quorate();
+        let panic = cx.ever_quorate && !quorate;
+        let Stage::Planning(Planning::Gathering { token, recent }) = &self.stage else { return };
+        if *token != number {
+            return;
+        }
+        if !recent.are_in(&cib) {
+            let until = *self.patience.get_or_insert(cx.now.elapsed + WRITTEN_WITHIN);
+            if cx.now.elapsed < until {
+                log::debug!("controller: attributes are on their way to the CIB");
+                self.want_calculation();
+                return self.timers.arm(Timer::Written, until);
+            }
+        }
+        self.patience = None;
+        let root = cib.root_id();
+        cib.set_attribute(root, "dc-uuid", &cx.me.to_string());
+        cib.set_attribute(root, "have-quorum", if quorate { "1" } else { "0" });
+        if panic {
+            cib.set_attribute(root, "no-quorum-panic", "1");
+        }
+        let token = cx.token();
+        claim_feature_set(cx, &cib);
+        self.enter(cx, Stage::Planning(Planning::Calculating { token }));
+        cx.out.here(Room::Scheduler, ScheduleRequest { token, cib: SharedDocument::new(cib) });
+    }
+
+    pub fn scheduled(&mut self, cx: &mut Context, answer: ScheduleAnswer) {
+        if !matches!(self.stage, Stage::Planning(Planning::Calculating { token }) if token == answer.token)
+        {
+            return log::debug!("controller: an obsolete plan");
+        }
+        match answer.transition {
+            Ok(transition) => {
+                self.enter(cx, Stage::Executing);
+                self.load(transition.into_transition(), answer.input);
+            }
+            Err(error) => {
+                log::error!("controller: no plan: {error}");
+                self.enter(cx, Stage::Idle);
+            }
+        }
+    }
+
+    /// Tells the CIB, when it changes, whether the cluster has quorum and who leads it.
+    pub fn tell_quorum(&mut self, cx: &mut Context) {
+        let quorate = cx.is_quorate();
+        if !cx.is_ring_settled() {
+            return;
+        }
+        if self.told_quorum == Some(quorate) {
+            return;
+        }
+        let before = self.told_quorum.replace(quorate);
+        let mut content = Document::new("cib");
+        let root = content.root_id();
+        content.set_attribute(root, "have-quorum", if quorate { "1" } else { "0" });
+        content.set_attribute(root, "dc-uuid", &cx.me.to_string());
+        let update = CibUpdate::Modify {
+            scope: Scope::All,
+            content: SharedDocument::new(content),
+            create: false,
+            scores: false,
+        };
+        cx.write(vec![update], Call::Write { what: "quorum" });
+        match before {
+            Some(_) if quorate => {
+                self.timers.arm(Timer::QuorumGained, cx.now.elapsed + QUORUM_GAINED)
+            }
+            Some(_) => self.restart_transition(cx, "Quorum lost"),
+            None => {}
+        }
+    }
+
+    /// After how long to look again although nothing happened.
+    pub(super) fn recheck_after(&self, cx: &Context) -> Option<Duration> {
+        let interval = Some(cx.options.recheck_interval).filter(|time| !time.is_zero())?;
+        let Some(at) = self.run.as_ref().and_then(Run::recheck_by) else { return Some(interval) };
+        let wait = Duration::from_secs(u64::try_from(at - cx.now.epoch()).unwrap_or(0));
+        Some(wait.max(Duration::from_millis(500)).min(interval))
+    }
+}
+
+/// Asks for the CIB to plan for.
+pub(super) fn query_cib(cx: &mut Context, number: u64) {
+    cx.cib(CibOperation::Query { scope: Scope::All, children: true }, Some(Call::Plan { number }));
+}
+
+/// Sees that the CIB claims what the command lines of all nodes understand: they refuse a later one.
+fn claim_feature_set(cx: &mut Context, cib: &Document) {
+    let claimed = cib.root().attribute("crm_feature_set");
+    let Some(understood) = understood_by_all(cib) else { return };
+    if claimed.is_none_or(|claimed| Version(claimed) == Version(understood)) {
+        return;
+    }
+    let mut content = Document::new("cib");
+    content.set_attribute(content.root_id(), "crm_feature_set", understood);
+    let content = SharedDocument::new(content);
+    let update = CibUpdate::Modify { scope: Scope::All, content, create: false, scores: false };
+    cx.write(vec![update], Call::Write { what: "feature set" });
+}
+
+/// Writes the options that describe this cluster: the DC's version, the messaging layer, the
+/// cluster's name, and whether there is a watchdog.
+pub fn write_leader_options(cx: &mut Context) {
+    let set = cx.options.set.clone().unwrap_or_else(|| BOOTSTRAP_OPTIONS.to_owned());
+    let version = format!("{PACEMAKER}-understudy-{}", env!("CARGO_PKG_VERSION"));
+    let mut content = Document::new("cluster_property_set");
+    let root = content.root_id();
+    content.set_attribute(root, "id", &set);
+    let mut changed = false;
+    let written = |name: &str| cx.options.written.iter().find(|(_, known, _)| known == name);
+    // An administrator may have given it another name than messaging has.
+    let name = cx.cluster_name.as_deref().filter(|_| written("cluster-name").is_none());
+    let wanted = [
+        ("have-watchdog", if cx.has_watchdog { "true" } else { "false" }),
+        ("dc-version", version.as_str()),
+        ("cluster-infrastructure", "corosync"),
+    ];
+    for (name, value) in wanted.into_iter().chain(name.map(|name| ("cluster-name", name))) {
+        let known = written(name);
+        match known {
+            Some((_, _, old)) if old == value => continue,
+            _ => changed = true,
+        }
+        let id = known.map_or_else(|| format!("{set}-{name}"), |(id, _, _)| id.clone());
+        let pair = content.append_element(root, "nvpair");
+        for (key, text) in [("id", id.as_str()), ("name", name), ("value", value)] {
+            content.set_attribute(pair, key, text);
+        }
+    }
+    if changed {
+        let update = CibUpdate::Modify {
+            scope: Scope::Section("crm_config".to_owned()),
+            content: SharedDocument::new(content),
+            create: true,
+            scores: false,
+        };
+        cx.write(vec![update], Call::Write { what: "options" });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_node_with_the_oldest_command_lines_decides() {
+        let node = |set: &str| {
+            format!(
+                "<node_state><transient_attributes><instance_attributes><nvpair name='#feature-set' value='{set}'/>\
+                 </instance_attributes></transient_attributes></node_state>"
+            )
+        };
+        let lowest = |sets: &[&str]| {
+            let states: String = sets.iter().map(|set| node(set)).collect();
+            let cib = Document::parse(&format!("<cib><status>{states}</status></cib>")).unwrap();
+            understood_by_all(&cib).map(str::to_owned)
+        };
+        assert_eq!(lowest(&["3.20.5", "3.16.1", "3.19.0"]).as_deref(), Some("3.16.1"));
+        assert_eq!(lowest(&["3.9.0", "none", "3.16.1"]).as_deref(), Some("3.9.0"));
+        assert_eq!(lowest(&[]), None);
+    }
+}

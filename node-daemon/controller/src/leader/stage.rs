@@ -1,0 +1,112 @@
+//! The phases of a DC, each with what is known only in it.
+
+use cib_model::schema::Schema;
+use cluster_mailbox::recent::Recent;
+use cluster_mailbox::{Certificate, CibOperation, JoinGeneration, NodeId};
+
+use crate::context::{Call, Context, Phase};
+use crate::state::State;
+
+/// The phase of the DC. How far another node has come in joining is its `Phase`.
+pub(super) enum Stage {
+    /// An election decides whether it goes on leading.
+    Contested,
+    Integration(Integration),
+    Finalization(Finalization),
+    Planning(Planning),
+    Executing,
+    Idle,
+}
+
+impl Stage {
+    pub fn state(&self) -> State {
+        match self {
+            Stage::Contested => State::Election,
+            Stage::Integration(_) => State::Integration,
+            Stage::Finalization(_) => State::FinalizeJoin,
+            Stage::Planning(_) => State::PolicyEngine,
+            Stage::Executing => State::TransitionEngine,
+            Stage::Idle => State::Idle,
+        }
+    }
+
+    /// Whether no election or join is under way.
+    pub fn is_joined(&self) -> bool {
+        matches!(self, Stage::Planning(_) | Stage::Executing | Stage::Idle)
+    }
+}
+
+/// Collects requests to join, and finds the newest CIB.
+pub(super) struct Integration {
+    /// The ring in which the offers were made.
+    ring: u64,
+    best: Option<(NodeId, (Certificate, [i64; 2]))>,
+}
+
+impl Integration {
+    pub fn new(cx: &Context) -> Integration {
+        Integration { ring: cx.ring(), best: None }
+    }
+
+    /// Compares a node's CIB with the best so far. False if it is better and of a schema that is unknown here.
+    pub fn weigh(&mut self, cx: &Context, from: NodeId, generation: &JoinGeneration) -> bool {
+        // Changes of the status that a node has made alone say nothing: between equals this node's CIB is taken. It
+        // has run longest, and one that has begun anew since has forgotten what ran where.
+        let [admin_epoch, epoch, _] = generation.version;
+        let rank = (generation.certificate, [admin_epoch, epoch]);
+        if self.best.is_some_and(|(_, best)| rank < best || (rank == best && from != cx.me)) {
+            return true;
+        }
+        let known = generation.schema.as_deref().is_some_and(|name| name.parse::<Schema>().is_ok());
+        if known {
+            self.best = Some((from, rank));
+        }
+        known
+    }
+
+    pub fn finish(&self, cx: &Context) -> Finalization {
+        Finalization {
+            ring: self.ring,
+            source: self.best.map_or(cx.me, |(node, _)| node),
+            synchronising: false,
+        }
+    }
+}
+
+/// Has the newest CIB sent to all, and waits for them to confirm.
+pub(super) struct Finalization {
+    ring: u64,
+    /// The node whose CIB the cluster takes.
+    source: NodeId,
+    /// That CIB is on its way.
+    pub synchronising: bool,
+}
+
+impl Finalization {
+    /// Whether all have to be asked again before a CIB is chosen.
+    pub fn is_outdated(&self, cx: &Context) -> bool {
+        // Whoever came with a new ring was not asked for its CIB, and it may be the better one.
+        let unasked = self.ring != cx.ring();
+        // Another node's CIB may lack what those who are in already have told since.
+        unasked || (self.source != cx.me && cx.peers.any_in(Phase::Confirmed))
+    }
+
+    pub fn synchronise(&mut self, cx: &mut Context) {
+        self.synchronising = true;
+        let (from, ring) = (self.source, self.ring);
+        cx.cib(
+            CibOperation::Synchronise { from, ring },
+            Some(Call::Synchronised { round: cx.round, from }),
+        );
+    }
+}
+
+/// How far the next calculation is. Answers with another token are for one that was called off.
+pub(super) enum Planning {
+    /// It may not begin yet.
+    Waiting,
+    /// Asks for the attributes that have just changed, then for the CIB.
+    Gathering { token: u64, recent: Recent },
+    /// The scheduler has the CIB.
+    Calculating { token: u64 },
+}

@@ -1,0 +1,271 @@
+//! Carries out a transition. Which actions may start is decided by policy-engine's executor.
+
+use std::time::Duration;
+
+use cluster_mailbox::mutation::{Mutation, planted};
+use cluster_mailbox::{CibUpdate, NodeId};
+use policy_engine::transition::Transition;
+use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
+
+use super::results::record_lost;
+use super::run::{Collector, Run};
+use super::stage::Stage;
+use super::{Leader, Next, Timer};
+use crate::context::{Call, Context, Expected};
+use crate::status;
+use crate::status::delete_all;
+use crate::task::Task;
+
+/// How long a controller may be away from a node that is here.
+const CONTROLLER_RETURNS: Duration = Duration::from_secs(1);
+
+impl Leader {
+    /// Takes a transition; its first pass comes with the next [`Leader::pass`].
+    pub(super) fn load(&mut self, transition: Transition, source: Option<String>) {
+        let run = Run::new(transition, source);
+        // In the words, and with the name of the controller, by which `crm history` finds transitions.
+        log::info!(
+            "crmd: Processing graph {} with {} steps, derived from {}",
+            run.id,
+            run.executor.transition().synapses().len(),
+            run.source.as_deref().unwrap_or("an input that is not kept")
+        );
+        self.run = Some(run);
+    }
+
+    /// Fires what may run, until nothing more can be fired.
+    pub(super) fn pass(&mut self, cx: &mut Context) -> Next {
+        let Some(run) = self.run.as_mut().filter(|run| !run.over && cx.is_ring_settled()) else {
+            return Next::Stay;
+        };
+        let limits = cx.load.job_limits(&cx.peers, &cx.options);
+        let batch = cx.load.batch_limit(&cx.peers, run.batch);
+        loop {
+            let migration_limit = run.executor.transition().attribute("migration-limit");
+            let migration_limit = migration_limit.and_then(|l| l.parse().ok()).filter(|l| *l > 0);
+            run.executor.set_batch_limit(run.batch_limit(batch));
+            let mut collector = Collector {
+                limits: &limits,
+                migration_limit,
+                jobs: &mut run.jobs,
+                idle: &mut run.idle,
+                fired: Vec::new(),
+                local: &cx.name,
+                shutdown: &mut run.shutdown,
+            };
+            let progress = run.executor.pass(&mut collector);
+            let fired = collector.fired;
+            for action in fired {
+                run.initiate(cx, &action);
+            }
+            match progress {
+                Progress::Active => {}
+                Progress::Pending => return Next::Stay,
+                Progress::Complete | Progress::Terminated => {
+                    return self.complete(cx, progress);
+                }
+            }
+        }
+    }
+
+    fn complete(&mut self, cx: &mut Context, progress: Progress) -> Next {
+        let Some(run) = &mut self.run else { return Next::Stay };
+        run.over = true;
+        let (mut completion, reason) = run.executor.completion();
+        // A transition that did not go as planned may leave something running here; the next one
+        // will have the shutdown in it again.
+        if run.shutdown && completion == CompletionAction::Done {
+            completion = CompletionAction::Shutdown;
+        }
+        if progress == Progress::Terminated {
+            log::warn!("controller: transition {} ends with steps that can never run", run.id);
+        }
+        let tally = run.executor.tally();
+        let how = match progress {
+            Progress::Terminated => "Terminated",
+            _ if tally.skipped > 0 => "Stopped",
+            _ => "Complete",
+        };
+        log::info!(
+            "crmd: Transition {} (Complete={}, Pending={}, Fired=0, Skipped={}, Incomplete={}, Source={}): {how}{}",
+            run.id,
+            tally.complete,
+            tally.pending,
+            tally.skipped,
+            tally.incomplete,
+            run.source.as_deref().unwrap_or("none"),
+            reason.map(|reason| format!(" ({reason})")).unwrap_or_default()
+        );
+        match completion {
+            CompletionAction::Done | CompletionAction::Wait => {
+                if matches!(self.stage, Stage::Executing) {
+                    self.enter(cx, Stage::Idle);
+                }
+            }
+            CompletionAction::Restart => {
+                self.wanted = true;
+                if matches!(self.stage, Stage::Executing) && !cx.options.transition_delay.is_zero()
+                {
+                    let at = cx.now.elapsed + cx.options.transition_delay;
+                    self.timers.arm(Timer::TransitionDelay, at);
+                }
+            }
+            CompletionAction::Shutdown => return Next::Leave,
+        }
+        self.check_join(cx);
+        Next::Stay
+    }
+
+    /// An action is over. False if it was not under way.
+    pub(super) fn confirm_action(&mut self, number: u32, failed: bool) -> bool {
+        let Some(run) = self.run.as_mut() else { return false };
+        if !run.executor.confirm(number, failed) {
+            return false;
+        }
+        run.release_job(number);
+        true
+    }
+
+    /// Aborts whatever is planned or under way, and plans anew.
+    pub fn restart_transition(&mut self, cx: &mut Context, reason: &str) {
+        self.abort(cx, INFINITY, CompletionAction::Restart, reason);
+    }
+
+    /// Aborts the transition under way, or plans anew if there is none.
+    pub(super) fn abort(
+        &mut self,
+        cx: &mut Context,
+        priority: i32,
+        completion: CompletionAction,
+        reason: &str,
+    ) {
+        let delay = cx.options.transition_delay;
+        self.timers.cancel(&Timer::QuorumGained);
+        let planning = self.call_off_calculation();
+        let running = self.run.as_mut().filter(|run| !run.over);
+        if let Some(run) = running {
+            log::info!("controller: transition {} aborted: {reason}", run.id);
+            run.executor.abort(priority, completion, reason);
+            if planning {
+                self.wanted = true;
+            }
+            return;
+        }
+        if planning || completion == CompletionAction::Restart {
+            log::debug!("controller: {reason}");
+            self.wanted = true;
+            if !delay.is_zero() {
+                self.timers.arm(Timer::TransitionDelay, cx.now.elapsed + delay);
+            }
+        }
+        self.calculate_if_wanted(cx);
+    }
+
+    /// Lets no more of the transition begin; what is under way ends.
+    pub(super) fn halt_transition(&mut self) {
+        self.break_off(CompletionAction::Wait, "Peer halt");
+    }
+
+    /// After a join: what was planned before counts no longer.
+    pub(super) fn cancel_transition(&mut self) {
+        self.break_off(CompletionAction::Restart, "Peer cancelled");
+    }
+
+    fn break_off(&mut self, completion: CompletionAction, reason: &str) {
+        self.call_off_calculation();
+        self.patience = None;
+        if let Some(run) = self.run.as_mut().filter(|run| !run.over) {
+            run.executor.abort(INFINITY, completion, reason);
+        }
+    }
+
+    /// A node did not answer for an action.
+    pub(super) fn action_lost(&mut self, cx: &mut Context, number: u32) {
+        let Some(run) = self.run.as_ref() else { return };
+        let Some(action) = run.action(number).cloned() else { return };
+        if run.over {
+            return;
+        }
+        log::error!("controller: no result of {} arrived in time", action.head.operation_key);
+        let key = run.transition_key(cx, &action);
+        self.confirm_action(number, true);
+        record_lost(cx, &action, &key);
+        self.restart_transition(cx, "Action lost");
+    }
+
+    /// A member is gone, in order or not.
+    pub fn member_lost(&mut self, cx: &mut Context, node: NodeId) {
+        let xml_id = node.to_string();
+        let name = cx.peers.name(node).to_owned();
+        match self.run.as_ref().and_then(|run| run.takes_down(&xml_id)) {
+            Some(Task::Fence) => {}
+            Some(_) => {
+                log::info!("controller: the shutdown of {name} is in progress");
+                cx.peers.entry(node).expected = Some(Expected::Down);
+                // Whatever else was under way there, a probe for instance, will not be heard of again.
+                self.fail_actions(&name, &xml_id);
+            }
+            None if planted(Mutation::ExpectLossOfAll) => {
+                cx.peers.entry(node).expected = Some(Expected::Down);
+                let run = self.run.as_mut().filter(|run| !run.over);
+                run.map(|run| run.executor.fail_node(&name, &xml_id));
+                cx.write(vec![delete_history(&name)], Call::Write { what: "history" });
+                self.want_calculation();
+            }
+            None => {
+                let run = self.run.as_ref();
+                let busy =
+                    run.is_some_and(|run| run.jobs.get(&name).is_some_and(|jobs| jobs.0 > 0));
+                let peer = cx.peers.entry(node);
+                if busy && peer.expected == Some(Expected::Leaving) {
+                    // It has not left in order: what it was stopping, or starting, may still go on there.
+                    peer.expected = Some(Expected::Member);
+                }
+                self.fail_actions(&name, &xml_id);
+                // What is planned next has to know it.
+                status::write_node_state(cx, node);
+                self.await_return(cx, node);
+                if matches!(self.stage, Stage::Integration(_) | Stage::Finalization(_)) {
+                    self.halt_transition();
+                    self.want_calculation();
+                } else {
+                    self.restart_transition(cx, "Node failure");
+                }
+                return;
+            }
+        }
+        status::write_node_state(cx, node);
+    }
+
+    /// What was under way on a Pacemaker Remote node will not be heard of, unless it was to go.
+    pub fn remote_lost(&mut self, cx: &mut Context, node: &str) {
+        if self.run.as_ref().is_some_and(|run| run.takes_down(node).is_some()) {
+            return;
+        }
+        self.fail_actions(node, node);
+        self.restart_transition(cx, "Node failure");
+    }
+
+    /// Actions that were to be done on a node that is gone have failed.
+    fn fail_actions(&mut self, name: &str, xml_id: &str) {
+        let run = self.run.as_mut().filter(|run| !run.over);
+        let Some(run) = run else { return };
+        for number in run.executor.fail_node(name, xml_id) {
+            run.release_job(number);
+        }
+    }
+
+    /// A controller that is gone while its node is here is perhaps being started again: planning waits for
+    /// it a little, for what is planned without it is that its node is fenced.
+    pub(super) fn await_return(&mut self, cx: &mut Context, node: NodeId) {
+        if cx.peers.get(node).is_some_and(|peer| peer.member) {
+            self.timers.arm(Timer::TransitionDelay, cx.now.elapsed + CONTROLLER_RETURNS);
+        } else {
+            self.timers.cancel(&Timer::TransitionDelay);
+        }
+    }
+}
+
+fn delete_history(name: &str) -> CibUpdate {
+    delete_all(format!("//node_state[@uname='{name}']/lrm"))
+}

@@ -1,0 +1,206 @@
+//! Pacemaker Remote nodes, guest nodes among them: machines without a cluster stack, on which a
+//! cluster node runs agents through a connection.
+//!
+//! The connection is a resource, `ocf:pacemaker:remote`, whose agent is a part of the executor.
+//! This module tells the CIB, the attribute manager and the other controllers how such a node stands, and takes
+//! their news. The node that has the connection follows it in `resources::connection`.
+
+use std::time::Duration;
+
+use cib_model::Document;
+use cluster_mailbox::{
+    CibUpdate, ControllerPeer, NodeId, RemoteOrder, RemoteRequest, RemoteState, Room, Scope,
+    SharedDocument,
+};
+
+use crate::context::{Call, Context, ago};
+use crate::status::{delete_all, modify_status};
+use crate::{alerts, attributes, status};
+
+/// How inexactly it is known when the last connection was lost.
+const MARGIN: Duration = Duration::from_secs(20);
+
+/// What news of a Pacemaker Remote node means to a DC.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Presence {
+    Came,
+    Lost,
+}
+
+/// A node tells of a Pacemaker Remote node.
+pub fn told(cx: &mut Context, from: NodeId, node: &str, state: RemoteState) -> Option<Presence> {
+    let remote = cx.remotes.entry(node);
+    let told = remote.told;
+    let has_another_host = remote.host.is_some_and(|host| host != from);
+    match state {
+        RemoteState::Up { running_ms, connected_ms } => {
+            let since = ago(connected_ms, cx.now);
+            if has_another_host && remote.connected > since {
+                // While the sender was cut off, another has taken the connection over.
+                return None;
+            }
+            (remote.up, remote.host, remote.orphaned) = (true, Some(from), None);
+            remote.connected = since;
+            remote.began = running_ms.map(|running| ago(running, cx.now));
+            remote.told = true;
+            if !told {
+                alerts::member(cx, node, node, true);
+            }
+            (!told).then_some(Presence::Came)
+        }
+        RemoteState::Unreachable if has_another_host => None,
+        RemoteState::Unreachable => {
+            remote.host = None;
+            Some(Presence::Lost)
+        }
+        RemoteState::Down => {
+            (remote.up, remote.host, remote.orphaned) = (false, None, None);
+            remote.told = false;
+            if told {
+                alerts::member(cx, node, node, false);
+            }
+            Some(Presence::Lost)
+        }
+    }
+}
+
+/// A Pacemaker Remote node is connected to for the first time, or again after its connection was stopped or
+/// lost: what was known of it counts no longer.
+pub fn come_up(cx: &mut Context, node: &str, uptime: Option<Duration>, start_state: Option<&str>) {
+    let orphaned = cx.remotes.entry(node).orphaned;
+    let has_stayed = orphaned.is_some_and(|since| {
+        uptime.is_some_and(|uptime| uptime + MARGIN >= cx.now.elapsed.saturating_sub(since))
+    });
+    if !has_stayed {
+        attributes::drop_all(cx, node);
+    }
+    attributes::mark_remote(cx, node);
+    write_up(cx, node, start_state);
+}
+
+/// Nobody is connected to a Pacemaker Remote node any more, and nothing is wrong with that.
+pub fn bring_down(cx: &mut Context, node: &str) {
+    let remote = cx.remotes.entry(node);
+    (remote.up, remote.host, remote.orphaned) = (false, None, None);
+    attributes::drop_all(cx, node);
+    write_down(cx, node, None);
+    tell(cx, node.to_owned(), RemoteState::Down);
+}
+
+pub fn tell(cx: &mut Context, node: String, state: RemoteState) {
+    cx.tell_all(ControllerPeer::RemoteState { node, state });
+}
+
+/// Tells nodes that are new of this node's connections.
+pub fn tell_connections(cx: &mut Context) {
+    for node in &cx.remotes.connected_to(cx.me) {
+        attributes::mark_remote(cx, node);
+        let running_ms = cx.remotes.running(node, cx.now);
+        let connected_ms = cx.remotes.connected_for(node, cx.now);
+        tell(cx, node.to_owned(), RemoteState::Up { running_ms, connected_ms });
+    }
+}
+
+/// The transition changes which Pacemaker Remote nodes are in maintenance: the DC records it and tells all.
+pub fn change_maintenance(cx: &mut Context, nodes: &[(String, bool)]) {
+    write_maintenance(cx, nodes);
+    cx.tell_all(ControllerPeer::RemoteMaintenance(nodes.to_vec()));
+}
+
+/// A node was fenced. If this one is connected to it, it is so no longer.
+pub fn drop_fenced(cx: &mut Context, node: &str) {
+    if cx.remotes.host(node) == Some(cx.me) {
+        let order = RemoteOrder::GiveUp;
+        cx.out.here(Room::Executor, RemoteRequest { node: node.to_owned(), order });
+    }
+}
+
+/// The DC's side: a Pacemaker Remote node is fenced. It has nothing, and may be connected to anew.
+pub fn record_fenced(cx: &mut Context, node: &str) {
+    attributes::drop_all(cx, node);
+    write_down(cx, node, Some(cx.now.epoch()));
+    tell(cx, node.to_owned(), RemoteState::Down);
+}
+
+/// It is a member without history, and was not fenced since.
+fn write_up(cx: &mut Context, node: &str, start_state: Option<&str>) {
+    let since = cx.now.epoch().to_string();
+    let mut updates = status::history_removal(cx, node);
+    updates.push(node_state(node, &[("in_ccm", &since), ("node_fenced", "0")]));
+    let standby = match start_state {
+        Some("standby") => Some("on"),
+        Some("online") => Some("off"),
+        _ => None,
+    };
+    updates.extend(standby.map(|value| standby_update(node, value)));
+    cx.write(updates, Call::Write { what: "Pacemaker Remote node" });
+}
+
+/// It is no member, and fenced at this time if it was; then it has no history either.
+fn write_down(cx: &mut Context, node: &str, fenced: Option<i64>) {
+    let Some(fenced) = fenced else {
+        let updates = vec![node_state(node, &[("in_ccm", "0")])];
+        return cx.write(updates, Call::Write { what: "Pacemaker Remote node" });
+    };
+    let attributes = [("in_ccm", "0"), ("node_fenced", &*fenced.to_string())];
+    let updates = vec![
+        node_state(node, &attributes),
+        delete_all(format!("//node_state[@uname='{node}']/lrm")),
+    ];
+    cx.write(updates, Call::Fenced);
+}
+
+fn write_maintenance(cx: &mut Context, nodes: &[(String, bool)]) {
+    let value = |on: bool| if on { "1" } else { "0" };
+    let update =
+        |(node, on): &(String, bool)| node_state(node, &[("node_in_maintenance", value(*on))]);
+    let updates = nodes.iter().map(update).collect();
+    cx.write(updates, Call::Write { what: "maintenance" });
+}
+
+/// A part of a Pacemaker Remote node's `node_state`.
+fn node_state(node: &str, attributes: &[(&str, &str)]) -> CibUpdate {
+    let mut document = Document::new("node_state");
+    let root = document.root_id();
+    let fixed = [
+        ("id", node),
+        ("uname", node),
+        ("remote_node", "true"),
+        ("crm-debug-origin", "controller"),
+    ];
+    for (name, value) in fixed.iter().chain(attributes) {
+        document.set_attribute(root, name, value);
+    }
+    modify_status(document)
+}
+
+/// What is under way on a Pacemaker Remote node, but not for those who are connected to it now, has no end that
+/// anybody hears of, or never got there: those resources are looked for again. `known` are the others.
+pub(crate) fn removal_of_unheard_of(node: &str, known: &[&str]) -> CibUpdate {
+    let known: String = known.iter().map(|id| format!("[not(@id='{id}')]")).collect();
+    let under_way = "[lrm_rsc_op[@op-status='-1' and @interval='0']]";
+    let history = format!("lrm_resource{known}{under_way}/lrm_rsc_op");
+    delete_all(format!("//node_state[@uname='{node}']//{history}"))
+}
+
+/// The state in which the node wants to begin.
+fn standby_update(node: &str, value: &str) -> CibUpdate {
+    let mut content = Document::new("node");
+    let root = content.root_id();
+    for (name, value) in [("id", node), ("uname", node), ("type", "remote")] {
+        content.set_attribute(root, name, value);
+    }
+    let set = content.append_element(root, "instance_attributes");
+    content.set_attribute(set, "id", &format!("nodes-{node}"));
+    let pair = content.append_element(set, "nvpair");
+    let id = format!("nodes-{node}-standby");
+    for (name, value) in [("id", id.as_str()), ("name", "standby"), ("value", value)] {
+        content.set_attribute(pair, name, value);
+    }
+    CibUpdate::Modify {
+        scope: Scope::Section("nodes".to_owned()),
+        content: SharedDocument::new(content),
+        create: true,
+        scores: false,
+    }
+}

@@ -1,0 +1,102 @@
+//! Results that are told to the DC and recorded nowhere: refusals, cancellations, notifications.
+
+use cluster_mailbox::{
+    ActionRequest, AgentName, ControllerPeer, ExecutorPlace, HistoryRecord, NodeId, OperationEnd,
+};
+
+use super::history::{CANCELLED, DONE, INVALID};
+use crate::context::Context;
+
+pub fn refuse(cx: &mut Context, from: NodeId, action: &ActionRequest, reason: &str) {
+    let (Some((resource, _)), Some(agent)) = (&action.resource, &action.agent) else { return };
+    log::info!("controller: {} of {resource} refused: {reason}", action.operation);
+    let key = &action.transition_key;
+    let agent = agent.clone();
+    let record = acknowledgement(
+        &action.on_node,
+        resource,
+        agent,
+        &action.operation,
+        key,
+        1,
+        INVALID,
+        Some(reason),
+    );
+    cx.tell_node(from, ControllerPeer::Acknowledge(record));
+}
+
+/// Answers for an operation that nobody shall wait for.
+pub fn as_expected(cx: &mut Context, from: NodeId, action: &ActionRequest) {
+    let (Some((resource, _)), Some(agent)) = (&action.resource, &action.agent) else { return };
+    let (key, agent) = (&action.transition_key, agent.clone());
+    let rc = lrm::history::expected_exit(key);
+    let operation = &action.operation;
+    let record = acknowledgement(&action.on_node, resource, agent, operation, key, rc, DONE, None);
+    cx.tell_node(from, ControllerPeer::Acknowledge(record));
+}
+
+pub fn ok(cx: &mut Context, from: NodeId, action: &ActionRequest) {
+    let (Some((resource, _)), Some(agent)) = (&action.resource, &action.agent) else { return };
+    let (key, agent) = (&action.transition_key, agent.clone());
+    let record =
+        acknowledgement(&action.on_node, resource, agent, &action.operation, key, 0, 0, None);
+    cx.tell_node(from, ControllerPeer::Acknowledge(record));
+}
+
+/// Tells that a recurring operation has no result and will have none.
+pub fn cancelled(cx: &mut Context, place: &ExecutorPlace, end: &OperationEnd) {
+    let Some(dc) = cx.dc else { return };
+    let (node, agent, key) = (cx.name_at(place), end.agent.clone(), &end.key);
+    let rc = lrm::history::expected_exit(key);
+    let record = acknowledgement(node, &end.resource, agent, &end.action, key, rc, CANCELLED, None);
+    cx.tell_node(dc, ControllerPeer::Acknowledge(record));
+}
+
+pub fn end(cx: &mut Context, place: &ExecutorPlace, end: &OperationEnd) {
+    let Some(dc) = cx.dc else { return };
+    let record = match end.entries.first() {
+        Some(entry) => HistoryRecord {
+            resource: end.resource.clone(),
+            agent: end.agent.clone(),
+            entry: entry.clone(),
+        },
+        None => acknowledgement(
+            cx.name_at(place),
+            &end.resource,
+            end.agent.clone(),
+            &end.action,
+            &end.key,
+            end.exit,
+            end.status,
+            end.reason.as_deref(),
+        ),
+    };
+    cx.tell_node(dc, ControllerPeer::Acknowledge(record));
+}
+
+/// A result that is told to the DC and recorded nowhere.
+#[expect(clippy::too_many_arguments, reason = "these are the facts of a result")]
+pub(super) fn acknowledgement(
+    node: &str,
+    resource: &str,
+    agent: AgentName,
+    operation: &str,
+    key: &str,
+    rc: i32,
+    status: i32,
+    reason: Option<&str>,
+) -> HistoryRecord {
+    let entry = [
+        ("operation", operation.to_owned()),
+        ("operation_key", format!("{resource}_{operation}_0")),
+        ("transition-key", key.to_owned()),
+        ("transition-magic", format!("{status}:{rc};{key}")),
+        ("on_node", node.to_owned()),
+        ("rc-code", rc.to_string()),
+        ("op-status", status.to_string()),
+        ("interval", "0".to_owned()),
+        ("exit-reason", reason.unwrap_or_default().to_owned()),
+    ];
+    let entry = entry.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+    HistoryRecord { resource: resource.to_owned(), agent, entry }
+}

@@ -1,0 +1,59 @@
+//! A node's side of transitions: `orders` go to the executor, `results` to the CIB.
+
+mod acknowledge;
+mod beginning;
+mod connection;
+pub(crate) mod history;
+mod orders;
+mod results;
+
+use cluster_mailbox::SharedDocument;
+
+use crate::context::Context;
+use crate::status::delete_all;
+
+use history::Places;
+
+/// What runs on this node, and on the Pacemaker Remote nodes to which it is connected.
+#[derive(Debug, Default)]
+pub(crate) struct Resources {
+    places: Places,
+}
+
+/// What a node tells the DC that has let it in.
+pub(crate) struct Confirmation {
+    /// Its `node_state` with the whole history.
+    pub state: SharedDocument,
+    /// Parts of the `node_state` of Pacemaker Remote nodes.
+    pub remote: Vec<SharedDocument>,
+    /// The Pacemaker Remote nodes to which it is connected.
+    pub connected: Vec<String>,
+}
+
+impl Resources {
+    /// Whether operations are under way that are not repeated.
+    pub fn is_busy(&self) -> bool {
+        self.places.is_busy()
+    }
+
+    /// Whether services may run on this node. Connections and fence devices are none.
+    pub fn may_serve(&self) -> bool {
+        self.places.may_serve()
+    }
+
+    pub fn confirm(&mut self, cx: &Context) -> Confirmation {
+        let state = self.places.node_state(cx.me, &cx.name).into();
+        let is_connected = |node: &str| cx.remotes.host(node) == Some(cx.me);
+        let remote =
+            self.places.elsewhere(is_connected).into_iter().map(SharedDocument::new).collect();
+        // What the controller before this one ordered through connections that are gone has no end here.
+        self.places.keep(is_connected);
+        Confirmation { state, remote, connected: cx.remotes.connected_to(cx.me) }
+    }
+}
+
+/// Removes the history of a resource from the CIB.
+fn delete_record(cx: &mut Context, node: &str, resource: &str) {
+    let expression = format!("//node_state[@uname='{node}']//lrm_resource[@id='{resource}']");
+    cx.change_history(delete_all(expression));
+}

@@ -1,0 +1,219 @@
+//! Orders of the DC and of clients, handed to the executor.
+
+use cluster_mailbox::{
+    ActionRequest, ControllerPeer, ExecutorPlace, ExecutorRequest, NodeId, Operation,
+};
+
+use super::history::Known;
+use super::{Resources, acknowledge, delete_record};
+use crate::attributes;
+use crate::context::Context;
+use crate::state::State;
+use crate::status::delete_all;
+use crate::task::Task;
+
+/// A transition does not wait for a repeated operation that is to begin later than this.
+const LONG_DELAY_MS: u64 = 5 * 60 * 1000;
+
+impl Resources {
+    /// The DC wants something executed here, or through this node's connection on a Pacemaker Remote node.
+    pub fn invoked(&mut self, cx: &mut Context, from: NodeId, action: ActionRequest, state: State) {
+        if cx.dc != Some(from) {
+            return acknowledge::refuse(cx, from, &action, "Controller does not follow the sender");
+        }
+        let Some((resource, _)) = action.resource.clone() else {
+            return log::warn!("controller: {} without a resource", action.operation);
+        };
+        log::debug!(
+            "controller: {} of {resource} on {} is ordered by {} ({})",
+            action.operation,
+            action.on_node,
+            cx.peers.name(from),
+            action.transition_key
+        );
+        let place = cx.place_of(&action.on_node);
+        match Task::named(&action.operation) {
+            Task::Cancel => self.cancel_recurring(cx, from, &place, &action, &resource),
+            Task::Delete => {
+                if cx.reaches(&place) {
+                    self.delete_resource(cx, &place, &resource);
+                } else {
+                    delete_record(cx, &action.on_node, &resource);
+                }
+                acknowledge::ok(cx, from, &action);
+            }
+            Task::ClearFailures => self.clear_failures(cx, &place, &action, &resource),
+            Task::Start if cx.shutting_down => {
+                // Whoever planned this does not know, or no longer: nobody led when it was said, or the
+                // attribute is lost.
+                cx.tell_all(ControllerPeer::ShutdownRequest);
+                acknowledge::refuse(
+                    cx,
+                    from,
+                    &action,
+                    "Not attempting start due to shutdown in progress",
+                );
+            }
+            task if task != Task::Stop && !state.may_act() => {
+                acknowledge::refuse(
+                    cx,
+                    from,
+                    &action,
+                    "Controller cannot attempt actions at this time",
+                );
+            }
+            _ => {
+                self.execute(cx, from, &place, &action, resource);
+                let recurs = action.meta("CRM_meta_interval").is_some_and(|text| text != "0");
+                let delay = action.meta("CRM_meta_start_delay");
+                let delay = delay.and_then(|text| text.parse().ok()).unwrap_or(0);
+                if recurs && delay > LONG_DELAY_MS {
+                    acknowledge::as_expected(cx, from, &action);
+                }
+            }
+        }
+    }
+
+    fn execute(
+        &mut self,
+        cx: &mut Context,
+        from: NodeId,
+        place: &ExecutorPlace,
+        action: &ActionRequest,
+        resource: String,
+    ) {
+        let Some(agent) = action.agent.clone() else { return };
+        let known = self.places.of(place).entry(resource.clone());
+        let known = known.or_insert_with(|| Known::new(agent.clone()));
+        known.agent.clone_from(&agent);
+        known.lock = action.shutdown_lock;
+        known.announced = None;
+        let millis =
+            |name: &str| action.meta(name).and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
+        let interval = u32::try_from(millis("CRM_meta_interval")).unwrap_or(u32::MAX);
+        let (name, task) = (action.operation.as_str(), Task::named(&action.operation));
+        let interval = if matches!(task, Task::Start | Task::Stop) { 0 } else { interval };
+        let mut parameters = action.attributes.clone();
+        parameters.remove("CRM_meta_op_target_rc");
+        if task == Task::Stop
+            && let Some(started) = &known.started_with
+        {
+            let meta = |name: &String| name.starts_with("CRM_meta_");
+            let own = parameters.into_iter().filter(|(name, _)| meta(name));
+            parameters =
+                started.iter().filter(|(name, _)| !meta(name)).map(own_pair).chain(own).collect();
+        }
+        let once = interval == 0;
+        if once && matches!(task, Task::Start | Task::Reload | Task::Monitor) {
+            known.asked_with = Some((action.transition_key.clone(), parameters.clone()));
+        }
+        let mut cancels = Vec::new();
+        let hands_over = task == Task::MigrateTo && agent.is_connection();
+        if once && !matches!(task, Task::Monitor | Task::Notify) && !hands_over {
+            cancels.extend(known.active.iter().cloned());
+            known.active.clear();
+        } else if !once && known.active.contains(&(name.to_owned(), interval)) {
+            cancels.push((name.to_owned(), interval));
+        }
+        for (action, interval_ms) in cancels {
+            let resource = resource.clone();
+            let request = ExecutorRequest::Cancel { resource, action, interval_ms };
+            cx.ask_executor(place, request);
+        }
+        let timeout = millis("CRM_meta_timeout");
+        let operation = Operation {
+            resource,
+            agent,
+            action: name.to_owned(),
+            interval_ms: interval,
+            timeout_ms: if timeout == 0 { interval.into() } else { timeout },
+            start_delay_ms: millis("CRM_meta_start_delay"),
+            parameters: parameters.into(),
+            key: action.transition_key.clone(),
+        };
+        match place {
+            ExecutorPlace::Remote(node) if task.begins_a_service() => {
+                self.begin_there(cx, from, node, operation);
+            }
+            _ => cx.ask_executor(place, ExecutorRequest::Execute(operation)),
+        }
+    }
+
+    fn cancel_recurring(
+        &mut self,
+        cx: &mut Context,
+        from: NodeId,
+        place: &ExecutorPlace,
+        action: &ActionRequest,
+        resource: &str,
+    ) {
+        let task = action.meta("CRM_meta_operation").unwrap_or("monitor").to_owned();
+        let interval_ms =
+            action.meta("CRM_meta_interval").and_then(|text| text.parse().ok()).unwrap_or(0);
+        if let (ExecutorPlace::Remote(_), Some(agent)) = (place, &action.agent) {
+            // Another node may have begun it, when it had the connection.
+            let known = self.places.of(place).entry(resource.to_owned());
+            known.or_insert_with(|| Known::new(agent.clone()));
+        }
+        let Some(known) = self.places.known(place, resource) else {
+            return acknowledge::ok(cx, from, action);
+        };
+        let key = (task.clone(), interval_ms);
+        known.removing.insert(key, Some(action.transition_key.clone()));
+        let resource = resource.to_owned();
+        let request = ExecutorRequest::Cancel { resource, action: task, interval_ms };
+        cx.ask_executor(place, request);
+    }
+
+    /// Forgets a resource altogether.
+    pub fn delete_resource(&mut self, cx: &mut Context, place: &ExecutorPlace, resource: &str) {
+        self.places.of(place).remove(resource);
+        let request = ExecutorRequest::Unregister { resource: resource.to_owned() };
+        cx.ask_executor(place, request);
+        let node = cx.name_at(place).to_owned();
+        delete_record(cx, &node, resource);
+    }
+
+    /// Forgets all resources of a place. Connections to other machines stay.
+    pub fn delete_all_resources(&mut self, cx: &mut Context, place: &ExecutorPlace) {
+        let known = self.places.of(place).iter();
+        let all: Vec<String> = known
+            .filter(|(_, known)| !known.agent.is_connection())
+            .map(|(resource, _)| resource.clone())
+            .collect();
+        for resource in all {
+            self.places.of(place).remove(&resource);
+            cx.ask_executor(place, ExecutorRequest::Unregister { resource });
+        }
+        let kept: Vec<String> =
+            self.places.of(place).keys().map(|resource| format!("@id='{resource}'")).collect();
+        let state = format!("//node_state[@uname='{}']", cx.name_at(place));
+        let expression = match kept.as_slice() {
+            [] => format!("{state}/lrm"),
+            kept => format!("{state}//lrm_resource[not({})]", kept.join(" or ")),
+        };
+        cx.change_history(delete_all(expression));
+    }
+
+    fn clear_failures(
+        &mut self,
+        cx: &mut Context,
+        place: &ExecutorPlace,
+        action: &ActionRequest,
+        resource: &str,
+    ) {
+        attributes::clear_failures(cx, action, resource);
+        if let Some(known) = self.places.known(place, resource) {
+            known.last_failure = None;
+        }
+        let expression = format!(
+            "//node_state[@uname='{}']//lrm_resource[@id='{resource}']/lrm_rsc_op[@id='{resource}_last_failure_0']",
+            cx.name_at(place)
+        );
+        cx.change_history(delete_all(expression));
+    }
+}
+
+fn own_pair((name, value): (&String, &String)) -> (String, String) {
+    (name.clone(), value.clone())
+}

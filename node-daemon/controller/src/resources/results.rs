@@ -1,0 +1,243 @@
+//! What the executor reports: kept for the next join, and recorded in the CIB.
+
+use cluster_mailbox::{
+    Acceptance, AgentName, ControllerPeer, ExecutorEvent, ExecutorPlace, OperationEnd,
+};
+
+use super::acknowledge::acknowledgement;
+use super::history::{CANCELLED, DONE, Entry, Known, history_document, id_of};
+use super::{Resources, acknowledge, delete_record};
+use crate::alerts;
+use crate::context::Context;
+use crate::status::{delete_all, modify_status};
+use crate::task::Task;
+
+impl Resources {
+    pub fn executor_event(
+        &mut self,
+        cx: &mut Context,
+        place: &ExecutorPlace,
+        event: ExecutorEvent,
+    ) {
+        match event {
+            ExecutorEvent::Accepted(accepted) => {
+                let Acceptance { resource, agent, entry, is_recorded } = &accepted;
+                if *is_recorded {
+                    record(cx, place, resource, agent, &[entry], None);
+                }
+                self.places.begun(place, accepted);
+            }
+            ExecutorEvent::Ended(end) => self.operation_ended(cx, place, *end),
+            ExecutorEvent::NotCancelled { resource, action, interval_ms } => {
+                self.forget_recurring(cx, place, &resource, &action, interval_ms);
+            }
+            ExecutorEvent::Recalled { ended, under_way } => {
+                self.recalled(&ended, under_way);
+            }
+            // A step of the join, which says nothing of resources.
+            ExecutorEvent::Echo(_) => {}
+            ExecutorEvent::Unregistered { resource } => self.unregistered(cx, place, &resource),
+        }
+    }
+
+    /// The executor has forgotten a resource. What it took on before, yet after the history was removed, has brought
+    /// a record of its own, and its end will be recorded nowhere.
+    fn unregistered(&mut self, cx: &mut Context, place: &ExecutorPlace, resource: &str) {
+        let known = self.places.known(place, resource);
+        if known.is_some_and(|known| !known.pending.is_empty()) {
+            let node = cx.name_at(place).to_owned();
+            delete_record(cx, &node, resource);
+        }
+    }
+
+    /// What an earlier controller of this node had executed.
+    fn recalled(&mut self, ends: &[OperationEnd], under_way: Vec<(ExecutorPlace, Acceptance)>) {
+        for end in ends {
+            let key = key_of(end);
+            let known = self.places.of(&ExecutorPlace::Here).entry(end.resource.clone());
+            let known = known.or_insert_with(|| Known::new(end.agent.clone()));
+            if end.interval_ms > 0 {
+                known.active.insert(key.clone());
+            }
+            self.remember(&ExecutorPlace::Here, end, &key);
+        }
+        for (place, accepted) in under_way {
+            self.places.begun(&place, accepted);
+        }
+    }
+
+    fn operation_ended(&mut self, cx: &mut Context, place: &ExecutorPlace, end: OperationEnd) {
+        let key = key_of(&end);
+        if end.status == CANCELLED {
+            if end.interval_ms > 0 {
+                let known = self.places.known(place, &end.resource);
+                if known.is_none_or(|known| known.pending.contains_key(&key)) {
+                    // It may never have had a result, and a transition may wait for the first.
+                    acknowledge::cancelled(cx, place, &end);
+                }
+                let (resource, action) = (&end.resource, &end.action);
+                self.forget_recurring(cx, place, resource, action, end.interval_ms);
+            } else if let Some(known) = self.places.known(place, &end.resource) {
+                known.pending.remove(&key);
+                acknowledge::end(cx, place, &end);
+            }
+            return;
+        }
+        if end.agent.is_connection() {
+            self.connection_acted(cx, &end);
+        }
+        let expected = lrm::history::expected_exit(&end.key);
+        alerts::resource(cx, place, &end, expected);
+        let recordable =
+            lrm::history::is_recordable(&end.action) && !end.deleted && !end.entries.is_empty();
+        if recordable && matches!(place, ExecutorPlace::Remote(_)) {
+            // It may have been begun by the node that had the connection before.
+            let known = self.places.of(place).entry(end.resource.clone());
+            known.or_insert_with(|| Known::new(end.agent.clone()));
+        }
+        if !recordable || self.places.known(place, &end.resource).is_none() {
+            if let Some(known) = self.places.known(place, &end.resource) {
+                known.pending.remove(&key);
+            }
+            return acknowledge::end(cx, place, &end);
+        }
+        self.remember(place, &end, &key);
+        let entries: Vec<&Entry> = end.entries.iter().collect();
+        let lock = self.places.known(place, &end.resource).and_then(|known| known.lock.take());
+        // Stopped, or not found, the resource goes on waiting for this node; otherwise it does no longer.
+        let waits = matches!((end.action.as_str(), end.exit), ("stop", 0) | ("monitor", 7));
+        let lock = lock.map(|since| if waits && cx.options.shutdown_lock { since } else { 0 });
+        record(cx, place, &end.resource, &end.agent, &entries, lock);
+    }
+
+    /// Keeps what a confirmation of a join will tell.
+    fn remember(&mut self, place: &ExecutorPlace, end: &OperationEnd, key: &(String, u32)) {
+        let Some(known) = self.places.known(place, &end.resource) else { return };
+        known.pending.remove(key);
+        if known.asked_with.as_ref().is_some_and(|(asked, _)| *asked == end.key) {
+            let asked = known.asked_with.take();
+            if (end.status, end.exit) == (DONE, 0) || (end.status, end.exit) == (DONE, 8) {
+                known.started_with = asked.map(|(_, parameters)| parameters);
+            }
+        }
+        let once = end.interval_ms == 0;
+        if once && end.action != "monitor" {
+            known.recurring.clear();
+        }
+        for entry in &end.entries {
+            let id = id_of(entry).unwrap_or_default();
+            if id.ends_with("_last_failure_0") {
+                known.last_failure = Some(entry.clone());
+            } else if once {
+                known.last = Some(entry.clone());
+            } else {
+                known.recurring.insert(key.clone(), entry.clone());
+            }
+        }
+    }
+
+    /// Forgets a recurring operation that is over: in the CIB if that was wanted, and told the DC, or if it never had
+    /// a result.
+    fn forget_recurring(
+        &mut self,
+        cx: &mut Context,
+        place: &ExecutorPlace,
+        resource: &str,
+        task: &str,
+        interval: u32,
+    ) {
+        let Some(known) = self.places.known(place, resource) else { return };
+        let key = (task.to_owned(), interval);
+        known.active.remove(&key);
+        let was_pending = known.pending.remove(&key).is_some();
+        known.recurring.remove(&key);
+        let cancellation = known.removing.remove(&key);
+        if cancellation.is_none() && !was_pending {
+            return;
+        }
+        let agent = known.agent.clone();
+        let expression = format!(
+            "//node_state[@uname='{}']//lrm_resource[@id='{resource}']/lrm_rsc_op[@id='{resource}_{task}_{interval}']",
+            cx.name_at(place)
+        );
+        cx.change_history(delete_all(expression));
+        if let (Some(Some(transition_key)), Some(dc)) = (cancellation, cx.dc) {
+            let (node, key) = (cx.name_at(place), &transition_key);
+            let record = acknowledgement(node, resource, agent, "cancel", key, 0, 0, None);
+            cx.tell_node(dc, ControllerPeer::Acknowledge(record));
+        }
+    }
+
+    /// Takes a resource for failed, as if a monitor had said so.
+    pub fn fail_resource(
+        &mut self,
+        cx: &mut Context,
+        place: &ExecutorPlace,
+        resource: &str,
+        agent: AgentName,
+        reason: &str,
+    ) {
+        let key = format!("999999999:-1:0:{}", "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx");
+        // It comes after what was executed so far, and before what will be.
+        let call = self.places.last_call(place, resource);
+        let call_text = call.to_string();
+        let id = format!("{resource}_last_failure_0");
+        let operation_key = format!("{resource}_asyncmon_0");
+        let entry = [
+            ("id", id.as_str()),
+            ("operation_key", operation_key.as_str()),
+            ("operation", "asyncmon"),
+            ("crm-debug-origin", "controller"),
+            ("crm_feature_set", policy_engine::transition::FEATURE_SET),
+            ("transition-key", key.as_str()),
+            ("transition-magic", &format!("0:1;{key}")),
+            ("exit-reason", reason),
+            ("on_node", cx.name_at(place)),
+            ("call-id", call_text.as_str()),
+            ("rc-code", "1"),
+            ("op-status", "0"),
+            ("interval", "0"),
+            ("last-rc-change", &cx.now.epoch().to_string()),
+        ];
+        let entry = entry.into_iter().map(|(n, v)| (n.to_owned(), v.to_owned())).collect();
+        let end = OperationEnd {
+            resource: resource.to_owned(),
+            agent,
+            action: "asyncmon".to_owned(),
+            interval_ms: 0,
+            key,
+            call,
+            exit: 1,
+            status: 0,
+            reason: Some(reason.to_owned()),
+            deleted: false,
+            exec_ms: 0,
+            timeout_ms: 0,
+            entries: vec![entry],
+        };
+        self.executor_event(cx, place, ExecutorEvent::Ended(Box::new(end)));
+    }
+}
+
+fn record(
+    cx: &mut Context,
+    place: &ExecutorPlace,
+    resource: &str,
+    agent: &AgentName,
+    entries: &[&Entry],
+    lock: Option<i64>,
+) {
+    let name = cx.name_at(place);
+    let id = match place {
+        ExecutorPlace::Here => &cx.me.to_string(),
+        ExecutorPlace::Remote(_) => name,
+    };
+    let document = history_document(id, name, resource, agent, entries, lock);
+    cx.change_history(modify_status(document));
+}
+
+/// Under which key an operation is pending: a reload is recorded as a monitor until it is done.
+fn key_of(end: &OperationEnd) -> (String, u32) {
+    let reloads = Task::named(&end.action) == Task::Reload;
+    (if reloads { "monitor".to_owned() } else { end.action.clone() }, end.interval_ms)
+}

@@ -1,0 +1,75 @@
+//! Changes of the CIB that tell how cluster nodes stand.
+
+use cib_model::Document;
+use cluster_mailbox::{CibUpdate, NodeId, Scope, SharedDocument};
+
+use crate::context::{Call, Context};
+
+pub fn write_node_state(cx: &mut Context, node: NodeId) {
+    let updates = node_state(cx, node);
+    if !updates.is_empty() {
+        cx.write(updates, Call::Write { what: "node_state" });
+    }
+}
+
+/// How a node stands, for the CIB. Once it is out of the ring it no longer wants to leave: what was expected of it
+/// tells whether it did so in order.
+pub fn node_state(cx: &Context, node: NodeId) -> Vec<CibUpdate> {
+    let mut updates: Vec<CibUpdate> =
+        cx.peers.node_state(node).map(modify_status).into_iter().collect();
+    let is_gone = cx.peers.get(node).is_some_and(|peer| !peer.member);
+    if !updates.is_empty() && is_gone {
+        let state = format!("//node_state[@uname='{}']", cx.peers.name(node));
+        let wish = "transient_attributes//nvpair[@name='shutdown']";
+        updates.push(delete_all(format!("{state}/{wish}")));
+    }
+    updates
+}
+
+/// Removes a node's history; resources that wait for it go on doing so.
+pub fn history_removal(cx: &Context, name: &str) -> Vec<CibUpdate> {
+    let state = format!("//node_state[@uname='{name}']");
+    if !cx.options.shutdown_lock {
+        return vec![delete_all(format!("{state}/lrm"))];
+    }
+    let unlocked = "lrm_resource[not(@shutdown-lock) or @shutdown-lock='0']";
+    vec![delete_all(format!("{state}//{unlocked}")), delete_all(format!("{state}//lrm_rsc_op"))]
+}
+
+/// Removes what the CIB has of a node under an id that it had before: such a node would never be seen again,
+/// and would be fenced by its name, which is this one's.
+pub fn former_entries(cx: &Context, node: NodeId) -> [CibUpdate; 2] {
+    let name = cx.peers.name(node);
+    let former = format!("[@uname='{name}' and @id!='{node}' and not(@type='remote')]");
+    ["/cib/configuration/nodes/node", "/cib/status/node_state"]
+        .map(|place| delete_all(format!("{place}{former}")))
+}
+
+/// A node in the `nodes` section.
+pub fn node_entry(cx: &Context, node: NodeId) -> CibUpdate {
+    let mut content = Document::new("node");
+    let root = content.root_id();
+    content.set_attribute(root, "id", &node.to_string());
+    content.set_attribute(root, "uname", cx.peers.name(node));
+    CibUpdate::Modify {
+        scope: Scope::Section("nodes".to_owned()),
+        content: SharedDocument::new(content),
+        create: true,
+        scores: false,
+    }
+}
+
+/// A merge of one element into the status section.
+pub fn modify_status(content: Document) -> CibUpdate {
+    CibUpdate::Modify {
+        scope: Scope::Section("status".to_owned()),
+        content: SharedDocument::new(content),
+        create: true,
+        scores: false,
+    }
+}
+
+/// The removal of all that an XPath expression selects.
+pub fn delete_all(expression: String) -> CibUpdate {
+    CibUpdate::Delete { scope: Scope::XPath { expression, multiple: true }, content: None }
+}
