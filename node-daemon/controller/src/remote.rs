@@ -145,7 +145,7 @@ fn write_down(cx: &mut Context, node: &str, fenced: Option<i64>) {
     let attributes = [("in_ccm", "0"), ("node_fenced", &*fenced.to_string())];
     let updates = vec![
         node_state(node, &attributes),
-        delete_all(format!("//node_state[@uname='{node}']/lrm")),
+        delete_all(format!("/cib/status/node_state[@uname='{node}']/lrm")),
     ];
     cx.write(updates, Call::Fenced);
 }
@@ -180,7 +180,7 @@ pub(crate) fn removal_of_unheard_of(node: &str, known: &[&str]) -> CibUpdate {
     let known: String = known.iter().map(|id| format!("[not(@id='{id}')]")).collect();
     let under_way = "[lrm_rsc_op[@op-status='-1' and @interval='0']]";
     let history = format!("lrm_resource{known}{under_way}/lrm_rsc_op");
-    delete_all(format!("//node_state[@uname='{node}']//{history}"))
+    delete_all(format!("/cib/status/node_state[@uname='{node}']//{history}"))
 }
 
 /// The state in which the node wants to begin.

@@ -19,7 +19,7 @@ pub fn node_state(cx: &Context, node: NodeId) -> Vec<CibUpdate> {
         cx.peers.node_state(node).map(modify_status).into_iter().collect();
     let is_gone = cx.peers.get(node).is_some_and(|peer| !peer.member);
     if !updates.is_empty() && is_gone {
-        let state = format!("//node_state[@uname='{}']", cx.peers.name(node));
+        let state = format!("/cib/status/node_state[@uname='{}']", cx.peers.name(node));
         let wish = "transient_attributes//nvpair[@name='shutdown']";
         updates.push(delete_all(format!("{state}/{wish}")));
     }
@@ -28,7 +28,7 @@ pub fn node_state(cx: &Context, node: NodeId) -> Vec<CibUpdate> {
 
 /// Removes a node's history; resources that wait for it go on doing so.
 pub fn history_removal(cx: &Context, name: &str) -> Vec<CibUpdate> {
-    let state = format!("//node_state[@uname='{name}']");
+    let state = format!("/cib/status/node_state[@uname='{name}']");
     if !cx.options.shutdown_lock {
         return vec![delete_all(format!("{state}/lrm"))];
     }

@@ -55,6 +55,11 @@ pub(crate) struct Calls {
 }
 
 impl Calls {
+    /// A controller that is started anew gets the answers to its predecessor, too: their tokens must differ.
+    pub fn beginning_after(last_token: u64) -> Calls {
+        Calls { last_token, ..Calls::default() }
+    }
+
     /// What the answer with this token is for.
     pub fn answered(&mut self, token: u64) -> Option<Call> {
         self.awaited.remove(&token);

@@ -91,7 +91,7 @@ impl Context {
             round: 0,
             shutting_down: false,
             fence_failures: BTreeMap::new(),
-            calls: Calls::default(),
+            calls: Calls::beginning_after(random.u64(..1 << 30)),
         }
     }
 

@@ -21,6 +21,7 @@ impl Controller {
         let was_settled = self.cx.is_ring_settled();
         self.cx.membership = Some(membership);
         for (node, member) in changed {
+            self.as_leader(|_, cx| log_member(cx.peers.name(node), member));
             alerts::node(&mut self.cx, node, member);
             self.await_controller(node);
             if member {
@@ -165,5 +166,14 @@ impl Controller {
                 self.fenced_to_record.insert(notice.target.clone());
             }
         }
+    }
+}
+
+/// In the words by which `crm history` finds what became of a node.
+fn log_member(name: &str, member: bool) {
+    if member {
+        log::info!("crmd: new: node {name} is a member");
+    } else {
+        log::info!("crmd: lost: node {name} is no member");
     }
 }

@@ -62,7 +62,15 @@ impl Run {
             transition_key: self.transition_key(cx, action),
             shutdown_lock: action.shutdown_lock,
         };
-        log::debug!("controller: initiating {} on {on_node}", head.operation_key);
+        // In the words by which `crm history` finds what was done to a resource.
+        let level =
+            if task(action) == Task::Monitor { log::Level::Debug } else { log::Level::Info };
+        log::log!(
+            level,
+            "crmd: Initiating {} operation {} on {on_node}",
+            head.operation,
+            head.operation_key
+        );
         if task(action) == Task::Cancel {
             self.note_cancel(action, &on_node);
         }

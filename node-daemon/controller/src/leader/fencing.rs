@@ -63,7 +63,7 @@ pub(super) fn record_fenced(cx: &mut Context, target: &str) {
     (peer.phase, peer.expected, peer.seen) = (Phase::None, Some(Expected::Down), true);
     let name = peer.name.clone();
     let mut updates: Vec<_> = cx.peers.node_state(node).map(modify_status).into_iter().collect();
-    updates.push(delete_all(format!("//node_state[@uname='{name}']/lrm")));
+    updates.push(delete_all(format!("/cib/status/node_state[@uname='{name}']/lrm")));
     cx.write(updates, Call::Fenced);
     if cx.peers.get(node).is_some_and(|peer| peer.member) {
         // Its attributes go when it does; if it is back already, those it has are new.

@@ -267,5 +267,5 @@ impl Leader {
 }
 
 fn delete_history(name: &str) -> CibUpdate {
-    delete_all(format!("//node_state[@uname='{name}']/lrm"))
+    delete_all(format!("/cib/status/node_state[@uname='{name}']/lrm"))
 }

@@ -66,7 +66,8 @@ impl Resources {
         }
         // The resource is looked for there again. What is left of its history may tell of an earlier life.
         let announced = format!("lrm_rsc_op[@transition-key='{key}' and @op-status='-1']");
-        let there = format!("//node_state[@uname='{node}']//lrm_resource[@id='{resource}']");
+        let there =
+            format!("/cib/status/node_state[@uname='{node}']//lrm_resource[@id='{resource}']");
         cx.change_history(delete_all(format!("{there}[{announced}]")));
         if let Some(dc) = cx.dc {
             let reason = Some("Things have changed since it was ordered");

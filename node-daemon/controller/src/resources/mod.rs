@@ -54,6 +54,7 @@ impl Resources {
 
 /// Removes the history of a resource from the CIB.
 fn delete_record(cx: &mut Context, node: &str, resource: &str) {
-    let expression = format!("//node_state[@uname='{node}']//lrm_resource[@id='{resource}']");
+    let expression =
+        format!("/cib/status/node_state[@uname='{node}']//lrm_resource[@id='{resource}']");
     cx.change_history(delete_all(expression));
 }

@@ -187,7 +187,7 @@ impl Resources {
         }
         let kept: Vec<String> =
             self.places.of(place).keys().map(|resource| format!("@id='{resource}'")).collect();
-        let state = format!("//node_state[@uname='{}']", cx.name_at(place));
+        let state = format!("/cib/status/node_state[@uname='{}']", cx.name_at(place));
         let expression = match kept.as_slice() {
             [] => format!("{state}/lrm"),
             kept => format!("{state}//lrm_resource[not({})]", kept.join(" or ")),
@@ -207,7 +207,7 @@ impl Resources {
             known.last_failure = None;
         }
         let expression = format!(
-            "//node_state[@uname='{}']//lrm_resource[@id='{resource}']/lrm_rsc_op[@id='{resource}_last_failure_0']",
+            "/cib/status/node_state[@uname='{}']//lrm_resource[@id='{resource}']/lrm_rsc_op[@id='{resource}_last_failure_0']",
             cx.name_at(place)
         );
         cx.change_history(delete_all(expression));

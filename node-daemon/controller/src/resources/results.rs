@@ -157,7 +157,7 @@ impl Resources {
         }
         let agent = known.agent.clone();
         let expression = format!(
-            "//node_state[@uname='{}']//lrm_resource[@id='{resource}']/lrm_rsc_op[@id='{resource}_{task}_{interval}']",
+            "/cib/status/node_state[@uname='{}']//lrm_resource[@id='{resource}']/lrm_rsc_op[@id='{resource}_{task}_{interval}']",
             cx.name_at(place)
         );
         cx.change_history(delete_all(expression));
