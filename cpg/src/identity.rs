@@ -1,59 +1,18 @@
 //! Identities of nodes, of their starts, and of rings.
 
 use std::fmt;
-use std::num::{NonZeroU32, ParseIntError};
-use std::str::FromStr;
+use std::num::NonZeroU32;
 
 /// A node of the cluster. Never zero: zero means "nobody" wherever a node could be named.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(NonZeroU32);
 
-impl NodeId {
-    /// The id for `value`, or `None` for zero.
-    pub const fn new(value: u32) -> Option<NodeId> {
-        match NonZeroU32::new(value) {
-            Some(id) => Some(NodeId(id)),
-            None => None,
-        }
-    }
-
-    /// The id as a number, never 0.
-    pub const fn get(self) -> u32 {
-        self.0.get()
-    }
-}
-
-/// The ids of other crates are numbers that are not zero, too: `quorum::NodeId::from(NonZeroU32::from(id))`.
-impl From<NonZeroU32> for NodeId {
-    fn from(number: NonZeroU32) -> NodeId {
-        NodeId(number)
-    }
-}
-
-impl From<NodeId> for NonZeroU32 {
-    fn from(node: NodeId) -> NonZeroU32 {
-        node.0
-    }
-}
-
-impl FromStr for NodeId {
-    type Err = ParseIntError;
-
-    fn from_str(text: &str) -> Result<NodeId, ParseIntError> {
-        text.parse().map(NodeId)
-    }
-}
+cluster_types::node_id_conversions!(NodeId, cluster_types::NodeId);
 
 impl TryFrom<u32> for NodeId {
     type Error = ZeroNodeId;
     fn try_from(value: u32) -> Result<NodeId, ZeroNodeId> {
         NodeId::new(value).ok_or(ZeroNodeId)
-    }
-}
-
-impl fmt::Display for NodeId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.0)
     }
 }
 

@@ -36,6 +36,12 @@ impl Time {
     }
 }
 
+impl From<cluster_types::Now> for Time {
+    fn from(now: cluster_types::Now) -> Time {
+        Time::ZERO + now.elapsed
+    }
+}
+
 impl Add<Duration> for Time {
     type Output = Time;
     fn add(self, duration: Duration) -> Time {

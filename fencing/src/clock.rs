@@ -13,6 +13,12 @@ pub struct Moment {
     pub wall: Duration,
 }
 
+impl From<cluster_types::Now> for Moment {
+    fn from(now: cluster_types::Now) -> Moment {
+        Moment { elapsed: now.elapsed, wall: now.wall }
+    }
+}
+
 /// A number of whole seconds, the unit of all fencing timeouts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Hash)]
 pub struct Seconds(pub u32);

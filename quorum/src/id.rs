@@ -1,53 +1,14 @@
 //! Identities: nodes and rings.
 
 use std::fmt;
-use std::num::{NonZeroU32, ParseIntError};
-use std::str::FromStr;
+use std::num::NonZeroU32;
 
 /// Number of a cluster node, 1 to 2³²−1. Zero is the quorum device's and never a node's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct NodeId(NonZeroU32);
 
-impl NodeId {
-    /// The node with this number, or `None` for zero.
-    #[must_use]
-    pub fn new(id: u32) -> Option<Self> {
-        NonZeroU32::new(id).map(Self)
-    }
-
-    /// The number, which is never zero.
-    #[must_use]
-    pub fn get(self) -> u32 {
-        self.0.get()
-    }
-}
-
-impl From<NonZeroU32> for NodeId {
-    fn from(number: NonZeroU32) -> NodeId {
-        NodeId(number)
-    }
-}
-
-impl From<NodeId> for NonZeroU32 {
-    fn from(node: NodeId) -> NonZeroU32 {
-        node.0
-    }
-}
-
-impl FromStr for NodeId {
-    type Err = ParseIntError;
-
-    fn from_str(text: &str) -> Result<NodeId, ParseIntError> {
-        text.parse().map(NodeId)
-    }
-}
-
-impl fmt::Display for NodeId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
+cluster_types::node_id_conversions!(NodeId, cluster_types::NodeId);
 
 /// Identity of one ring: who formed it and its sequence number, which grows with every ring any of
 /// its members has been in. Later rings compare greater.

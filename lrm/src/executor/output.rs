@@ -20,6 +20,12 @@ pub struct Now {
     pub epoch: i64,
 }
 
+impl From<cluster_types::Now> for Now {
+    fn from(now: cluster_types::Now) -> Now {
+        Now { monotonic: now.elapsed, epoch: now.epoch() }
+    }
+}
+
 /// One run of an agent. Never used twice, so a late word about an old run is recognised.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RunId(pub(super) u64);

@@ -1,79 +1,9 @@
 //! Who an envelope is from and for.
 
 use std::fmt;
-use std::num::{NonZeroU32, ParseIntError};
-use std::str::FromStr;
 
+use cluster_types::NodeId;
 use serde::{Deserialize, Serialize};
-
-/// A cluster node, by the number it has in the cluster's configuration.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct NodeId(NonZeroU32);
-
-impl NodeId {
-    /// The node of this number, nothing for zero.
-    pub const fn new(number: u32) -> Option<NodeId> {
-        match NonZeroU32::new(number) {
-            Some(number) => Some(NodeId(number)),
-            None => None,
-        }
-    }
-
-    /// The id as a number, never 0.
-    pub const fn get(self) -> u32 {
-        self.0.get()
-    }
-}
-
-impl From<NonZeroU32> for NodeId {
-    fn from(number: NonZeroU32) -> NodeId {
-        NodeId(number)
-    }
-}
-
-impl From<NodeId> for NonZeroU32 {
-    fn from(node: NodeId) -> NonZeroU32 {
-        node.0
-    }
-}
-
-impl FromStr for NodeId {
-    type Err = ParseIntError;
-
-    fn from_str(text: &str) -> Result<NodeId, ParseIntError> {
-        text.parse().map(NodeId)
-    }
-}
-
-impl fmt::Display for NodeId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
-impl From<cpg::NodeId> for NodeId {
-    fn from(node: cpg::NodeId) -> NodeId {
-        NodeId::new(node.get()).expect("not zero there, not zero here")
-    }
-}
-
-impl From<NodeId> for cpg::NodeId {
-    fn from(node: NodeId) -> cpg::NodeId {
-        cpg::NodeId::new(node.get()).expect("not zero here, not zero there")
-    }
-}
-
-impl From<quorum::NodeId> for NodeId {
-    fn from(node: quorum::NodeId) -> NodeId {
-        NodeId::new(node.get()).expect("not zero there, not zero here")
-    }
-}
-
-impl From<NodeId> for quorum::NodeId {
-    fn from(node: NodeId) -> quorum::NodeId {
-        quorum::NodeId::new(node.get()).expect("not zero here, not zero there")
-    }
-}
 
 /// A subsystem of a node; part of an [`Address`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -62,7 +62,8 @@ pub mod operation;
 mod sealed;
 mod shared;
 
-pub use address::{Address, NodeId, Room, Target};
+pub use address::{Address, Room, Target};
+pub use cluster_types::{NodeId, Now};
 pub use certificate::{Certificate, NoCertificate};
 pub use frame::{FrameError, MAX_FRAME, decode, encode};
 pub use message::*;
@@ -74,24 +75,6 @@ use std::time::Duration;
 
 /// The release of Pacemaker that programs are to take this for: they compare versions.
 pub const PACEMAKER: &str = "3.0.1";
-
-/// The present, on the clocks a subsystem may need.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Now {
-    /// Since any fixed instant; never goes back. All timers run on it.
-    pub elapsed: Duration,
-    /// Wall-clock time since 1970; it dates records and is never waited on.
-    pub wall: Duration,
-    /// CPU time used by this process so far: its age in elections.
-    pub cpu: Duration,
-}
-
-impl Now {
-    /// Wall-clock time in whole seconds, as the CIB records it.
-    pub fn epoch(self) -> i64 {
-        i64::try_from(self.wall.as_secs()).unwrap_or(i64::MAX)
-    }
-}
 
 /// An envelope: who sends what to whom.
 #[derive(Debug, Clone, serde::Serialize, serde::Deserialize)]

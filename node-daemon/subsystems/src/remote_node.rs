@@ -71,7 +71,7 @@ pub struct RemoteNode<E> {
 impl<E: LocalExecutor> RemoteNode<E> {
     /// A node to which nobody is connected. `seed` is drawn anew at each start.
     pub fn new(now: Now, local: E, start_state: Option<String>, seed: u64) -> RemoteNode<E> {
-        let began = lrm::executor::Now { monotonic: now.elapsed, epoch: now.epoch() };
+        let began = now.into();
         RemoteNode {
             local,
             service: Service::new(began).with_start_state(start_state),

@@ -11,7 +11,7 @@ use std::time::Duration;
 use cluster_mailbox::{Now, RemoteNews};
 use lrm::agent::{AgentSpec, Standard};
 use lrm::executor::{
-    CancelError, Config, EventKind, ExecuteError, Executor, Input, Invocation, Now as LrmNow,
+    CancelError, Config, EventKind, ExecuteError, Executor, Input, Invocation,
     OperationResult, Output, RunEnd, RunId, Started, Task, Termination,
 };
 use lrm::operation::{Action, Interval, Parameters, Request, Resource, ResourceId};
@@ -98,10 +98,6 @@ fn queue() -> Executor {
     Executor::new(Config { termination: Termination::Immediate, ..Config::default() })
 }
 
-fn at(now: Now) -> LrmNow {
-    LrmNow { monotonic: now.elapsed, epoch: now.epoch() }
-}
-
 /// Whether this agent is a connection.
 pub(super) fn is_connection(agent: &AgentSpec) -> bool {
     let provider = agent.provider().is_some_and(|name| name.eq_ignore_ascii_case("pacemaker"));
@@ -130,12 +126,12 @@ impl Connections {
         request: Request,
     ) -> Result<(), ExecuteError> {
         let id = request.resource.clone();
-        self.core.register(at(now), Resource { id, agent, drop_recurring: false });
+        self.core.register(now.into(), Resource { id, agent, drop_recurring: false });
         if request.interval.recurs() {
             let connection = self.connection(request.resource.as_str());
             connection.monitors.insert(request.interval.as_millis(), request.clone());
         }
-        let queued = self.core.execute(at(now), CONTROLLER, request).map(drop);
+        let queued = self.core.execute(now.into(), CONTROLLER, request).map(drop);
         self.work(now);
         queued
     }
@@ -151,7 +147,7 @@ impl Connections {
         if let Some(connection) = self.table.get_mut(resource.as_str()) {
             connection.monitors.remove(&interval.as_millis());
         }
-        let cancelled = self.core.cancel(at(now), resource, action, interval).map(drop);
+        let cancelled = self.core.cancel(now.into(), resource, action, interval).map(drop);
         self.work(now);
         cancelled
     }
@@ -166,7 +162,7 @@ impl Connections {
         if let Some(connection) = self.table.get_mut(resource.as_str()) {
             connection.monitors.clear();
         }
-        self.core.unregister(at(now), resource);
+        self.core.unregister(now.into(), resource);
         self.work(now);
     }
 
@@ -208,7 +204,7 @@ impl Connections {
 
     pub fn turn(&mut self, now: Now) {
         self.links.turn(now);
-        self.core.handle_timeout(at(now));
+        self.core.handle_timeout(now.into());
         let due: Vec<String> = self
             .table
             .iter()
@@ -266,7 +262,7 @@ impl Connections {
     }
 
     fn ended(&mut self, now: Now, run: RunId, outcome: Outcome) {
-        self.core.handle(at(now), Input::Ended { run, end: RunEnd::Answered(outcome) });
+        self.core.handle(now.into(), Input::Ended { run, end: RunEnd::Answered(outcome) });
     }
 
     /// Does an action of a connection.
@@ -274,7 +270,7 @@ impl Connections {
         let Invocation { run, task, timeout } = invocation;
         let Task::Resource { key, parameters, .. } = task else { return };
         let node = key.resource.as_str();
-        self.core.handle(at(now), Input::Started { run, what: Started::Process { pid: 0 } });
+        self.core.handle(now.into(), Input::Started { run, what: Started::Process { pid: 0 } });
         let links = &mut self.links;
         let new = || Connection { phase: Phase::Closed { lost: false }, monitors: BTreeMap::new() };
         let connection = self.table.entry(node.to_owned()).or_insert_with(new);
@@ -418,7 +414,7 @@ impl Connections {
     fn hurry(&mut self, now: Now, node: &str) {
         let Some(connection) = self.table.get(node) else { return };
         for request in connection.monitors.values().cloned().collect::<Vec<_>>() {
-            if let Err(error) = self.core.execute(at(now), CONTROLLER, request) {
+            if let Err(error) = self.core.execute(now.into(), CONTROLLER, request) {
                 log::debug!("executor: {error}");
             }
         }

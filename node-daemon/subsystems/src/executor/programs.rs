@@ -27,7 +27,7 @@ pub(super) struct Programs {
 
 impl Programs {
     pub fn new(now: Now) -> Programs {
-        let now = lrm::executor::Now { monotonic: now.elapsed, epoch: now.epoch() };
+        let now = now.into();
         let service = Service::new(now);
         Programs {
             service,

@@ -16,7 +16,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cib_model::{DateTime, Document};
-use fencing::clock::Moment;
 use fencing::executor::CallId;
 use fencing::fencer::{Configuration, Fencer, Input, Notification, Output, Request, Response};
 use fencing::name::{DeviceId, NodeName};
@@ -203,7 +202,7 @@ impl<A: FenceAgents> FencerRoom<A> {
             }
             _ => None,
         };
-        self.fencer.handle(moment(now), Input::Configure(read.configuration));
+        self.fencer.handle(now.into(), Input::Configure(read.configuration));
         self.is_configured = true;
         let Some(mismatch) = mismatch.filter(|_| self.relies_on_watchdog()) else {
             self.complaint = None;
@@ -215,7 +214,7 @@ impl<A: FenceAgents> FencerRoom<A> {
         }
         // The end of the subsystems would leave the services here to themselves.
         if let Some(configuration) = without_watchdog {
-            self.fencer.handle(moment(now), Input::Configure(configuration));
+            self.fencer.handle(now.into(), Input::Configure(configuration));
         }
         let text = mismatch.to_string();
         if self.complaint.as_ref() != Some(&text) {
@@ -227,7 +226,7 @@ impl<A: FenceAgents> FencerRoom<A> {
     fn take_quorum(&mut self, now: Now, membership: &Membership) {
         if membership.settled {
             let decides = membership.quorate && !self.quorum_is_shared;
-            self.fencer.set_quorum(moment(now), decides);
+            self.fencer.set_quorum(now.into(), decides);
         }
         self.quorum = match self.quorum {
             _ if membership.quorate && membership.settled => Quorum::Held,
@@ -272,7 +271,7 @@ impl<A: FenceAgents> FencerRoom<A> {
             privileged: true,
             request,
         };
-        self.fencer.handle(moment(now), input);
+        self.fencer.handle(now.into(), input);
     }
 
     fn answered(&mut self, now: Now, number: u32, response: Response, out: &mut Outputs) {
@@ -360,7 +359,7 @@ impl<A: FenceAgents> FencerRoom<A> {
                     Finished::Run(run, report) => Input::AgentEnded { run, report },
                     Finished::Metadata(agent, answer) => Input::MetadataRead { agent, answer },
                 };
-                self.fencer.handle(moment(now), input);
+                self.fencer.handle(now.into(), input);
             }
         }
     }
@@ -409,7 +408,7 @@ impl<A: FenceAgents> FencerRoom<A> {
         self.members = members;
         let names = self.members.iter().filter_map(|node| self.names.get(node));
         let active = names.filter_map(|name| NodeName::new(name).ok()).collect();
-        self.fencer.handle(moment(now), Input::Membership(active));
+        self.fencer.handle(now.into(), Input::Membership(active));
     }
 }
 
@@ -423,10 +422,6 @@ fn consequence(mismatch: &WatchdogMismatch) -> &'static str {
             "this node waits long enough for watchdogs like its own; others do only if theirs are like it"
         }
     }
-}
-
-fn moment(now: Now) -> Moment {
-    Moment { elapsed: now.elapsed, wall: now.wall }
 }
 
 impl<A: FenceAgents> Subsystem for FencerRoom<A> {
@@ -448,7 +443,7 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
             Body::FencerPeer(bytes) => {
                 let name = self.names.get(&sender).map(|name| NodeName::new(name));
                 if let Some(Ok(name)) = name {
-                    self.fencer.handle_bytes(moment(now), name, &bytes);
+                    self.fencer.handle_bytes(now.into(), name, &bytes);
                 }
             }
             Body::GroupView(view) => self.membership(now, view.members),
@@ -483,7 +478,7 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
             self.rules_change = None;
             self.read(now, out);
         }
-        self.fencer.handle(moment(now), Input::Tick);
+        self.fencer.handle(now.into(), Input::Tick);
         self.drain(now, out);
     }
 
