@@ -1,44 +1,22 @@
 //! The other end of the [socket](crate::socket): a subsystem in a process of its own, or an observer.
 
-use std::io::{self, BufRead, BufReader, Read, Write};
+use std::io::{self, Write};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::sync::Arc;
 use std::thread;
 
-use cluster_mailbox::{Envelope, FrameError, MAX_FRAME, Room, decode};
+use cluster_mailbox::{Envelope, Room, decode};
 
+pub use crate::frame::frame;
 use crate::incoming::Incoming;
 use crate::mailbox::{Mail, Mailbox, Outbox};
 use crate::outgoing::Outgoing;
-pub use crate::outgoing::frame;
 use crate::socket::socket;
-
-/// What is read ahead of a connection.
-const READ_AHEAD: usize = 64 << 10;
-
-/// Reads the bytes of one frame.
-///
-/// # Errors
-/// As the system says, and when the frame is too long.
-fn read_bytes(stream: &mut impl BufRead) -> io::Result<Vec<u8>> {
-    let mut length = [0; 4];
-    stream.read_exact(&mut length)?;
-    let length = u32::from_le_bytes(length) as usize;
-    if length > MAX_FRAME {
-        return Err(io::Error::other(FrameError::TooLong(length)));
-    }
-    let mut bytes = Vec::with_capacity(length.min(READ_AHEAD));
-    stream.take(length as u64).read_to_end(&mut bytes)?;
-    if bytes.len() < length {
-        return Err(io::ErrorKind::UnexpectedEof.into());
-    }
-    Ok(bytes)
-}
 
 /// See the [module](self).
 pub struct Connection {
-    incoming: BufReader<UnixStream>,
+    incoming: Incoming,
 }
 
 impl Connection {
@@ -49,7 +27,7 @@ impl Connection {
     pub fn open(state: &Path, room: Room) -> io::Result<Connection> {
         let mut stream = UnixStream::connect(socket(state))?;
         stream.write_all(&frame(&room).map_err(io::Error::other)?)?;
-        Ok(Connection { incoming: BufReader::with_capacity(READ_AHEAD, stream) })
+        Ok(Connection { incoming: Incoming::new(stream) })
     }
 
     /// Sends an envelope.
@@ -57,7 +35,7 @@ impl Connection {
     /// # Errors
     /// As the system says.
     pub fn send(&mut self, envelope: &Envelope) -> io::Result<()> {
-        self.incoming.get_mut().write_all(&frame(envelope).map_err(io::Error::other)?)
+        self.incoming.stream().write_all(&frame(envelope).map_err(io::Error::other)?)
     }
 
     /// Waits for an envelope.
@@ -65,7 +43,7 @@ impl Connection {
     /// # Errors
     /// As the system says, and when the envelope is none.
     pub fn receive(&mut self) -> io::Result<Envelope> {
-        decode(&read_bytes(&mut self.incoming)?).map_err(io::Error::other)
+        decode(self.incoming.wait_for_frame()?).map_err(io::Error::other)
     }
 
     /// Bounds how long [`Connection::receive`] waits.
@@ -73,7 +51,7 @@ impl Connection {
     /// # Errors
     /// As the system says.
     pub fn set_patience(&self, patience: std::time::Duration) -> io::Result<()> {
-        self.incoming.get_ref().set_read_timeout(Some(patience))
+        self.incoming.stream().set_read_timeout(Some(patience))
     }
 
     /// The two halves, for a subsystem that reads its own.
@@ -81,9 +59,8 @@ impl Connection {
     /// # Errors
     /// As the system says.
     pub fn split(self) -> io::Result<(Incoming, Arc<dyn Outbox>)> {
-        let stream = self.incoming.into_inner();
-        let line = Outgoing::new(stream.try_clone()?, "to hub")?;
-        Ok((Incoming::new(stream), Arc::new(ToHub(Mailbox::There(line)))))
+        let line = Outgoing::new(self.incoming.stream().try_clone()?, "to hub")?;
+        Ok((self.incoming, Arc::new(ToHub(Mailbox::There(line)))))
     }
 
     /// Connects a mailbox: what arrives goes into it, and what is posted goes to the hub.
@@ -92,10 +69,10 @@ impl Connection {
     /// As the system says.
     pub fn wire(self, mailbox: Mailbox) -> io::Result<Arc<dyn Outbox>> {
         let mut incoming = self.incoming;
-        let line = Outgoing::new(incoming.get_ref().try_clone()?, "to hub")?;
+        let line = Outgoing::new(incoming.stream().try_clone()?, "to hub")?;
         thread::Builder::new().name("from hub".to_owned()).spawn(move || {
-            while let Ok(bytes) = read_bytes(&mut incoming) {
-                match decode::<Envelope>(&bytes) {
+            while let Ok(bytes) = incoming.wait_for_frame() {
+                match decode::<Envelope>(bytes) {
                     Ok(envelope) => {
                         if !mailbox.put(Mail::Envelope(Box::new(envelope))) {
                             break;

@@ -1,14 +1,15 @@
-//! The receiving half of a connection, read by the loop of its subsystem without waiting.
+//! The receiving half of a connection.
 
 use std::io;
 use std::os::fd::AsRawFd;
 use std::os::unix::net::UnixStream;
 
-use cluster_mailbox::{FrameError, MAX_FRAME};
 use mio::unix::SourceFd;
 use mio::{Interest, Registry, Token};
 use rustix::buffer::spare_capacity;
 use rustix::net::{RecvFlags, recv};
+
+use crate::frame::first_value;
 
 /// Least room for what is read at once.
 const AT_ONCE: usize = 16 << 10;
@@ -43,31 +44,33 @@ impl Incoming {
     /// # Errors
     /// At the end of the connection, when a frame is too long, and as the system says.
     pub fn next_frame(&mut self) -> io::Result<Option<&[u8]>> {
+        self.receive(RecvFlags::DONTWAIT)
+    }
+
+    /// Waits for the next frame, at most for the read time-out of the stream.
+    pub(crate) fn wait_for_frame(&mut self) -> io::Result<&[u8]> {
+        self.receive(RecvFlags::empty())?.ok_or_else(|| rustix::io::Errno::AGAIN.into())
+    }
+
+    pub(crate) fn stream(&self) -> &UnixStream {
+        &self.stream
+    }
+
+    fn receive(&mut self, flags: RecvFlags) -> io::Result<Option<&[u8]>> {
         loop {
-            let rest = &self.buffer[self.start..];
-            let wanted = match rest.first_chunk::<4>() {
-                Some(length) => {
-                    let length = u32::from_le_bytes(*length) as usize;
-                    if length > MAX_FRAME {
-                        return Err(io::Error::other(FrameError::TooLong(length)));
-                    }
-                    4 + length
-                }
-                None => 4,
-            };
-            if wanted > 4 && rest.len() >= wanted {
-                let from = self.start + 4;
-                self.start += wanted;
-                return Ok(Some(&self.buffer[from..self.start]));
+            let start = self.start;
+            if let Some(value) = first_value(&self.buffer[start..])? {
+                self.start += value.end;
+                return Ok(Some(&self.buffer[start..][value]));
             }
-            if !self.read()? {
+            if !self.read(flags)? {
                 return Ok(None);
             }
         }
     }
 
     /// Reads what there is. False if there is nothing.
-    fn read(&mut self) -> io::Result<bool> {
+    fn read(&mut self, flags: RecvFlags) -> io::Result<bool> {
         self.buffer.drain(..self.start);
         self.start = 0;
         if self.buffer.is_empty() && self.buffer.capacity() > KEPT {
@@ -76,7 +79,7 @@ impl Incoming {
         let held = self.buffer.len();
         // Grows with what arrives, not with what a length promises.
         self.buffer.reserve(AT_ONCE.max(held));
-        let read = recv(&self.stream, spare_capacity(&mut self.buffer), RecvFlags::DONTWAIT);
+        let read = recv(&self.stream, spare_capacity(&mut self.buffer), flags);
         match read.map(|(_, length)| length) {
             Ok(0) => Err(io::ErrorKind::UnexpectedEof.into()),
             Ok(_) => Ok(true),
@@ -102,7 +105,7 @@ mod tests {
         let (near, mut far) = UnixStream::pair().unwrap();
         let mut incoming = Incoming::new(near);
         let frames: Vec<Vec<u8>> =
-            [1, 5, 60_000, 2, 9].iter().map(|n| vec![*n as u8; *n as usize]).collect();
+            [1, 0, 5, 60_000, 2, 9].iter().map(|n| vec![*n as u8; *n as usize]).collect();
         let all: Vec<u8> = frames.iter().flat_map(|bytes| frame(bytes)).collect();
         let mut taken = Vec::new();
         for piece in all.chunks(7_001) {

@@ -24,6 +24,8 @@
 
 pub mod mailbox;
 
+mod frame;
+
 pub mod outgoing;
 
 pub mod incoming;

@@ -9,7 +9,8 @@ use std::time::Duration;
 use cluster_mailbox::{Envelope, NodeId, Parcel, Room, Sealed, Target};
 use mio::Waker;
 
-use crate::outgoing::{MAX_WAITING, Outgoing, frame};
+use crate::frame::frame;
+use crate::outgoing::{MAX_WAITING, Outgoing};
 
 /// What arrives in a mailbox.
 #[derive(Debug)]

@@ -13,7 +13,6 @@ use std::os::unix::net::UnixStream;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
-use cluster_mailbox::{FrameError, MAX_FRAME};
 use rustix::net::sockopt::{set_socket_send_buffer_size, set_socket_send_buffer_size_force};
 use rustix::net::{SendFlags, send};
 
@@ -29,20 +28,6 @@ const MUCH: usize = 16 << 10;
 /// What the socket shall take before anything waits, in the kernel's own measure, by which a short frame counts for
 /// several times its length.
 const BUFFER: usize = 2 << 20;
-
-/// The bytes of a value as they travel: their number in four bytes, then they.
-///
-/// # Errors
-/// When they would be too many.
-pub fn frame<T: serde::Serialize>(value: &T) -> Result<Vec<u8>, FrameError> {
-    let mut frame = postcard::to_extend(value, vec![0; 4]).map_err(FrameError::Unencodable)?;
-    let length = frame.len() - 4;
-    if length > MAX_FRAME {
-        return Err(FrameError::TooLong(length));
-    }
-    frame[..4].copy_from_slice(&(length as u32).to_le_bytes());
-    Ok(frame)
-}
 
 /// See the [module](self).
 #[derive(Debug)]
