@@ -8,7 +8,7 @@
 //! whole CIB as types. [`status`] records what becomes of nodes and resources.
 //!
 //! A CIB that lives changes by [`operation`]s, which [`acl`] permits or not and which leave a [`patch`]
-//! behind. [`replica`] keeps the copies on all nodes equal, and [`attribute_table`] the transient node
+//! behind. [`manager`] keeps the copies on all nodes equal, and [`attribute_table`] the transient node
 //! attributes that one of them writes into it. Both are state machines: inputs and the time in, outputs
 //! out.
 //!
@@ -81,6 +81,8 @@ pub mod patch;
 pub mod acl;
 
 pub mod operation;
+
+pub mod manager;
 
 pub mod replica;
 

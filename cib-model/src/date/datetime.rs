@@ -111,6 +111,28 @@ impl DateTime {
         IsoWeek { year, week, weekday: calendar::weekday(day) }
     }
 
+    /// The form of the C library's `ctime`, which `cib-last-written` has.
+    ///
+    /// ```
+    /// let time = cib_model::DateTime::from_epoch(1_709_251_199, 3600);
+    /// assert_eq!(time.ctime(), "Fri Mar  1 00:59:59 2024");
+    /// ```
+    pub fn ctime(self) -> String {
+        const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
+        const MONTHS: [&str; 12] =
+            ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+        let day = DAYS[(self.iso_week().weekday - 1).rem_euclid(7) as usize];
+        let month = MONTHS[(self.month() - 1).rem_euclid(12) as usize];
+        format!(
+            "{day} {month} {:>2} {:02}:{:02}:{:02} {}",
+            self.day(),
+            self.hour(),
+            self.minute(),
+            self.second(),
+            self.year()
+        )
+    }
+
     /// Changes the year and keeps the day of the *year*, not month and day, as Pacemaker does. Day
     /// 366 becomes 365 in a year that does not have it.
     pub fn add_years(self, years: i64) -> DateTime {

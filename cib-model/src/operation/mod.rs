@@ -3,7 +3,7 @@
 //! [`process`] carries out an operation with all that belongs to it: access control, version,
 //! patch, validation. It is deterministic: managers that start with the same CIB and process the
 //! same requests in the same order have the same CIB afterwards.
-//! [`Change::apply`] makes the change alone, for managers that keep versions and records of their own.
+//! [`Change::apply`] makes the change alone, as [`crate::manager`] does for each part of a transaction.
 //!
 //! ```
 //! use cib_model::Document;
@@ -25,6 +25,7 @@
 //! # Ok::<(), cib_model::ParseError>(())
 //! ```
 
+mod author;
 mod change;
 mod create;
 mod delete;
@@ -39,6 +40,7 @@ mod section;
 mod transaction;
 mod upgrade;
 
+pub(crate) use author::{Rights, Signature};
 pub use change::{Change, ChangeError, Place};
 pub use error::OperationError;
 pub use options::CallOptions;

@@ -1,12 +1,14 @@
 //! Carries out an operation, with access control, versions, patch and validation.
 
+use std::borrow::Cow;
+
+use super::author::{Rights, Signature};
 use super::change::Change;
 use super::delete::sections;
 use super::error::{Failure, OperationError};
 use super::query::query;
 use super::request::{Operation, Request};
 use super::transaction::commit;
-use crate::acl::{Permissions, User, is_enabled, is_exempt};
 use crate::date::DateTime;
 use crate::digest;
 use crate::document::Document;
@@ -79,29 +81,20 @@ pub fn empty_cib(schema: Schema, feature_set: &str, epoch: u32) -> Document {
 
 /// Processes a request on a CIB.
 pub fn process(current: &Document, request: &Request, context: &Context<'_>) -> Outcome {
-    let user = request.user.as_deref().unwrap_or_default();
-    let subject = !is_exempt(user) && is_enabled(current, context.now);
-    let permissions =
-        subject.then(|| Permissions::of(current, &User { name: user, groups: context.groups }));
+    let rights = Rights::of(current, request.user.as_deref(), context.groups, context.now);
     if request.operation.modifies() {
-        change(current, request, context, permissions.as_ref())
+        change(current, request, context, &rights)
     } else {
-        look(current, request, permissions.as_ref())
+        look(current, request, &rights)
     }
 }
 
-fn look(current: &Document, request: &Request, permissions: Option<&Permissions>) -> Outcome {
+fn look(current: &Document, request: &Request, rights: &Rights<'_>) -> Outcome {
     if request.operation == Operation::Noop {
         return Outcome::of(Ok(()));
     }
-    let found = match permissions {
-        None => query(current, request),
-        Some(permissions) => match permissions.visible(current) {
-            Some(visible) => query(&visible, request),
-            None => Err(OperationError::Denied),
-        },
-    };
-    match found {
+    let visible = rights.visible(current).ok_or(OperationError::Denied);
+    match visible.and_then(|visible| query(&visible, request)) {
         Ok(output) => Outcome { output: Some(output), ..Outcome::of(Ok(())) },
         Err(error) => Outcome::failed(error),
     }
@@ -111,17 +104,14 @@ fn change(
     current: &Document,
     request: &Request,
     context: &Context<'_>,
-    permissions: Option<&Permissions>,
+    rights: &Rights<'_>,
 ) -> Outcome {
     let mut document = current.clone();
     if let Err(Failure { error, about, output }) = perform(&mut document, request) {
         log::info!("{}: {error}: {}", request.operation.wire_name(), about.unwrap_or_default());
         return Outcome { output: output.map(|output| *output), ..Outcome::failed(error) };
     }
-    if let Some(permissions) = permissions
-        && let Err(refusal) = permissions.check(current, &document)
-    {
-        log::info!("{}: {refusal}", request.user.as_deref().unwrap_or_default());
+    if !rights.permit(current, &document) {
         return Outcome::failed(OperationError::Denied);
     }
     if is_too_new(&document, context) {
@@ -140,16 +130,22 @@ fn change(
     let Some(patch) = patch else { return Outcome::of(Ok(())) };
     let configuration_changed = patch.touches_configuration();
     if configuration_changed && !request.options.has(CallOptions::NO_MTIME) {
-        sign(&mut document, request, context);
+        let signature = Signature {
+            time: context.now_text,
+            node: request.origin.as_deref(),
+            client: request.client.as_deref(),
+            user: request.user.as_deref(),
+        };
+        signature.write(&mut document);
     }
+    let visible = || rights.visible(&document).map(Cow::into_owned);
     if !request.is_status_only() && !is_valid(&document) {
-        let output = visible_output(document, permissions);
-        return Outcome { output, ..Outcome::failed(OperationError::Schema) };
+        return Outcome { output: visible(), ..Outcome::failed(OperationError::Schema) };
     }
     let dry_run = request.options.has(CallOptions::DRY_RUN);
     Outcome {
         result: Ok(()),
-        output: dry_run.then(|| document.clone()).and_then(|d| visible_output(d, permissions)),
+        output: dry_run.then(visible).flatten(),
         document: (!dry_run).then_some(document),
         patch: Some(patch),
         configuration_changed,
@@ -204,33 +200,4 @@ fn is_too_new(document: &Document, context: &Context<'_>) -> bool {
 
 fn is_valid(document: &Document) -> bool {
     claimed(document).is_ok_and(|schema| conforms(document, schema))
-}
-
-/// Records when, where, by which software and by which user the configuration was changed.
-fn sign(document: &mut Document, request: &Request, context: &Context<'_>) {
-    let root = document.root_id();
-    document.set_attribute(root, "cib-last-written", context.now_text);
-    if claimed(document).is_ok_and(|schema| schema < Schema::V1_2) {
-        return;
-    }
-    for (name, value) in [
-        ("update-origin", &request.origin),
-        ("update-client", &request.client),
-        ("update-user", &request.user),
-    ] {
-        match value {
-            Some(value) => document.set_attribute(root, name, value),
-            None => {
-                document.remove_attribute(root, name);
-            }
-        }
-    }
-}
-
-/// What a user may see of a CIB that is not installed.
-fn visible_output(document: Document, permissions: Option<&Permissions>) -> Option<Document> {
-    match permissions {
-        None => Some(document),
-        Some(permissions) => permissions.visible(&document),
-    }
 }

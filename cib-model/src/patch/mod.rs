@@ -29,7 +29,7 @@ pub use difference::AttributeOrder;
 pub(crate) use difference::touched;
 pub use error::{PatchError, PatchFailure};
 pub(crate) use path::{of as path_of, resolve};
-pub use versions::{bump, complete, record};
+pub use versions::{bump, complete, record, versioned};
 
 use crate::document::Document;
 use crate::model::CibVersion;

@@ -40,9 +40,15 @@ pub fn complete(mut patch: Patch, old: &Document, new: &mut Document) -> Option<
             patch.changes.insert(index, change);
         }
     }
-    patch.versions = Some(Versions {
-        source: Some(CibVersion::of(old.root(), 1)),
-        target: Some(CibVersion::of(new.root(), 1)),
-    });
-    Some(patch)
+    Some(with_versions(patch, old, new))
+}
+
+/// The patch between two documents whose versions stay as they are. None if there is no change.
+pub fn versioned(old: &Document, new: &Document) -> Option<Patch> {
+    Some(with_versions(Patch::between(old, new, AttributeOrder::Significant)?, old, new))
+}
+
+fn with_versions(patch: Patch, old: &Document, new: &Document) -> Patch {
+    let [source, target] = [old, new].map(|document| Some(CibVersion::of(document.root(), 1)));
+    Patch { versions: Some(Versions { source, target }), ..patch }
 }

@@ -226,6 +226,7 @@ pub struct Replica {
 
 impl Replica {
     /// A replica with an empty CIB. It serves requests after [`Input::Loaded`].
+    #[deprecated(note = "use `cib_model::manager::Manager`, which is what a node runs")]
     pub fn new(settings: Settings) -> Replica {
         let cib = empty_cib(settings.new_schema, &settings.feature_set, 0);
         let role = if settings.stand_alone { Role::Primary } else { Role::Secondary };
@@ -391,7 +392,7 @@ impl Replica {
         };
         let groups = request.user.as_deref().map(&*self.settings.groups_of).unwrap_or_default();
         let groups: Vec<&str> = groups.iter().map(String::as_str).collect();
-        let now_text = super::loading::ctime(self.now.wall);
+        let now_text = self.now.wall.ctime();
         let context = Context {
             now: self.now.wall,
             now_text: &now_text,

@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use super::command::Command;
 use super::core::{Output, Replica};
-use crate::date::DateTime;
 use crate::digest;
-use crate::document::{Document, Element, NodeId};
-use crate::model::CibVersion;
+use crate::document::Document;
+use crate::manager::{prepare_stored, remove_status};
 use crate::operation::OperationError;
 use crate::schema::claimed;
 use crate::validate::conforms;
@@ -23,19 +22,10 @@ impl Replica {
             None => log::warn!("no usable CIB is stored: starting with an empty one"),
             Some(document) => self.cib = document,
         }
-        let root = self.cib.root_id();
         if !self.settings.stand_alone {
             remove_status(&mut self.cib);
         }
-        if self.cib.root().child("status").is_none() {
-            self.cib.append_element(root, "status");
-        }
-        for name in CibVersion::ATTRIBUTES {
-            if self.cib.root().attribute(name).is_none() {
-                self.cib.set_attribute(root, name, "0");
-            }
-        }
-        self.cib.remove_attribute(root, "dc-uuid");
+        prepare_stored(&mut self.cib);
         self.digest = None;
         if !claimed(&self.cib).is_ok_and(|schema| conforms(&self.cib, schema)) {
             self.fault = Some(OperationError::Schema);
@@ -53,7 +43,7 @@ impl Replica {
         let root = document.root_id();
         remove_status(&mut document);
         document.set_attribute(root, "num_updates", "0");
-        document.set_attribute(root, "cib-last-written", &ctime(self.now.wall));
+        document.set_attribute(root, "cib-last-written", &self.now.wall.ctime());
         let digest = digest::on_disk(document.root());
         self.emit(Output::Store { document, digest });
     }
@@ -88,44 +78,5 @@ impl Replica {
                 self.emit(Output::Send { to: from.to_owned(), command: reply });
             }
         }
-    }
-}
-
-fn remove_status(document: &mut Document) {
-    let status: Vec<NodeId> = document.root().children_named("status").map(Element::id).collect();
-    for status in status {
-        document.remove(status);
-    }
-}
-
-/// A time as the C library's `ctime` writes it: `Thu Jan  1 00:00:00 2020`.
-pub(super) fn ctime(time: DateTime) -> String {
-    const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
-    const MONTHS: [&str; 12] =
-        ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
-    let name = |names: &[&'static str], number: i64| {
-        let index = usize::try_from(number - 1).unwrap_or(0);
-        names.get(index).copied().unwrap_or("???")
-    };
-    format!(
-        "{} {} {:2} {:02}:{:02}:{:02} {}",
-        name(&DAYS, time.iso_week().weekday),
-        name(&MONTHS, time.month()),
-        time.day(),
-        time.hour(),
-        time.minute(),
-        time.second(),
-        time.year()
-    )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn times_are_written_as_ctime_does() {
-        assert_eq!(ctime(DateTime::from_epoch(0, 0)), "Thu Jan  1 00:00:00 1970");
-        assert_eq!(ctime(DateTime::from_epoch(1_709_251_199, 3600)), "Fri Mar  1 00:59:59 2024");
     }
 }

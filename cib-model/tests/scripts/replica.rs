@@ -18,6 +18,7 @@ struct Cluster {
     order: VecDeque<(String, Option<String>, Wire)>,
 }
 
+#[expect(deprecated, reason = "released programs use it")]
 fn fresh() -> Cluster {
     let replica = |name: &'static str| {
         let mut settings = Settings::new(name, "3.20.5");

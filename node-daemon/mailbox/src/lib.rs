@@ -53,7 +53,6 @@
 #![forbid(unsafe_code)]
 
 mod address;
-mod certificate;
 mod frame;
 mod message;
 #[cfg_attr(not(feature = "mutations"), doc(hidden))]
@@ -63,12 +62,12 @@ mod sealed;
 mod shared;
 
 pub use address::{Address, Room, Target};
+pub use cib_model::manager::{Certificate, NoCertificate, SharedDocument, SharedPatch};
 pub use cluster_types::{NodeId, Now};
-pub use certificate::{Certificate, NoCertificate};
 pub use frame::{FrameError, MAX_FRAME, decode, encode};
 pub use message::*;
 pub use sealed::{Parcel, Sealed};
-pub use shared::{SharedDocument, SharedPatch, SharedTransition};
+pub use shared::SharedTransition;
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -75,20 +75,7 @@ pub fn execution_text(status: i32) -> &'static str {
 
 /// A date as `Www Mmm dd hh:mm:ss yyyy`, in the time zone of `now`.
 pub fn date(epoch: i64, now: DateTime) -> String {
-    const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
-    const MONTHS: [&str; 12] =
-        ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
-    let at = DateTime::from_epoch(epoch, now.offset());
-    let day = DAYS[(at.iso_week().weekday - 1).rem_euclid(7) as usize];
-    let month = MONTHS[(at.month() - 1).rem_euclid(12) as usize];
-    format!(
-        "{day} {month} {:>2} {:02}:{:02}:{:02} {}",
-        at.day(),
-        at.hour(),
-        at.minute(),
-        at.second(),
-        at.year()
-    )
+    DateTime::from_epoch(epoch, now.offset()).ctime()
 }
 
 /// A duration as `1d2h3m4.005s`, `250ms` or `0s`.

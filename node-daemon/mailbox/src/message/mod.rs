@@ -16,9 +16,10 @@ mod watchdog;
 pub use attributes::{
     AttributeValue, AttributesAnswer, AttributesPeer, AttributesRequest, WrittenValue,
 };
-pub use cib::{
-    CibAnswer, CibChanged, CibError, CibKept, CibOperation, CibOutdated, CibPeer, CibRequest,
-    CibUpdate, Interest, Scope, UpdateOrigin,
+pub use cib::{CibKept, CibOutdated};
+pub use cib_model::manager::{
+    CibAnswer, CibChanged, CibError, CibOperation, CibPeer, CibRequest, CibUpdate, Interest, Scope,
+    UpdateOrigin,
 };
 pub use controller::{
     ActionRequest, AgentName, ControllerAnswer, ControllerPeer, ControllerRequest, ElectionBallot,

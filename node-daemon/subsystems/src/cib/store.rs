@@ -6,6 +6,7 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+pub use cib_model::manager::Health;
 use cib_model::{Document, digest};
 use cluster_mailbox::Certificate;
 use cluster_mailbox::SharedPatch;
@@ -52,19 +53,6 @@ pub enum Loaded {
     Nothing,
     /// Files, but none that can be used.
     Unusable(LoadError),
-}
-
-/// How a store does.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Health {
-    /// It keeps what it is given.
-    #[default]
-    Well,
-    /// It keeps what it is given, but there is little room left, which is for what the cluster itself changes.
-    Scarce,
-    /// It keeps nothing for now, and will have all of it once it can.
-    Failing,
 }
 
 /// Where CIBs are kept.

@@ -6,10 +6,10 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use cib_model::Document;
+use cib_model::patch::versioned;
 use cluster_mailbox::Certificate;
 use cluster_mailbox::SharedPatch;
 
-use super::changes::versioned;
 use super::journal::Record;
 use super::store::{CibFiles, Health, Loaded, Store};
 

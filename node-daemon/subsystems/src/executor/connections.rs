@@ -11,8 +11,8 @@ use std::time::Duration;
 use cluster_mailbox::{Now, RemoteNews};
 use lrm::agent::{AgentSpec, Standard};
 use lrm::executor::{
-    CancelError, Config, EventKind, ExecuteError, Executor, Input, Invocation,
-    OperationResult, Output, RunEnd, RunId, Started, Task, Termination,
+    CancelError, Config, EventKind, ExecuteError, Executor, Input, Invocation, OperationResult,
+    Output, RunEnd, RunId, Started, Task, Termination,
 };
 use lrm::operation::{Action, Interval, Parameters, Request, Resource, ResourceId};
 use lrm::outcome::{ExecStatus, OcfExit, Outcome};

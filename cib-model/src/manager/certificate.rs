@@ -3,9 +3,10 @@
 use std::fmt;
 use std::str::FromStr;
 
-use cib_model::model::CibVersion;
-use cib_model::{Document, Element};
 use serde::{Deserialize, Serialize};
+
+use crate::model::CibVersion;
+use crate::{Document, Element};
 
 /// The newest ring with quorum in which a replica was the cluster's, and the version it had last in it. What
 /// is done to the replica later, while its node is cut off, does not raise it. A node that never was in a

@@ -8,7 +8,9 @@
 
 use std::collections::BTreeSet;
 
-use cluster_mailbox::{GroupView, Membership, NodeId};
+use cluster_types::NodeId;
+
+use super::interface::Ring;
 
 /// What a manager knows of the others.
 #[derive(Default)]
@@ -37,21 +39,21 @@ impl Unity {
         &self.group
     }
 
-    pub(super) fn take_ring(&mut self, membership: &Membership) {
-        self.settled = membership.settled;
-        if membership.settled {
-            self.ring = membership.sequence;
-            self.members.clone_from(&membership.members);
-            self.configured = membership.configured.len();
-            self.quorate = membership.quorate;
+    pub(super) fn take_ring(&mut self, ring: &Ring) {
+        self.settled = ring.settled;
+        if ring.settled {
+            self.ring = ring.sequence;
+            self.members.clone_from(&ring.members);
+            self.configured = ring.configured;
+            self.quorate = ring.quorate;
         }
     }
 
     /// Whoever has left is another when it comes again.
-    pub(super) fn take_view(&mut self, view: &GroupView) {
-        self.group = view.members.iter().copied().collect();
+    pub(super) fn take_view(&mut self, members: &[NodeId], left: &[NodeId]) {
+        self.group = members.iter().copied().collect();
         let group = &self.group;
-        self.united.retain(|node| group.contains(node) && !view.left.contains(node));
+        self.united.retain(|node| group.contains(node) && !left.contains(node));
     }
 
     /// A CIB was sent to all, and these have it.
@@ -89,29 +91,14 @@ impl Unity {
 
 #[cfg(test)]
 mod tests {
-    use super::Unity;
-    use cluster_mailbox::{GroupView, Membership, NodeId, NodeName, Room};
+    use super::*;
 
     fn ids(numbers: &[u32]) -> Vec<NodeId> {
         numbers.iter().filter_map(|number| NodeId::new(*number)).collect()
     }
 
-    fn ring(members: &[u32], quorate: bool) -> Membership {
-        Membership {
-            sequence: 7,
-            members: ids(members),
-            quorate,
-            settled: true,
-            configured: ids(&[1, 2, 3]).into_iter().map(named).collect(),
-        }
-    }
-
-    fn named(id: NodeId) -> NodeName {
-        NodeName { id, name: format!("node{id}") }
-    }
-
-    fn view(members: &[u32], left: &[u32]) -> GroupView {
-        GroupView { room: Room::Cib, members: ids(members), joined: Vec::new(), left: ids(left) }
+    fn ring(members: &[u32], quorate: bool) -> Ring {
+        Ring { sequence: 7, members: ids(members), quorate, settled: true, configured: 3 }
     }
 
     #[test]
@@ -119,7 +106,7 @@ mod tests {
         let mut unity = Unity::default();
         assert!(!unity.is_open(), "without a cluster there is no join");
         unity.take_ring(&ring(&[1, 2], true));
-        unity.take_view(&view(&[1, 2], &[]));
+        unity.take_view(&ids(&[1, 2]), &ids(&[]));
         assert!(unity.is_open());
         unity.unite(ids(&[1]).into_iter().collect());
         assert!(unity.is_open());
@@ -128,9 +115,9 @@ mod tests {
         unity.take_ring(&ring(&[1, 2, 3], true));
         assert!(unity.is_open(), "one has come");
         unity.take_ring(&ring(&[1, 2], true));
-        unity.take_view(&view(&[1, 2], &[3]));
+        unity.take_view(&ids(&[1, 2]), &ids(&[3]));
         assert!(unity.is_whole(), "and is gone");
-        unity.take_view(&view(&[1, 2], &[2]));
+        unity.take_view(&ids(&[1, 2]), &ids(&[2]));
         assert!(unity.is_open(), "who left and came again is another");
         unity.take_ring(&ring(&[1, 2], false));
         assert!(!unity.is_open(), "a minority answers for itself");
@@ -145,11 +132,11 @@ mod tests {
             unity
         };
         let mut left_behind = all();
-        left_behind.take_view(&view(&[3], &[1, 2]));
+        left_behind.take_view(&ids(&[3]), &ids(&[1, 2]));
         left_behind.take_ring(&ring(&[1, 2, 3], true));
         assert!(!left_behind.has_kept_up());
         let mut one_of_most = all();
-        one_of_most.take_view(&view(&[1, 2], &[3]));
+        one_of_most.take_view(&ids(&[1, 2]), &ids(&[3]));
         one_of_most.take_ring(&ring(&[1, 2, 3], true));
         assert!(one_of_most.has_kept_up());
     }

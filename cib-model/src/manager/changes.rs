@@ -2,19 +2,24 @@
 
 use std::sync::Arc;
 
-use cib_model::Document;
-use cib_model::model::CibVersion;
-use cib_model::patch::{self, AttributeOrder, Patch};
-use cib_model::validate::{validate, validate_patched};
-use cluster_mailbox::{
-    CibChanged, CibError, CibOutdated, CibUpdate, Interest, Now, Outputs, Room, SharedPatch,
-    UpdateOrigin,
-};
+use cluster_types::Now;
 
-use super::apply::Versioning;
-use super::{Certificate, CibManager, QUIET, access, apply};
+use super::certificate::Certificate;
+use super::interface::{Host, Output};
+use super::message::{CibChanged, CibError, CibUpdate, Interest, UpdateOrigin};
+use super::shared::SharedPatch;
+use super::state::{Manager, QUIET};
+use super::update::{self, Versioning};
+use crate::model::CibVersion;
+use crate::operation::{Rights, Signature};
+use crate::patch::{self, AttributeOrder, Patch, versioned};
+use crate::validate::{validate, validate_patched};
+use crate::{DateTime, Document};
 
-impl CibManager {
+/// The name under which a cluster controller asks.
+const CONTROLLER: &str = "controller";
+
+impl<H: Host> Manager<H> {
     /// Applies ordered changes, all or none.
     pub(super) fn apply(
         &mut self,
@@ -22,9 +27,8 @@ impl CibManager {
         origin: &UpdateOrigin,
         updates: &[CibUpdate],
         dry_run: bool,
-        out: &mut Outputs,
     ) -> Result<(), CibError> {
-        let mut changed = match self.former.take() {
+        let mut changed = match self.former.take().and_then(Arc::into_inner) {
             Some(mut former) => {
                 former.clone_from(&self.document);
                 former
@@ -33,11 +37,14 @@ impl CibManager {
         };
         let mut versioning = Versioning::Raised;
         for update in updates {
-            if apply::apply(&mut changed, update)? == Versioning::Given {
+            if update::apply(&mut changed, update)? == Versioning::Given {
                 versioning = Versioning::Given;
             }
         }
-        access::check(&self.document, &changed, origin)?;
+        let rights = origin.rights(&self.document);
+        if !rights.permit(&self.document, &changed) {
+            return Err(CibError::Denied);
+        }
         let (have, made) =
             (CibVersion::of(self.document.root(), 0), CibVersion::of(changed.root(), 0));
         if made < have {
@@ -49,14 +56,14 @@ impl CibManager {
                 let patch = Patch::between(&self.document, &changed, AttributeOrder::Significant);
                 let Some(patch) = patch else { return Ok(()) };
                 if patch.touches_configuration() {
-                    stamp(&mut changed, origin);
-                    conforms(&changed, self.conforms.then_some(&patch), origin)?;
+                    origin.sign(&mut changed);
+                    conforms(&changed, self.conforms.then_some(&patch), &rights)?;
                     conforming = true;
                 }
                 patch::complete(patch, &self.document, &mut changed)
             }
             Versioning::Given => {
-                conforms(&changed, None, origin)?;
+                conforms(&changed, None, &rights)?;
                 conforming = true;
                 versioned(&self.document, &changed)
             }
@@ -65,7 +72,7 @@ impl CibManager {
             return Ok(());
         }
         let Some(patch) = patch else { return Ok(()) };
-        self.become_document(now, changed, patch, origin.clone(), out);
+        self.become_document(now, changed, patch, origin.clone());
         self.conforms = conforming;
         Ok(())
     }
@@ -76,7 +83,6 @@ impl CibManager {
         document: Document,
         patch: Patch,
         origin: UpdateOrigin,
-        out: &mut Outputs,
     ) {
         let configuration = patch.touches_configuration();
         let former = std::mem::replace(&mut self.document, Arc::new(document));
@@ -89,22 +95,21 @@ impl CibManager {
         self.quiet_at = Some(now.elapsed + QUIET);
         let changed = CibChanged { origin, patch: SharedPatch::new(patch) };
         if configuration {
-            self.store.save(&self.document, &changed.patch, self.certificate);
-            self.saves += 1;
+            self.save(Some(changed.patch.clone()));
         }
-        for (room, subscriber) in &mut self.subscribers {
+        for (client, subscriber) in &mut self.subscribers {
             let wanted = match subscriber.interest {
                 Interest::Nothing => false,
                 Interest::Options => configuration && changed.touches_options(),
                 Interest::Configuration => {
                     if configuration && !std::mem::replace(&mut subscriber.outdated, true) {
-                        out.here(*room, CibOutdated);
+                        self.outputs.push_back(Output::Outdated(*client));
                     }
                     false
                 }
                 Interest::Leading => {
                     !configuration
-                        || changed.origin.client == Room::Controller.name()
+                        || changed.origin.client == CONTROLLER
                         || !std::mem::replace(&mut subscriber.outdated, true)
                         || changed.touches_options()
                         || changed.patch.touches("/cib/status")
@@ -112,45 +117,39 @@ impl CibManager {
                 Interest::All => true,
             };
             if wanted {
-                out.here(*room, changed.clone());
+                self.outputs.push_back(Output::Changed(*client, changed.clone()));
             }
         }
-        self.former = Arc::try_unwrap(former).ok();
+        self.former = Some(former);
     }
 }
 
-/// Notes who changed the configuration, and when.
-fn stamp(document: &mut Document, origin: &UpdateOrigin) {
-    let root = document.root_id();
-    let at = cib_model::DateTime::from_epoch(origin.wall.as_secs() as i64, 0);
-    document.set_attribute(root, "cib-last-written", &written(at));
-    document.set_attribute(root, "update-origin", &origin.node_name);
-    // Subsystems of the cluster have the names and the user that people know from the classic stack.
-    let (client, usual) = match origin.client.as_str() {
-        "controller" => ("crmd", "hacluster"),
-        "attributes" => ("attrd", "hacluster"),
-        "fencer" => ("stonith-ng", "root"),
-        client => (client, "root"),
-    };
-    document.set_attribute(root, "update-client", client);
-    document.set_attribute(root, "update-user", origin.user.as_deref().unwrap_or(usual));
-}
+impl UpdateOrigin {
+    /// In UTC, so that all nodes judge and write alike.
+    fn time(&self) -> DateTime {
+        DateTime::from_epoch(i64::try_from(self.wall.as_secs()).unwrap_or(i64::MAX), 0)
+    }
 
-/// A date as `cib-last-written` holds it, in UTC so that all nodes write the same.
-fn written(at: cib_model::DateTime) -> String {
-    const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
-    const MONTHS: [&str; 12] =
-        ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
-    let day = DAYS[at.epoch().div_euclid(86_400).rem_euclid(7) as usize];
-    let month = MONTHS[(at.month() as usize).clamp(1, 12) - 1];
-    format!(
-        "{day} {month} {:2} {:02}:{:02}:{:02} {}",
-        at.day(),
-        at.hour(),
-        at.minute(),
-        at.second(),
-        at.year()
-    )
+    pub(super) fn rights(&self, cib: &Document) -> Rights<'_> {
+        Rights::of(cib, self.user.as_deref(), &self.groups, self.time())
+    }
+
+    fn sign(&self, document: &mut Document) {
+        // Subsystems of the cluster have the names and the user that people know from the classic stack.
+        let (client, usual) = match self.client.as_str() {
+            CONTROLLER => ("crmd", "hacluster"),
+            "attributes" => ("attrd", "hacluster"),
+            "fencer" => ("stonith-ng", "root"),
+            client => (client, "root"),
+        };
+        let signature = Signature {
+            time: &self.time().ctime(),
+            node: Some(&self.node_name),
+            client: Some(client),
+            user: Some(self.user.as_deref().unwrap_or(usual)),
+        };
+        signature.write(document);
+    }
 }
 
 /// Whether a configuration conforms to the schema it claims. `patch` is what made it of one that did.
@@ -158,7 +157,7 @@ fn written(at: cib_model::DateTime) -> String {
 /// # Errors
 /// What is wrong with it first.
 pub(super) fn check(document: &Document, patch: Option<&Patch>) -> Result<(), String> {
-    let schema = cib_model::schema::claimed(document).map_err(|error| error.to_string())?;
+    let schema = crate::schema::claimed(document).map_err(|error| error.to_string())?;
     let findings = match patch {
         Some(patch) => validate_patched(document, schema, patch),
         None => validate(document, schema),
@@ -173,23 +172,10 @@ pub(super) fn check(document: &Document, patch: Option<&Patch>) -> Result<(), St
 fn conforms(
     changed: &Document,
     patch: Option<&Patch>,
-    origin: &UpdateOrigin,
+    rights: &Rights<'_>,
 ) -> Result<(), CibError> {
     check(changed, patch).map_err(|finding| {
-        let rejected = match access::visible(changed, origin, origin.wall) {
-            Ok(visible) => Some(visible.unwrap_or_else(|| changed.clone()).into()),
-            Err(_) => None,
-        };
+        let rejected = rights.visible(changed).map(|visible| visible.into_owned().into());
         CibError::Schema { finding, rejected }
     })
-}
-
-/// The patch between two documents whose versions are given.
-pub(super) fn versioned(old: &Document, new: &Document) -> Option<Patch> {
-    let mut patch = Patch::between(old, new, AttributeOrder::Significant)?;
-    patch.versions = Some(patch::Versions {
-        source: Some(CibVersion::of(old.root(), 1)),
-        target: Some(CibVersion::of(new.root(), 1)),
-    });
-    Some(patch)
 }

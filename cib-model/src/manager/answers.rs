@@ -1,18 +1,15 @@
-//! When those who asked for a change are answered: all members must have it, and a client's change must be durable
-//! and beyond being undone by a join. The disk writes while the others receive.
-//!
-//! Other subsystems do the work of the cluster, which goes on however slow or full a disk is.
+//! When a change is acknowledged: all members must have it, and for a client that waits for the disk it must be
+//! durable and beyond being undone by a join. The disk writes while the others receive.
 
 use std::time::Duration;
 
-use cluster_mailbox::mutation::{Mutation, planted};
-use cluster_mailbox::{
-    Address, CibAnswer, CibError, CibUpdate, NodeId, Now, Outputs, Room, SharedDocument,
-};
+use cluster_types::{NodeId, Now};
 
-use super::store::Health;
-use super::writer::PATIENCE;
-use super::{CibManager, apply};
+use super::interface::{Health, Host, Mutation, Output};
+use super::message::{CibAnswer, CibError, CibUpdate};
+use super::shared::SharedDocument;
+use super::state::Manager;
+use super::update;
 
 /// A change that other members may not have yet.
 pub(super) struct Unstable {
@@ -31,41 +28,35 @@ pub(super) struct Held {
     until: Duration,
 }
 
-impl CibManager {
+impl<H: Host> Manager<H> {
     /// A change that this node asked for was made here. Without `updates` it need not be durable.
-    pub(super) fn hold(
-        &mut self,
-        now: Now,
-        number: u64,
-        updates: Option<Vec<CibUpdate>>,
-        out: &mut Outputs,
-    ) {
+    pub(super) fn hold(&mut self, now: Now, number: u64, updates: Option<Vec<CibUpdate>>) {
         if !self.under_way.contains_key(&number) {
             return;
         }
         if updates.is_some() {
-            self.store.announce();
+            self.emit(Output::Flush);
         }
         let kept = updates.map(|updates| (updates, self.saves));
         self.unstable.push_back(Unstable { own: self.own, number, kept });
-        if planted(Mutation::AcknowledgeEarly) {
+        if H::planted(Mutation::AcknowledgeEarly) {
             self.stable = self.own;
         }
-        self.consider_stable(now, out);
+        self.consider_stable(now);
     }
 
     /// A client is answered when its change is everywhere, durable, and cannot be undone by a join.
-    pub(super) fn consider_stable(&mut self, now: Now, out: &mut Outputs) {
+    pub(super) fn consider_stable(&mut self, now: Now) {
         while self.unstable.front().is_some_and(|unstable| unstable.own <= self.stable) {
             let Some(Unstable { number, kept, .. }) = self.unstable.pop_front() else { return };
             let open = self.is_open();
-            match kept.filter(|_| self.is_clients(number)) {
-                None => self.conclude(number, Ok(None), out),
+            match kept.filter(|_| self.must_be_durable(number)) {
+                None => self.conclude(number, Ok(None)),
                 Some((updates, _)) if open => self.open.push((number, updates)),
                 Some((updates, saves)) => self.wait_for_disk(now, number, saves, updates),
             }
         }
-        self.answer_held(now, out);
+        self.answer_held(now);
     }
 
     pub(super) fn wait_for_disk(
@@ -75,23 +66,24 @@ impl CibManager {
         saves: u64,
         updates: Vec<CibUpdate>,
     ) {
-        self.held.push_back(Held { saves, number, updates, until: now.elapsed + PATIENCE });
+        let until = now.elapsed + self.settings.disk_timeout;
+        self.held.push_back(Held { saves, number, updates, until });
     }
 
     /// Whether a join may yet undo what is changed, or was.
     fn is_open(&self) -> bool {
-        self.unity.is_open() && !planted(Mutation::AcknowledgeOpen)
+        self.unity.is_open() && !H::planted(Mutation::AcknowledgeOpen)
     }
 
-    fn is_clients(&self, number: u64) -> bool {
-        self.under_way.get(&number).is_some_and(|(from, _)| from.room == Room::Clients)
+    fn must_be_durable(&self, number: u64) -> bool {
+        self.under_way.get(&number).is_some_and(|(from, _)| H::waits_for_disk(*from))
     }
 
     /// Another CIB has taken the place of this one's: whoever has changed something that is not in it is told
     /// that nothing is certain.
-    pub(super) fn review_open(&mut self, out: &mut Outputs) {
+    pub(super) fn review_open(&mut self) {
         let document = self.document.clone();
-        let is_undone = |updates: &[CibUpdate]| !apply::is_done(&document, updates);
+        let is_undone = |updates: &[CibUpdate]| !update::is_done(&document, updates);
         let open = self.open.extract_if(.., |(_, updates)| is_undone(updates));
         let mut undone: Vec<u64> = open.map(|(number, _)| number).collect();
         self.held.retain(|held| {
@@ -102,17 +94,17 @@ impl CibManager {
         undone.extend(self.unstable.iter().filter_map(|unstable| {
             let (updates, _) = unstable.kept.as_ref()?;
             let number = unstable.number;
-            (self.is_clients(number) && is_undone(updates)).then_some(number)
+            (self.must_be_durable(number) && is_undone(updates)).then_some(number)
         }));
         for number in undone {
-            self.conclude(number, Err(CibError::NotConnected), out);
+            self.conclude(number, Err(CibError::NotConnected));
         }
     }
 
     /// Answers those whose changes are durable, or will not be soon: the cluster has them in memory, and the disk
     /// may get them later.
-    pub(super) fn answer_held(&mut self, now: Now, out: &mut Outputs) {
-        let (kept, health) = (self.store.kept(), self.store.health());
+    pub(super) fn answer_held(&mut self, now: Now) {
+        let (kept, health) = (self.kept, self.health);
         while let Some(held) = self.held.front() {
             let (is_kept, number) = (held.saves <= kept, held.number);
             if !is_kept && health != Health::Failing && now.elapsed < held.until {
@@ -126,13 +118,11 @@ impl CibManager {
             }
             self.disk_doubted |= !is_kept;
             let result = if is_kept { Ok(None) } else { Err(CibError::Unusable) };
-            self.conclude(number, result, out);
+            self.conclude(number, result);
         }
         let doubted = health != Health::Well;
         if std::mem::replace(&mut self.disk_doubted, doubted) != doubted {
-            // Without a token: from now on the clients' subsystem has this one look at changes first, or no longer.
-            let result = if doubted { Err(CibError::Unusable) } else { Ok(None) };
-            out.here(Room::Clients, CibAnswer { token: 0, result });
+            self.emit(Output::DiskDoubted(doubted));
         }
     }
 
@@ -145,31 +135,30 @@ impl CibManager {
         &mut self,
         number: u64,
         result: Result<Option<SharedDocument>, CibError>,
-        out: &mut Outputs,
     ) {
         self.awaited.remove(&number);
         if let Some((client, token)) = self.under_way.remove(&number) {
-            answer(out, client, token, result);
+            self.answer(client, token, result);
         }
     }
 
     /// Those that were to send their CIB and are gone will not.
-    pub(super) fn give_up_on(&mut self, gone: &[NodeId], out: &mut Outputs) {
+    pub(super) fn give_up_on(&mut self, gone: &[NodeId]) {
         let lost = self.awaited.iter().filter(|(_, node)| gone.contains(node));
         let lost: Vec<u64> = lost.map(|(number, _)| *number).collect();
         for number in lost {
-            self.conclude(number, Err(CibError::NotConnected), out);
+            self.conclude(number, Err(CibError::NotConnected));
         }
     }
-}
 
-pub(super) fn answer(
-    out: &mut Outputs,
-    to: Address,
-    token: u64,
-    result: Result<Option<SharedDocument>, CibError>,
-) {
-    if token != 0 {
-        out.reply(to, CibAnswer { token, result });
+    pub(super) fn answer(
+        &mut self,
+        to: H::Client,
+        token: u64,
+        result: Result<Option<SharedDocument>, CibError>,
+    ) {
+        if token != 0 {
+            self.emit(Output::Answer(to, CibAnswer { token, result }));
+        }
     }
 }

@@ -8,15 +8,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cib_model::Document;
-use cib_model::model::CibVersion;
-use cluster_mailbox::mutation::{Mutation, planted};
-use cluster_mailbox::{
-    CibError, CibPeer, CibUpdate, NodeId, Now, Outputs, Room, SharedDocument, UpdateOrigin,
-};
+use cluster_types::{NodeId, Now};
 
-use super::changes::versioned;
-use super::{Certificate, CibManager, apply};
+use super::certificate::Certificate;
+use super::interface::{Host, Mutation, Output};
+use super::message::{CibError, CibPeer, CibUpdate, UpdateOrigin};
+use super::shared::SharedDocument;
+use super::state::Manager;
+use crate::model::CibVersion;
+use crate::patch::versioned;
+use crate::{Document, digest};
 
 /// Most changes that are remembered for one CIB; after more it comes too late.
 const MAX_CHANGES: usize = 10_000;
@@ -80,30 +81,19 @@ impl Questions {
     }
 }
 
-impl CibManager {
+impl<H: Host> Manager<H> {
     pub(super) fn send_whole(
         &mut self,
         now: Now,
         number: u64,
         asked_by: NodeId,
         only: Option<NodeId>,
-        out: &mut Outputs,
     ) {
-        let origin = UpdateOrigin {
-            node: self.me,
-            node_name: self.name.clone(),
-            client: "synchronisation".to_owned(),
-            user: None,
-            groups: Vec::new(),
-            wall: now.wall,
-        };
+        let origin = self.origin(now, "synchronisation".to_owned(), None);
         let document: SharedDocument = self.document.clone().into();
-        let digest = apply::digest_of(&document);
+        let digest = digest::on_wire(document.root());
         let ring = self.unity.ring();
-        out.all(
-            Room::Cib,
-            CibPeer::Whole { document, digest, number, asked_by, only, ring, origin },
-        );
+        self.broadcast(CibPeer::Whole { document, digest, number, asked_by, only, ring, origin });
     }
 
     /// Takes the CIB that all are to have, with what was ordered since it was asked for.
@@ -114,24 +104,23 @@ impl CibManager {
         document: SharedDocument,
         digest: &str,
         origin: UpdateOrigin,
-        out: &mut Outputs,
     ) -> Result<(), CibError> {
         let Some(question) = self.questions.answer(asked_by, number) else {
             // It was asked for before this manager came, so this one is another to those that were there.
             self.unity.unite(BTreeSet::new());
-            self.install(now, document, digest, origin, out)?;
-            self.review_open(out);
+            self.install(now, document, digest, origin)?;
+            self.review_open();
             return Ok(());
         };
         let Some(since) = question.since else { return Err(CibError::NotConnected) };
-        if planted(Mutation::ForgetOvertaken) {
+        if H::planted(Mutation::ForgetOvertaken) {
             self.unity.unite(question.group);
-            return self.install(now, document, digest, origin, out);
+            return self.install(now, document, digest, origin);
         }
-        if apply::digest_of(&question.had) != digest {
-            self.install(now, document, digest, origin, out)?;
+        if digest::on_wire(question.had.root()) != digest {
+            self.install(now, document, digest, origin)?;
             for (origin, updates) in since {
-                if let Err(error) = self.apply(now, &origin, &updates, false, out) {
+                if let Err(error) = self.apply(now, &origin, &updates, false) {
                     log::warn!(
                         "cib: a change by {} of {} cannot be made to the CIB of the cluster: {error}",
                         origin.client,
@@ -139,7 +128,7 @@ impl CibManager {
                     );
                 }
             }
-            self.review_open(out);
+            self.review_open();
         }
         self.unity.unite(question.group);
         Ok(())
@@ -152,28 +141,20 @@ impl CibManager {
         document: SharedDocument,
         digest: &str,
         origin: UpdateOrigin,
-        out: &mut Outputs,
     ) -> Result<(), CibError> {
-        if apply::digest_of(&document) != digest {
+        if digest::on_wire(document.root()) != digest {
             return Err(CibError::PatchFailed("the digest of the CIB does not match".to_owned()));
         }
         let version = |document: &Document| CibVersion::of(document.root(), 0);
-        if planted(Mutation::JoinByVersion) && version(&document) < version(&self.document) {
+        if H::planted(Mutation::JoinByVersion) && version(&document) < version(&self.document) {
             return Ok(());
         }
         let Some(patch) = versioned(&self.document, &document) else { return Ok(()) };
-        self.become_document(now, document.into_document(), patch, origin, out);
+        self.become_document(now, document.into_document(), patch, origin);
         Ok(())
     }
 
-    pub(super) fn compare(
-        &mut self,
-        now: Now,
-        sender: NodeId,
-        number: u64,
-        digest: &str,
-        out: &mut Outputs,
-    ) {
+    pub(super) fn compare(&mut self, now: Now, sender: NodeId, number: u64, digest: &str) {
         // Until a join has settled whose CIB the cluster has, a DC of before may be the one that lacks something.
         let settled = self.primary && !self.unity.is_open();
         let current = settled && self.pinged.as_ref().is_some_and(|(last, _)| *last == number);
@@ -182,7 +163,7 @@ impl CibManager {
             log::error!(
                 "cib: node {sender} has another CIB (digest {digest}, here {mine}); sending ours"
             );
-            self.send_whole(now, 0, self.me, Some(sender), out);
+            self.send_whole(now, 0, self.settings.node, Some(sender));
         }
     }
 
@@ -203,12 +184,11 @@ impl CibManager {
             return;
         }
         self.certificate = certificate;
-        self.store.certify(&self.document, self.certificate);
-        self.saves += 1;
+        self.save(None);
     }
 
     /// What happened to the ring, the group or the replica may have settled whose CIB the cluster has.
-    pub(super) fn consider_unity(&mut self, now: Now, out: &mut Outputs) {
+    pub(super) fn consider_unity(&mut self, now: Now) {
         if self.unity.is_quorate() {
             // One that stood still may come into a later ring without having been in a minority.
             self.certified &= self.unity.has_kept_up();
@@ -222,8 +202,8 @@ impl CibManager {
             for (number, updates) in std::mem::take(&mut self.open) {
                 self.wait_for_disk(now, number, self.saves, updates);
             }
-            self.store.announce();
+            self.emit(Output::Flush);
         }
-        self.answer_held(now, out);
+        self.answer_held(now);
     }
 }

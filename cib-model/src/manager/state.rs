@@ -1,0 +1,303 @@
+//! The state of a manager, and the dispatch of its inputs.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_types::{NodeId, Now};
+
+use super::answers::{Held, Unstable};
+use super::certificate::Certificate;
+use super::interface::{Health, Host, Input, Output, Settings};
+use super::message::{CibError, CibPeer, CibUpdate, Interest};
+use super::shared::SharedPatch;
+use super::synchronisation::Questions;
+use super::unity::Unity;
+use super::{changes, update};
+use crate::model::CibVersion;
+use crate::{Document, Element, digest};
+
+/// Time without changes after which the primary compares the digests of all replicas.
+pub(super) const QUIET: Duration = Duration::from_secs(5);
+
+/// Most requests of this node under way in the group.
+pub const MAX_UNDER_WAY: usize = 100_000;
+
+/// Who is told of changes.
+pub(super) struct Subscriber {
+    pub(super) interest: Interest,
+    /// It knows that what it asked for last is outdated.
+    pub(super) outdated: bool,
+}
+
+/// The CIB manager of one node. See the [module](super).
+pub struct Manager<H: Host> {
+    pub(super) settings: Settings,
+    pub(super) host: H,
+    pub(super) document: Arc<Document>,
+    /// The replica is known to conform to its schema.
+    pub(super) conforms: bool,
+    /// A former replica, whose memory the next one takes over.
+    pub(super) former: Option<Arc<Document>>,
+    /// How many messages of this node were delivered, and how many of them all members are known to have.
+    pub(super) own: u64,
+    pub(super) stable: u64,
+    /// Changes that other members may not have yet.
+    pub(super) unstable: VecDeque<Unstable>,
+    /// How many CIBs the store was given, and how many of them are durable.
+    pub(super) saves: u64,
+    pub(super) kept: u64,
+    pub(super) health: Health,
+    /// Clients that are answered when so many of them are durable.
+    pub(super) held: VecDeque<Held>,
+    /// Clients know that the disk may not take what they change.
+    pub(super) disk_doubted: bool,
+    /// Clients whose changes a join may yet undo, and the changes.
+    pub(super) open: Vec<(u64, Vec<CibUpdate>)>,
+    pub(super) primary: bool,
+    pub(super) unity: Unity,
+    pub(super) certificate: Certificate,
+    /// The replica is the cluster's: there was quorum ever since it was so.
+    pub(super) certified: bool,
+    /// Questions for whole CIBs, and who is to send them.
+    pub(super) awaited: BTreeMap<u64, NodeId>,
+    pub(super) questions: Questions,
+    /// Who is told of which changes.
+    pub(super) subscribers: BTreeMap<H::Client, Subscriber>,
+    pub(super) next_number: u64,
+    pub(super) under_way: BTreeMap<u64, (H::Client, u64)>,
+    /// When there will have been no change for a while.
+    pub(super) quiet_at: Option<Duration>,
+    pub(super) pings: u64,
+    pub(super) pinged: Option<(u64, String)>,
+    pub(super) applied: u64,
+    pub(super) outputs: VecDeque<Output<H::Client>>,
+}
+
+impl<H: Host> Manager<H> {
+    /// A manager that begins with a stored CIB, without its status. A node that has none begins with
+    /// [`empty_cib`](crate::operation::empty_cib) and the default certificate.
+    pub fn new(
+        settings: Settings,
+        host: H,
+        mut document: Document,
+        certificate: Certificate,
+    ) -> Manager<H> {
+        remove_status(&mut document);
+        prepare_stored(&mut document);
+        let checked = changes::check(&document, None);
+        if let Err(error) = &checked {
+            log::error!(
+                "cib: the configuration on disk is wrong, and changes have to mend it: {error}"
+            );
+        }
+        Manager {
+            settings,
+            host,
+            document: Arc::new(document),
+            conforms: checked.is_ok(),
+            former: None,
+            own: 0,
+            stable: 0,
+            unstable: VecDeque::new(),
+            saves: 0,
+            kept: 0,
+            health: Health::Well,
+            held: VecDeque::new(),
+            disk_doubted: false,
+            open: Vec::new(),
+            primary: false,
+            unity: Unity::default(),
+            certificate,
+            certified: false,
+            awaited: BTreeMap::new(),
+            questions: Questions::default(),
+            subscribers: BTreeMap::new(),
+            next_number: 1,
+            under_way: BTreeMap::new(),
+            quiet_at: None,
+            pings: 0,
+            pinged: None,
+            applied: 0,
+            outputs: VecDeque::new(),
+        }
+    }
+
+    /// This node's replica of the CIB.
+    pub fn document(&self) -> &Document {
+        &self.document
+    }
+
+    /// How many ordered changes were applied.
+    pub fn applied(&self) -> u64 {
+        self.applied
+    }
+
+    /// The host that was given to [`Manager::new`].
+    pub fn host_mut(&mut self) -> &mut H {
+        &mut self.host
+    }
+
+    /// Takes in what happened.
+    pub fn handle(&mut self, now: Now, input: Input<H::Client>) {
+        match input {
+            Input::Request(client, request) => self.request(now, client, request),
+            Input::Delivered(sender, message) => self.delivered(now, sender, message),
+            Input::DeliveredFromClient(client, mut message) => {
+                if let CibPeer::Apply { number, .. } = &mut message {
+                    *number = self.number(client, *number);
+                }
+                self.delivered(now, self.settings.node, message);
+            }
+            Input::Stable(messages) => {
+                self.stable += messages;
+                self.consider_stable(now);
+            }
+            Input::Group { members, left } => {
+                self.give_up_on(&left);
+                self.questions.forget(&left);
+                self.unity.take_view(&members, &left);
+                self.consider_unity(now);
+            }
+            Input::Ring(ring) => {
+                self.unity.take_ring(&ring);
+                self.consider_unity(now);
+            }
+            Input::Disk { kept, health } => {
+                (self.kept, self.health) = (kept, health);
+                self.answer_held(now);
+            }
+            Input::Timeout => self.expire(now),
+        }
+    }
+
+    /// The next thing to be done.
+    pub fn poll_output(&mut self) -> Option<Output<H::Client>> {
+        self.outputs.pop_front()
+    }
+
+    /// When to tell [`Input::Timeout`] at the latest, on the clock of [`Now::elapsed`].
+    pub fn poll_timeout(&self) -> Option<Duration> {
+        self.quiet_at.into_iter().chain(self.disk_timeout()).min()
+    }
+
+    pub(super) fn emit(&mut self, output: Output<H::Client>) {
+        self.outputs.push_back(output);
+    }
+
+    pub(super) fn broadcast(&mut self, message: CibPeer) {
+        self.emit(Output::Broadcast(message));
+    }
+
+    pub(super) fn save(&mut self, patch: Option<SharedPatch>) {
+        self.saves += 1;
+        let (document, certificate) = (self.document.clone(), self.certificate);
+        self.emit(Output::Save { document, patch, certificate });
+    }
+
+    /// Gives a request the number by which this manager finds the client that waits for it.
+    pub(super) fn number(&mut self, client: H::Client, token: u64) -> u64 {
+        let number = self.next_number;
+        self.next_number += 1;
+        if token != 0 {
+            self.under_way.insert(number, (client, token));
+        }
+        number
+    }
+
+    fn expire(&mut self, now: Now) {
+        self.answer_held(now);
+        if self.quiet_at.take_if(|at| *at <= now.elapsed).is_some() {
+            self.former = None;
+            if self.primary {
+                self.pings += 1;
+                self.broadcast(CibPeer::Ping { number: self.pings });
+            }
+        }
+    }
+
+    fn delivered(&mut self, now: Now, sender: NodeId, message: CibPeer) {
+        let me = self.settings.node;
+        self.own += u64::from(sender == me);
+        match message {
+            CibPeer::Apply { number, origin, updates, dry_run } => {
+                let (applied, saves) = (self.applied, self.saves);
+                if !dry_run {
+                    self.questions.change(&origin, &updates);
+                }
+                let result = self.apply(now, &origin, &updates, dry_run);
+                if let Err(error) = &result {
+                    log::debug!("cib: {} of {}: {error}", origin.client, origin.node_name);
+                }
+                if sender == me {
+                    // What changes nothing rests on what is not durable yet, as the change itself does.
+                    let status_only = if self.applied > applied {
+                        self.saves == saves
+                    } else {
+                        updates.iter().all(|update| update::is_of_status(&self.document, update))
+                    };
+                    if result.is_err() || dry_run {
+                        self.conclude(number, result.map(|()| None));
+                    } else {
+                        self.hold(now, number, (!status_only).then_some(updates));
+                    }
+                }
+            }
+            CibPeer::SendYours { from, number, asked_by, ring } => {
+                // One that is not for the ring this node knows may be for the next one.
+                let group = self.unity.group().clone();
+                self.questions.ask(asked_by, number, ring, self.document.clone(), group);
+                if ring == self.unity.ring() && from == me {
+                    self.send_whole(now, number, asked_by, None);
+                } else if ring != self.unity.ring() && asked_by == me {
+                    self.conclude(number, Err(CibError::NotConnected));
+                }
+            }
+            CibPeer::Whole { document, digest, number, asked_by, only, ring, origin } => {
+                let result = match only {
+                    Some(node) if node != me => return,
+                    _ if ring != self.unity.ring() => Err(CibError::NotConnected),
+                    Some(_) => self.install(now, document, &digest, origin),
+                    None => {
+                        let which = (asked_by, number);
+                        let result = self.synchronise(now, which, document, &digest, origin);
+                        self.consider_unity(now);
+                        result
+                    }
+                };
+                if asked_by == me && number != 0 {
+                    self.conclude(number, result.map(|()| None));
+                }
+            }
+            CibPeer::Ping { number } => {
+                let digest = digest::on_wire(self.document.root());
+                if sender == me {
+                    self.pinged = Some((number, digest));
+                } else {
+                    self.emit(Output::Send(sender, CibPeer::Pong { number, digest }));
+                }
+            }
+            CibPeer::Pong { number, digest } => self.compare(now, sender, number, &digest),
+        }
+    }
+}
+
+pub(crate) fn remove_status(document: &mut Document) {
+    while let Some(status) = document.root().child("status").map(Element::id) {
+        document.remove(status);
+    }
+}
+
+/// Gives a CIB from disk a status section and a version if it lacks them, and forgets its DC.
+pub(crate) fn prepare_stored(document: &mut Document) {
+    let root = document.root_id();
+    if document.root().child("status").is_none() {
+        document.append_element(root, "status");
+    }
+    document.remove_attribute(root, "dc-uuid");
+    for name in CibVersion::ATTRIBUTES {
+        if document.root().attribute(name).is_none() {
+            document.set_attribute(root, name, "0");
+        }
+    }
+}

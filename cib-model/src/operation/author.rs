@@ -1,0 +1,81 @@
+//! Who asks for an operation: what they may see and change, and how their changes are signed.
+//!
+//! Operations on files and on the replicas of a cluster both go through here.
+
+use std::borrow::Cow;
+
+use crate::acl::{Permissions, User, is_enabled, is_exempt};
+use crate::date::DateTime;
+use crate::document::Document;
+use crate::schema::{Schema, claimed};
+
+/// The rights of a user under the access rules of a CIB.
+pub(crate) struct Rights<'u> {
+    user: &'u str,
+    /// None if everything is allowed.
+    limits: Option<Permissions>,
+}
+
+impl<'u> Rights<'u> {
+    pub fn of(
+        cib: &Document,
+        user: Option<&'u str>,
+        groups: &[impl AsRef<str>],
+        now: DateTime,
+    ) -> Rights<'u> {
+        let user = user.unwrap_or_default();
+        let limits = (!is_exempt(user) && is_enabled(cib, now)).then(|| {
+            let groups: Vec<&str> = groups.iter().map(AsRef::as_ref).collect();
+            Permissions::of(cib, &User { name: user, groups: &groups })
+        });
+        Rights { user, limits }
+    }
+
+    /// What the user sees of a document: borrowed if no rules apply, none if all is hidden.
+    pub fn visible<'d>(&self, document: &'d Document) -> Option<Cow<'d, Document>> {
+        match &self.limits {
+            None => Some(Cow::Borrowed(document)),
+            Some(limits) => limits.visible(document).map(Cow::Owned),
+        }
+    }
+
+    /// Whether the user may turn one document into the other. A refusal is logged.
+    pub fn permit(&self, old: &Document, new: &Document) -> bool {
+        let Some(limits) = &self.limits else { return true };
+        limits
+            .check(old, new)
+            .inspect_err(|refusal| log::info!("cib: {}: {refusal}", self.user))
+            .is_ok()
+    }
+}
+
+/// When, where, by which program and by which user the configuration was changed.
+pub(crate) struct Signature<'s> {
+    pub time: &'s str,
+    pub node: Option<&'s str>,
+    pub client: Option<&'s str>,
+    pub user: Option<&'s str>,
+}
+
+impl Signature<'_> {
+    /// Writes as much into the root of a CIB as its schema allows.
+    pub fn write(&self, document: &mut Document) {
+        let root = document.root_id();
+        document.set_attribute(root, "cib-last-written", self.time);
+        if claimed(document).is_ok_and(|schema| schema < Schema::V1_2) {
+            return;
+        }
+        for (name, value) in [
+            ("update-origin", self.node),
+            ("update-client", self.client),
+            ("update-user", self.user),
+        ] {
+            match value {
+                Some(value) => document.set_attribute(root, name, value),
+                None => {
+                    document.remove_attribute(root, name);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! What this node decides about requests before they are ordered.
+
+use cib_model::Document;
+use cib_model::manager::{self, Host};
+use cib_model::schema::Schema;
+use cluster_mailbox::mutation::{Mutation, planted};
+use cluster_mailbox::{Address, CibUpdate, Room};
+
+use crate::fencer::{WatchdogCheck, concerns_watchdog};
+
+/// Finds the groups of a user.
+pub type GroupsOf = fn(&str) -> Vec<String>;
+
+/// Whether a change has to be judged by the manager of the node that is asked, before it is ordered.
+pub fn concerns_one_node(update: &CibUpdate) -> bool {
+    matches!(update, CibUpdate::Upgrade) || concerns_watchdog(update)
+}
+
+pub(super) struct Node {
+    pub groups_of: GroupsOf,
+    pub watchdog: Option<WatchdogCheck>,
+    pub newest_schema: Schema,
+}
+
+impl Host for Node {
+    type Client = Address;
+
+    fn waits_for_disk(client: Address) -> bool {
+        client.room == Room::Clients
+    }
+
+    fn groups_of(&self, user: &str) -> Vec<String> {
+        (self.groups_of)(user)
+    }
+
+    fn newest_schema(&self) -> Schema {
+        self.newest_schema
+    }
+
+    fn examines(&self, update: &CibUpdate) -> bool {
+        self.watchdog.is_some() && concerns_watchdog(update)
+    }
+
+    fn approve(&self, before: &Document, after: &Document) -> Result<(), String> {
+        let Some(watchdog) = &self.watchdog else { return Ok(()) };
+        watchdog.judge(before, after).map_err(|mismatch| mismatch.to_string())
+    }
+
+    fn planted(mutation: manager::Mutation) -> bool {
+        planted(match mutation {
+            manager::Mutation::JoinByVersion => Mutation::JoinByVersion,
+            manager::Mutation::ForgetOvertaken => Mutation::ForgetOvertaken,
+            manager::Mutation::AcknowledgeEarly => Mutation::AcknowledgeEarly,
+            manager::Mutation::AcknowledgeOpen => Mutation::AcknowledgeOpen,
+        })
+    }
+}
