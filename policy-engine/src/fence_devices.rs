@@ -1,9 +1,9 @@
 //! Fence devices that a node may use, with their parameters.
 
-use crate::cluster::Cluster;
-use crate::cluster::input;
 use crate::cluster::resource::Variant;
+use crate::cluster::{Cluster, input};
 use crate::model::ids::{NodeId, ResourceId};
+use crate::model::notes::Notes;
 use cib_model::{DateTime, Document, Score};
 use std::fmt;
 
@@ -64,19 +64,19 @@ pub struct FenceDevices {
 /// ```
 pub fn fence_devices(document: &Document, node: &str, now: DateTime) -> FenceDevices {
     let generated = input::generate(document);
-    let mut cluster = input::locations(document, &generated, now);
+    let cluster = Cluster::read_locations(document, &generated, now);
     let Some(node) = cluster.find_node(None, Some(node)) else { return FenceDevices::default() };
     let mut candidates = Vec::new();
     for top in cluster.order.clone() {
         collect(&cluster, top, &mut candidates);
     }
-    let mut devices = Vec::new();
+    let (mut devices, mut notes) = (Vec::new(), cluster.notes.clone());
     for id in candidates {
         if !cluster.is_disabled(id) && is_allowed(&cluster, id, node) {
-            devices.push(describe(&mut cluster, id, node));
+            devices.push(describe(&cluster, id, node, &mut notes));
         }
     }
-    FenceDevices { devices, recheck_by: cluster.recheck_by }
+    FenceDevices { devices, recheck_by: notes.recheck_by }
 }
 
 /// The fence devices at or below a resource; of a clone, those of the first instance.
@@ -102,8 +102,8 @@ fn is_allowed(cluster: &Cluster<'_>, id: ResourceId, node: NodeId) -> bool {
     allows(id) && group.is_none_or(allows)
 }
 
-fn describe(cluster: &mut Cluster<'_>, id: ResourceId, node: NodeId) -> FenceDevice {
-    let parameters = cluster.parameters(id, Some(node));
+fn describe(cluster: &Cluster<'_>, id: ResourceId, node: NodeId, notes: &mut Notes) -> FenceDevice {
+    let parameters = cluster.parameters(id, Some(node), notes);
     let resource = cluster.resource(id);
     FenceDevice {
         id: resource.printable_id().to_owned(),

@@ -10,27 +10,35 @@
 //! [`transition::executor`] is the state machine that executes a transition, for the simulator as for a
 //! live controller.
 //!
-//! Data flows one way through the modules: `input` and `history` read the document into `model`;
-//! `placement` decides where everything goes; `actions` and `ordering` decide what is done for that, and in
-//! which order; `graph` makes the [`transition`] of it; `report` tells people.
+//! # Stages
+//!
+//! Each stage is a folder of `src`. It gets the earlier results by shared reference and owns what it makes.
+//!
+//! | folder | from | makes | has the rules for |
+//! |---|---|---|---|
+//! | `cluster` | CIB, time | `Cluster` | what configuration and history mean: failures, lost nodes, changed definitions |
+//! | `placement` | `&Cluster` | `Placement` | nodes and roles: colocation, capacity, instances, promotion |
+//! | `actions` | `&Placement` | `Graph` | which actions there are; in `flags`, when one is optional or runnable |
+//! | `ordering` | `Graph` | `Settled`, `Selected` | the fixed point over relations: blocking, interleaving, probes |
+//! | [`transition`] | `&Selected` | [`Transition`](transition::Transition) | steps and their attributes |
+//!
+//! [`report`] and [`explain`] read these results. `model` has the words that all of them share.
 
 mod actions;
 mod cluster;
 pub mod explain;
 pub mod fence_devices;
-mod graph;
 mod model;
 mod ordering;
 mod placement;
 mod plan;
 pub mod report;
-mod schedule;
 pub mod simulate;
 pub mod survey;
 pub mod transition;
 
-pub use cluster::{Level, Message};
 pub use fence_devices::fence_devices;
+pub use model::notes::{Level, Message};
 pub use model::score_line::{AssignStage, ScoreLine};
 pub use plan::{Options, Plan, plan};
 pub use simulate::simulate;

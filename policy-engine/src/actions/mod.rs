@@ -1,30 +1,123 @@
-//! Actions: what has to be done with resources and nodes. Ordering decides later which of them are
-//! needed and possible.
+//! Third stage, first half: what could be done.
+//!
+//! - In: `&`[`Placement`], and through it `&`[`Cluster`].
+//! - Out: a [`Graph`] of actions with their [`relations`], for `ordering` to settle.
+//! - Not here: no score changes and no node is chosen. Where actions show that a placement cannot
+//!   be carried out, that is one of the graph's [`amendments`]. Only [`flags`] changes a flag.
 
+pub mod action;
+mod amendments;
 mod collective;
+mod demanded;
+pub mod effective;
+mod fence_actions;
 mod fencing;
-mod fencing_marks;
+pub mod flags;
 mod migration;
 pub mod notify;
 mod probes;
 mod recurring;
+mod redefined;
+pub mod relations;
 pub mod remote;
 mod request;
 mod roles;
-pub mod sweep;
+pub mod sweeps;
+pub mod trace;
+mod unseen;
 
-pub use fencing::{clear_removed_failcounts, create as fence_and_shut_down};
-pub use probes::{create as probe, sort_by_number};
-pub use roles::{adopt_for_summary, because};
+pub use roles::adopt_for_summary;
 
+use crate::actions::action::Actions;
+use crate::actions::relations::Deferred;
+use crate::actions::sweeps::Sweeps;
 use crate::cluster::Cluster;
+use crate::cluster::history::definition_changes;
+use crate::cluster::situation::Situation;
+use crate::model::ids::ResourceId;
+use crate::model::notes::Notes;
+use crate::model::task::Names;
+use crate::placement::Placement;
+use std::collections::BTreeMap;
 
-/// Creates the actions of all resources, in list order.
-pub fn create(cluster: &mut Cluster<'_>) {
+/// All actions of a run, needed or not, and the relations between them.
+#[derive(Debug)]
+pub struct Graph<'c, 'd> {
+    pub cluster: &'c Cluster<'d>,
+    pub placement: &'c Placement<'c, 'd>,
+    pub actions: Actions<'d>,
+    /// Probes that are no actions of their own.
+    pub sweeps: Sweeps,
+    /// Relations that are declared and not applied yet, in order of creation.
+    pub deferred: Vec<Deferred>,
+    /// The cluster's names, and those of further actions.
+    pub names: Names,
+    pub trace: trace::Trace,
+    pub notes: Notes,
+    /// Pseudo-actions for notifications, by clone with `notify=true`.
+    notifications: BTreeMap<ResourceId, notify::Notifications>,
+    effective: effective::Known,
+    amendments: amendments::Amendments<'d>,
+}
+
+/// Makes all actions. They are numbered as they are made, so the order of the steps is part of the
+/// result.
+pub fn create<'c, 'd>(placement: &'c Placement<'c, 'd>) -> Graph<'c, 'd> {
+    let cluster = placement.cluster;
+    let mut graph = Graph::new(placement);
+
+    demanded::create(&mut graph);
+    relations::implicit::create(&mut graph);
+    redefined::create(&mut graph, cluster, &cluster.redefinitions);
+
+    placement.left_out().for_each(|r| graph.leave_without_node(r));
+    let connections = definition_changes::of_connections(placement, &mut graph.notes);
+    redefined::create(&mut graph, placement, &connections);
+    if cluster.options.startup_probes {
+        probes::create(&mut graph);
+    }
+    demanded::clear_removed_failcounts(&mut graph);
     // Room for a start, a stop and a monitor of each resource.
-    cluster.actions.list.reserve(3 * cluster.resources.len());
-    for i in 0..cluster.order.len() {
-        let r = cluster.order[i];
-        collective::create(cluster, r);
+    graph.actions.list.reserve(3 * cluster.resources.len());
+    for r in placement.order() {
+        collective::create(&mut graph, *r);
+    }
+    remote::order_connections(&mut graph);
+    fencing::create(&mut graph);
+    graph
+}
+
+impl<'c, 'd> Graph<'c, 'd> {
+    fn new(placement: &'c Placement<'c, 'd>) -> Self {
+        let cluster = placement.cluster;
+        Graph {
+            cluster,
+            placement,
+            actions: Actions::default(),
+            sweeps: Sweeps::default(),
+            deferred: Vec::new(),
+            names: cluster.names.clone(),
+            trace: trace::Trace { enabled: cluster.switches.trace, ..Default::default() },
+            notes: Notes::default(),
+            notifications: BTreeMap::new(),
+            effective: effective::Known::default(),
+            amendments: amendments::Amendments::none(placement),
+        }
+    }
+
+    /// Asks a question that may have something to note, and keeps that among the graph's notes.
+    fn noting<T>(&mut self, ask: impl FnOnce(&Self, &mut Notes) -> T) -> T {
+        let mut notes = std::mem::take(&mut self.notes);
+        let answer = ask(self, &mut notes);
+        self.notes = notes;
+        answer
+    }
+
+    /// The notes of all stages up to this one.
+    pub fn all_notes(&self) -> Notes {
+        let mut notes = self.cluster.notes.clone();
+        notes.extend(&self.placement.notes);
+        notes.extend(&self.notes);
+        notes
     }
 }

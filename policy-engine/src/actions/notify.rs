@@ -1,8 +1,10 @@
 //! Notifications: the agents of a clone with `notify=true` are called before and after each of its
 //! operations.
 
-use crate::cluster::Cluster;
-use crate::model::action::Order;
+use crate::actions::Graph;
+use crate::actions::flags::Event;
+use crate::actions::relations::Order;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::{Key, NotifyPhase, Task};
@@ -69,7 +71,7 @@ impl Notifications {
 /// Creates the four pseudo-actions around an operation. Without `action` (after fencing) there are
 /// only the last two.
 pub fn pseudo_actions(
-    cluster: &mut Cluster<'_>,
+    graph: &mut Graph<'_, '_>,
     r: ResourceId,
     task: Task,
     action: Option<ActionId>,
@@ -77,32 +79,32 @@ pub fn pseudo_actions(
 ) -> NotifySet {
     let mut before = None;
     if let Some(action) = action {
-        let optional = cluster.actions[action].flags.optional;
+        let optional = graph.actions[action].optional();
         let key_task = task;
-        let pre = pseudo(cluster, r, NotifyPhase::Pre, key_task, task, optional);
-        let confirmed = pseudo(cluster, r, NotifyPhase::ConfirmedPre, key_task, task, optional);
-        cluster.actions.relate(pre, confirmed, Order::ORDER);
-        cluster.actions.relate(confirmed, action, Order::ORDER);
+        let pre = pseudo(graph, r, NotifyPhase::Pre, key_task, task, optional);
+        let confirmed = pseudo(graph, r, NotifyPhase::ConfirmedPre, key_task, task, optional);
+        graph.actions.relate(pre, confirmed, Order::ORDER);
+        graph.actions.relate(confirmed, action, Order::ORDER);
         before = Some((pre, confirmed));
     }
-    let done = cluster.actions[completion].task;
-    let flags = cluster.actions[completion].flags;
-    let post = pseudo(cluster, r, NotifyPhase::Post, done, task, flags.optional);
-    let confirmed_post = pseudo(cluster, r, NotifyPhase::ConfirmedPost, done, task, flags.optional);
+    let done = graph.actions[completion].task;
+    let flags = graph.actions[completion].flags;
+    let post = pseudo(graph, r, NotifyPhase::Post, done, task, flags.optional());
+    let confirmed_post = pseudo(graph, r, NotifyPhase::ConfirmedPost, done, task, flags.optional());
     for id in [post, confirmed_post] {
-        cluster.actions[id].flags.runnable = flags.runnable;
-        cluster.actions[id].priority = Score::INFINITY;
+        graph.update(id, Event::Concludes { possible: flags.runnable() });
+        graph.actions[id].priority = Score::INFINITY;
     }
-    cluster.actions.relate(completion, post, Order::FIRST_REQ);
-    cluster.actions.relate(post, confirmed_post, Order::FIRST_REQ);
+    graph.actions.relate(completion, post, Order::FIRST_REQ);
+    graph.actions.relate(post, confirmed_post, Order::FIRST_REQ);
     if let Some((_, confirmed)) = before {
-        cluster.actions.relate(confirmed, post, Order::ORDER);
+        graph.actions.relate(confirmed, post, Order::ORDER);
     }
     NotifySet { pre: before.map(|b| b.0), confirmed_pre: before.map(|b| b.1), post, confirmed_post }
 }
 
 fn pseudo(
-    cluster: &mut Cluster<'_>,
+    graph: &mut Graph<'_, '_>,
     r: ResourceId,
     phase: NotifyPhase,
     key_task: Task,
@@ -111,12 +113,12 @@ fn pseudo(
 ) -> ActionId {
     let confirmed = matches!(phase, NotifyPhase::ConfirmedPre | NotifyPhase::ConfirmedPost);
     let task = if confirmed { Task::Notified } else { Task::Notify };
-    let id = cluster.request_key(r, Key::Notify { phase, task: key_task }, task, None, optional);
+    let id = graph.request_key(r, Key::Notify { phase, task: key_task }, task, None, optional);
     let before = matches!(phase, NotifyPhase::Pre | NotifyPhase::ConfirmedPre);
-    let key_name = cluster.actions.task_name(key_task).to_owned();
-    let operation = cluster.actions.task_name(operation).to_owned();
-    let action = &mut cluster.actions[id];
-    (action.flags.pseudo, action.flags.runnable) = (true, true);
+    let key_name = graph.names.task_name(key_task).to_owned();
+    let operation = graph.names.task_name(operation).to_owned();
+    graph.update(id, Event::Marker);
+    let action = &mut graph.actions[id];
     action.definition_task = Task::Notify;
     action.set_meta("notify_key_type", phase.name());
     action.set_meta("notify_key_operation", key_name);
@@ -128,17 +130,17 @@ fn pseudo(
 /// Orders the notifications of promotions and demotions relative to those of starts and stops, and
 /// stores them.
 pub fn order_role_changes(
-    cluster: &mut Cluster<'_>,
+    graph: &mut Graph<'_, '_>,
     r: ResourceId,
     promote: NotifySet,
     demote: NotifySet,
 ) {
-    let Some(mut known) = cluster.notifications.get(&r).copied() else {
+    let Some(mut known) = graph.notifications.get(&r).copied() else {
         return;
     };
     let mut relate = |first: ActionId, then: Option<ActionId>| {
         if let Some(then) = then {
-            cluster.actions.relate(first, then, Order::ORDER);
+            graph.actions.relate(first, then, Order::ORDER);
         }
     };
     for first in [known.stop, known.start, demote] {
@@ -148,7 +150,7 @@ pub fn order_role_changes(
     relate(demote.confirmed_post, known.stop.pre);
     known.promote = Some(promote);
     known.demote = Some(demote);
-    cluster.notifications.insert(r, known);
+    graph.notifications.insert(r, known);
 }
 
 /// A resource and its node, as the variables of notifications list them.
@@ -173,12 +175,12 @@ struct Picture {
 }
 
 impl Picture {
-    fn take(cluster: &Cluster<'_>, leaves: &[ResourceId]) -> Picture {
+    fn take(graph: &Graph<'_, '_>, leaves: &[ResourceId]) -> Picture {
         let mut p = Picture::default();
         for leaf in leaves {
-            let res = cluster.resource(*leaf);
+            let res = graph.resource(*leaf);
             let item = Item { resource: *leaf, node: res.active_on.first().copied() };
-            match res.current_role {
+            match graph.current_role(*leaf) {
                 Role::Stopped => p.inactive.push(item),
                 Role::Started => p.active.push(item),
                 Role::Unpromoted => {
@@ -191,20 +193,20 @@ impl Picture {
                 }
                 Role::Unknown => {}
             }
-            for id in cluster.actions.of(*leaf) {
-                p.add_action(cluster, *leaf, *id);
+            for id in graph.actions.of(*leaf) {
+                p.add_action(graph, *leaf, *id);
             }
         }
         p
     }
 
-    fn add_action(&mut self, cluster: &Cluster<'_>, leaf: ResourceId, id: ActionId) {
-        let a = &cluster.actions[id];
+    fn add_action(&mut self, graph: &Graph<'_, '_>, leaf: ResourceId, id: ActionId) {
+        let a = &graph.actions[id];
         let Some(node) = a.node.filter(|_| a.required()) else {
             return;
         };
-        let stop_of_lost = a.task == Task::Stop && cluster.node(node).unclean;
-        if !a.flags.runnable && !stop_of_lost {
+        let stop_of_lost = a.task == Task::Stop && graph.presence(node).unclean;
+        if !a.runnable() && !stop_of_lost {
             return;
         }
         let item = Item { resource: leaf, node: Some(node) };
@@ -227,10 +229,10 @@ impl Picture {
     }
 
     /// The variables for agents, as names and values of meta-attributes.
-    fn variables(&self, cluster: &Cluster<'_>, clone: ResourceId) -> Vec<(&'static str, String)> {
+    fn variables(&self, graph: &Graph<'_, '_>, clone: ResourceId) -> Vec<(&'static str, String)> {
         let mut out = Vec::new();
         let mut both = |names: &[(&'static str, &'static str)], items: &[Item]| {
-            let (resources, nodes) = texts(cluster, items, true);
+            let (resources, nodes) = texts(graph, items, true);
             for (resource, uname) in names {
                 out.push((*resource, resources.clone()));
                 out.push((*uname, nodes.clone()));
@@ -255,27 +257,30 @@ impl Picture {
             ],
             &self.promoted,
         );
-        out.push(("notify_inactive_resource", texts(cluster, &self.inactive, false).0));
-        out.extend(node_variables(cluster, clone));
+        out.push(("notify_inactive_resource", texts(graph, &self.inactive, false).0));
+        out.extend(node_variables(graph, clone));
         out
     }
 }
 
-fn node_variables(cluster: &Cluster<'_>, clone: ResourceId) -> Vec<(&'static str, String)> {
-    let table = &cluster.resource(clone).table;
+fn node_variables(graph: &Graph<'_, '_>, clone: ResourceId) -> Vec<(&'static str, String)> {
+    let table = graph.table(clone);
     let names = |keep: &dyn Fn(NodeId) -> bool, host: bool| -> String {
         let mut words = Vec::new();
-        for node in cluster.node_order.iter().copied().filter(|n| keep(*n)) {
-            let shown = if host { current_host(cluster, node).unwrap_or(node) } else { node };
-            words.push(&*cluster.node(shown).name);
+        for node in graph.cluster.node_order.iter().copied().filter(|n| keep(*n)) {
+            let shown = if host { current_host(graph, node).unwrap_or(node) } else { node };
+            words.push(&*graph.node(shown).name);
         }
         join(&words)
     };
     let mut out = vec![
-        ("notify_available_uname", names(&|n| table.contains(n), false)),
+        (
+            "notify_available_uname",
+            names(&|n| table.contains(n) && !graph.is_undiscovered(clone, n), false),
+        ),
         ("notify_all_uname", names(&|_| true, false)),
     ];
-    let target = cluster.resource(clone).meta("container-attribute-target");
+    let target = graph.resource(clone).meta("container-attribute-target");
     if target.is_some_and(|t| t.eq_ignore_ascii_case("host")) {
         out.push(("notify_all_hosts", names(&|_| true, true)));
     }
@@ -283,12 +288,12 @@ fn node_variables(cluster: &Cluster<'_>, clone: ResourceId) -> Vec<(&'static str
 }
 
 /// The host on which a guest node is running now.
-fn current_host(cluster: &Cluster<'_>, node: NodeId) -> Option<NodeId> {
-    if !cluster.is_guest(node) {
+fn current_host(graph: &Graph<'_, '_>, node: NodeId) -> Option<NodeId> {
+    if !graph.cluster.is_guest(node) {
         return None;
     }
-    let launcher = cluster.node(node).connection.and_then(|c| cluster.resource(c).launcher)?;
-    cluster.current_node(launcher)
+    let launcher = graph.cluster.launcher_of(node)?;
+    graph.current_node(launcher)
 }
 
 fn join(words: &[&str]) -> String {
@@ -297,58 +302,58 @@ fn join(words: &[&str]) -> String {
 
 /// The names of resources and nodes in a list, sorted and separated by blanks. An empty list is
 /// written as a single blank.
-fn texts(cluster: &Cluster<'_>, items: &[Item], with_nodes: bool) -> (String, String) {
+fn texts(graph: &Graph<'_, '_>, items: &[Item], with_nodes: bool) -> (String, String) {
     let mut sorted: Vec<Item> =
         items.iter().copied().filter(|i| !with_nodes || i.node.is_some()).collect();
-    let node_id = |i: &Item| i.node.map(|n| &*cluster.node(n).id);
+    let node_id = |i: &Item| i.node.map(|n| &*graph.node(n).id);
     sorted.sort_by(|a, b| {
-        let by_resource = cluster.resource(a.resource).id.cmp(&cluster.resource(b.resource).id);
+        let by_resource = graph.resource(a.resource).id.cmp(&graph.resource(b.resource).id);
         by_resource.then_with(|| node_id(a).cmp(&node_id(b)))
     });
     sorted.dedup_by_key(|i| i.resource);
-    let resources: Vec<&str> = sorted.iter().map(|i| &*cluster.resource(i.resource).id).collect();
+    let resources: Vec<&str> = sorted.iter().map(|i| &*graph.resource(i.resource).id).collect();
     let nodes: Vec<&str> =
-        sorted.iter().filter_map(|i| i.node).map(|n| &*cluster.node(n).name).collect();
+        sorted.iter().filter_map(|i| i.node).map(|n| &*graph.node(n).name).collect();
     (join(&resources), join(&nodes))
 }
 
-/// Creates the notify actions of a clone's instances. This happens when the graph is built, because
+/// Creates the notify actions of a clone's instances. This happens once the graph is settled, because
 /// the variables list what will really be done.
-pub fn create_for_graph(cluster: &mut Cluster<'_>, clone: ResourceId) {
-    let Some(known) = cluster.notifications.get(&clone).copied() else {
+pub fn create_for_graph(graph: &mut Graph<'_, '_>, clone: ResourceId) {
+    let Some(known) = graph.notifications.get(&clone).copied() else {
         return;
     };
-    let leaves = cluster.leaves(clone);
+    let leaves = graph.leaves(clone);
     for task in [Task::Start, Task::Stop, Task::Promote, Task::Demote] {
         let Some(set) = known.of(task) else {
             continue;
         };
-        let picture = Picture::take(cluster, &leaves);
-        let variables = picture.variables(cluster, clone);
+        let picture = Picture::take(graph, &leaves);
+        let variables = picture.variables(graph, clone);
         if !picture.list(task).is_empty() {
             let ids = [set.pre, set.confirmed_pre, Some(set.post), Some(set.confirmed_post)];
             for id in ids.into_iter().flatten() {
-                cluster.actions[id].flags.optional = false;
+                graph.update(id, Event::Needed);
             }
         }
         let empty = picture.list(task).is_empty();
         for leaf in &leaves {
-            notify_leaf(cluster, *leaf, task, &set, &variables, empty);
+            notify_leaf(graph, *leaf, task, &set, &variables, empty);
         }
     }
 }
 
 fn notify_leaf(
-    cluster: &mut Cluster<'_>,
+    graph: &mut Graph<'_, '_>,
     leaf: ResourceId,
     task: Task,
     set: &NotifySet,
     variables: &[(&'static str, String)],
     empty: bool,
 ) {
-    for i in 0..cluster.actions.of(leaf).len() {
-        let id = cluster.actions.of(leaf)[i];
-        let a = &mut cluster.actions[id];
+    for i in 0..graph.actions.of(leaf).len() {
+        let id = graph.actions.of(leaf)[i];
+        let a = &mut graph.actions[id];
         let tells = matches!(a.task, Task::Start | Task::Stop | Task::Promote | Task::Demote);
         if tells && a.required() && a.node.is_some() {
             for (name, value) in variables {
@@ -360,75 +365,74 @@ fn notify_leaf(
         return;
     }
     match task {
-        Task::Stop | Task::Demote => notify_leaving(cluster, leaf, task, set, variables),
-        _ => notify_coming(cluster, leaf, task, set, variables),
+        Task::Stop | Task::Demote => notify_leaving(graph, leaf, task, set, variables),
+        _ => notify_coming(graph, leaf, task, set, variables),
     }
 }
 
 /// Notifies an instance on its current nodes about stops and demotions, unless fencing stops it
 /// there.
 fn notify_leaving(
-    cluster: &mut Cluster<'_>,
+    graph: &mut Graph<'_, '_>,
     leaf: ResourceId,
     task: Task,
     set: &NotifySet,
     variables: &[(&'static str, String)],
 ) {
-    if cluster.resource(leaf).current_role == Role::Stopped {
+    if graph.current_role(leaf) == Role::Stopped {
         return;
     }
-    let stop = cluster.actions.newest(leaf, Task::Stop, None);
-    let stop_flags = stop.map(|s| cluster.actions[s].flags);
-    for i in 0..cluster.resource(leaf).active_on.len() {
-        let node = cluster.resource(leaf).active_on[i];
-        let n = cluster.node(node);
-        if stop_flags.is_some_and(|f| f.pseudo) && (n.unclean || n.remote_reset) {
+    let stop = graph.actions.newest(leaf, Task::Stop, None);
+    let stop_flags = stop.map(|s| graph.actions[s].flags);
+    for &node in &graph.cluster.resource(leaf).active_on {
+        if stop_flags.is_some_and(|f| f.pseudo())
+            && (graph.presence(node).unclean || graph.presence(node).remote_reset)
+        {
             continue;
         }
         if let Some(telling) = set.before() {
-            real(cluster, leaf, node, task, telling, variables);
+            real(graph, leaf, node, task, telling, variables);
         }
-        if task == Task::Demote || stop_flags.is_none_or(|f| f.optional) {
-            real(cluster, leaf, node, task, set.afterwards(), variables);
+        if task == Task::Demote || stop_flags.is_none_or(|f| f.optional()) {
+            real(graph, leaf, node, task, set.afterwards(), variables);
         }
     }
 }
 
 /// Notifies an instance on its assigned node about starts and promotions.
 fn notify_coming(
-    cluster: &mut Cluster<'_>,
+    graph: &mut Graph<'_, '_>,
     leaf: ResourceId,
     task: Task,
     set: &NotifySet,
     variables: &[(&'static str, String)],
 ) {
-    let res = cluster.resource(leaf);
-    if res.next_role == Role::Stopped {
+    if graph.next_role(leaf) == Role::Stopped {
         return;
     }
-    let start = cluster.actions.newest(leaf, Task::Start, None);
+    let start = graph.actions.newest(leaf, Task::Start, None);
     if let Some(start) = start
-        && let Some(node) = cluster.actions[start].node
-        && let Some(connection) = cluster.node(node).connection
-        && let Some(up) = cluster.actions.newest(connection, Task::Start, None)
-        && !cluster.actions[up].flags.runnable
+        && let Some(node) = graph.actions[start].node
+        && let Some(connection) = graph.node(node).connection
+        && let Some(up) = graph.actions.newest(connection, Task::Start, None)
+        && !graph.actions[up].runnable()
     {
         return;
     }
-    let Some(node) = res.assigned.map(|a| a.node) else {
+    let Some(node) = graph.assigned(leaf) else {
         return;
     };
-    let told = task == Task::Promote || start.is_none_or(|s| cluster.actions[s].flags.optional);
+    let told = task == Task::Promote || start.is_none_or(|s| graph.actions[s].optional());
     if let Some(telling) = set.before().filter(|_| told) {
-        real(cluster, leaf, node, task, telling, variables);
+        real(graph, leaf, node, task, telling, variables);
     }
-    real(cluster, leaf, node, task, set.afterwards(), variables);
+    real(graph, leaf, node, task, set.afterwards(), variables);
 }
 
 /// Creates the notify action of one instance, ordered between the pseudo-actions that begin and
 /// confirm the round.
 fn real(
-    cluster: &mut Cluster<'_>,
+    graph: &mut Graph<'_, '_>,
     leaf: ResourceId,
     node: NodeId,
     task: Task,
@@ -436,14 +440,14 @@ fn real(
     variables: &[(&'static str, String)],
 ) {
     let Telling { phase, pseudo, confirmed } = telling;
-    if !cluster.node(node).online || !cluster.actions[pseudo].flags.runnable {
+    if !graph.presence(node).online || !graph.actions[pseudo].runnable() {
         return;
     }
-    let optional = cluster.actions[pseudo].flags.optional;
+    let optional = graph.actions[pseudo].optional();
     let key = Key::Notify { phase, task };
-    let id = cluster.request_key(leaf, key, Task::Notify, Some(node), optional);
-    let copied = cluster.actions[pseudo].meta.clone();
-    let action = &mut cluster.actions[id];
+    let id = graph.request_key(leaf, key, Task::Notify, Some(node), optional);
+    let copied = graph.actions[pseudo].meta.clone();
+    let action = &mut graph.actions[id];
     action.definition_task = Task::Notify;
     for (name, value) in copied {
         if action.meta(&name).is_none() {
@@ -456,27 +460,27 @@ fn real(
     if phase == NotifyPhase::Post {
         action.priority = Score::INFINITY;
     }
-    cluster.actions.relate(pseudo, id, Order::ORDER);
-    cluster.actions.relate(id, confirmed, Order::ORDER);
+    graph.actions.relate(pseudo, id, Order::ORDER);
+    graph.actions.relate(id, confirmed, Order::ORDER);
     if phase == NotifyPhase::Post {
-        for i in 0..cluster.actions.of(leaf).len() {
-            let other = cluster.actions.of(leaf)[i];
-            let a = &cluster.actions[other];
+        for i in 0..graph.actions.of(leaf).len() {
+            let other = graph.actions.of(leaf)[i];
+            let a = &graph.actions[other];
             if a.key.interval_ms() > 0 && a.task != Task::Cancel {
-                cluster.actions.relate(confirmed, other, Order::ORDER);
+                graph.actions.relate(confirmed, other, Order::ORDER);
             }
         }
     }
 }
 
 /// Notifies the other instances that fencing has stopped one.
-pub fn after_fencing(cluster: &mut Cluster<'_>, r: ResourceId, stop: ActionId, fencing: ActionId) {
-    let set = pseudo_actions(cluster, r, Task::Stop, None, fencing);
-    let item = Item { resource: r, node: cluster.actions[stop].node };
-    let (resources, nodes) = texts(cluster, &[item], true);
+pub fn after_fencing(graph: &mut Graph<'_, '_>, r: ResourceId, stop: ActionId, fencing: ActionId) {
+    let set = pseudo_actions(graph, r, Task::Stop, None, fencing);
+    let item = Item { resource: r, node: graph.actions[stop].node };
+    let (resources, nodes) = texts(graph, &[item], true);
     let variables = [("notify_stop_resource", resources), ("notify_stop_uname", nodes)];
-    let top = cluster.top(r);
-    for leaf in cluster.leaves(top) {
-        notify_leaf(cluster, leaf, Task::Stop, &set, &variables, false);
+    let top = graph.cluster.top(r);
+    for leaf in graph.leaves(top) {
+        notify_leaf(graph, leaf, Task::Stop, &set, &variables, false);
     }
 }

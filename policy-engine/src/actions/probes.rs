@@ -1,111 +1,104 @@
 //! Probes: one-time monitors that find out whether a resource is active on a node that has no
 //! history of it.
 
-use super::sweep;
-use crate::cluster::Cluster;
-use crate::cluster::constraint::End;
+use super::unseen;
+use crate::actions::Graph;
+use crate::actions::flags::Event;
+use crate::actions::relations::{End, Order};
 use crate::cluster::history::entry::rc;
 use crate::cluster::resource::Variant;
-use crate::model::action::Order;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::table::ProbeMode;
 use crate::model::task::{Key, Task};
 
 /// Creates all probes, node by node.
-pub fn create(cluster: &mut Cluster<'_>) {
-    let swept = sweep::choose(cluster);
-    for i in 0..cluster.node_order.len() {
-        let node = cluster.node_order[i];
-        if !cluster.node(node).online {
-            if cluster.is_remote(node)
-                && super::remote::state(cluster, node) == super::remote::State::Failed
+pub fn create(graph: &mut Graph<'_, '_>) {
+    let swept = unseen::choose(graph);
+    for &node in &graph.cluster.node_order {
+        if !graph.presence(node).online {
+            if graph.cluster.is_remote(node)
+                && super::remote::state(graph, node) == super::remote::State::Failed
             {
-                cluster.mark_for_fencing(node, "the connection is unrecoverable", false);
+                graph.mark_for_fencing(node, "the connection is unrecoverable");
             }
             continue;
         }
-        let n = cluster.node(node);
-        if n.unclean || (n.is_pacemaker_remote() && !n.probes_allowed) {
+        let n = graph.node(node);
+        if graph.presence(node).unclean || (n.is_pacemaker_remote() && !n.probes_allowed) {
             continue;
         }
-        let plain = sweep::is_plain(cluster, node);
+        let plain = unseen::is_plain(graph, node);
         if plain {
-            cluster.sweeps.add_node(node);
+            graph.sweeps.add_node(node);
         }
         for (j, count) in swept.iter().enumerate() {
             if *count == 0 || !plain {
-                let r = cluster.order[j];
-                probe(cluster, r, node);
+                let r = graph.order()[j];
+                probe(graph, r, node);
                 continue;
             }
             for _ in 0..*count {
-                let number = cluster.actions.take_number();
-                cluster.sweeps.add_number(number);
+                let number = graph.actions.take_number();
+                graph.sweeps.add_number(number);
             }
         }
     }
 }
 
 /// Probes a resource of any kind on a node. Returns true if a probe was created.
-fn probe(cluster: &mut Cluster<'_>, r: ResourceId, node: NodeId) -> bool {
-    match &cluster.resource(r).variant {
-        Variant::Primitive => probe_primitive(cluster, r, node).is_some(),
+fn probe(graph: &mut Graph<'_, '_>, r: ResourceId, node: NodeId) -> bool {
+    match &graph.resource(r).variant {
+        Variant::Primitive => probe_primitive(graph, r, node).is_some(),
         Variant::Group(_) => {
             let mut any = false;
-            for i in 0..cluster.resource(r).children.len() {
-                let member = cluster.resource(r).children[i];
-                any |= probe(cluster, member, node);
+            for i in 0..graph.children(r).len() {
+                let member = graph.children(r)[i];
+                any |= probe(graph, member, node);
             }
             any
         }
-        Variant::Clone(_) => probe_clone(cluster, r, node),
-        Variant::Bundle(_) => probe_bundle(cluster, r, node),
+        Variant::Clone(_) => probe_clone(graph, r, node),
+        Variant::Bundle(_) => probe_bundle(graph, r, node),
     }
 }
 
-fn probe_clone(cluster: &mut Cluster<'_>, r: ResourceId, node: NodeId) -> bool {
-    if cluster.resource(r).flags.exclusive_discovery {
-        let entry = cluster.resource(r).table.get(node);
+fn probe_clone(graph: &mut Graph<'_, '_>, r: ResourceId, node: NodeId) -> bool {
+    if graph.resource(r).flags.exclusive_discovery {
+        let entry = graph.table(r).get(node);
         if entry.is_none_or(|e| e.probe != ProbeMode::Exclusive) {
-            cluster.resource_mut(r).table.remove(node);
+            graph.leave_undiscovered(r, node);
             return false;
         }
     }
-    sort_by_number(cluster, r);
-    let instances = cluster.resource(r).children.clone();
-    if cluster.resource(r).flags.unique {
+    graph.sort_by_number(r);
+    let instances = graph.children(r).to_vec();
+    if graph.resource(r).flags.unique {
         let mut any = false;
         for instance in instances {
-            any |= probe(cluster, instance, node);
+            any |= probe(graph, instance, node);
         }
         return any;
     }
-    let known = |i: &ResourceId| known_on(cluster, *i, node);
+    let known = |i: &ResourceId| known_on(graph, *i, node);
     let chosen = instances
         .iter()
         .copied()
         .find(known)
-        .or_else(|| instances.iter().copied().find(|i| cluster.assigned_node(*i) == Some(node)))
+        .or_else(|| instances.iter().copied().find(|i| graph.assigned_node(*i) == Some(node)))
         .or_else(|| instances.first().copied());
-    chosen.is_some_and(|i| probe(cluster, i, node))
+    chosen.is_some_and(|i| probe(graph, i, node))
 }
 
 /// Does the resource, or a part of it, have history on the node?
-fn known_on(cluster: &Cluster<'_>, r: ResourceId, node: NodeId) -> bool {
-    let res = cluster.resource(r);
-    res.known_on.contains(node) || res.children.iter().any(|c| known_on(cluster, *c, node))
+fn known_on(graph: &Graph<'_, '_>, r: ResourceId, node: NodeId) -> bool {
+    let res = graph.resource(r);
+    res.known_on.contains(node) || graph.children(r).iter().any(|c| known_on(graph, *c, node))
 }
 
-/// Sorts the instances of a clone by number.
-pub fn sort_by_number(cluster: &mut Cluster<'_>, clone: ResourceId) {
-    let mut children = std::mem::take(&mut cluster.resource_mut(clone).children);
-    children.sort_by_key(|c| cluster.resource(*c).instance.unwrap_or(0));
-    cluster.resource_mut(clone).children = children;
-}
-
-fn probe_bundle(cluster: &mut Cluster<'_>, r: ResourceId, node: NodeId) -> bool {
-    let Some(bundle) = cluster.resource(r).as_bundle() else {
+fn probe_bundle(graph: &mut Graph<'_, '_>, r: ResourceId, node: NodeId) -> bool {
+    let Some(bundle) = graph.resource(r).as_bundle() else {
         return false;
     };
     let replicas = bundle.replicas.clone();
@@ -113,25 +106,25 @@ fn probe_bundle(cluster: &mut Cluster<'_>, r: ResourceId, node: NodeId) -> bool 
     let mut any = false;
     for replica in &replicas {
         if let Some(ip) = replica.ip {
-            any |= probe(cluster, ip, node);
+            any |= probe(graph, ip, node);
         }
         if let Some(child) = replica.child
             && replica.node == Some(node)
         {
-            any |= probe(cluster, child, node);
+            any |= probe(graph, child, node);
         }
-        if probe(cluster, replica.container, node) {
+        if probe(graph, replica.container, node) {
             any = true;
             if one_per_host {
-                order_other_containers(cluster, &replicas, replica.container);
+                order_other_containers(graph, &replicas, replica.container);
             }
         }
         if let Some(connection) = replica.connection
-            && let Some(id) = probe_primitive(cluster, connection, node)
+            && let Some(id) = probe_primitive(graph, connection, node)
         {
             any = true;
-            let start = End::Key(replica.container, Key::op(Task::Start));
-            cluster.defer(start, End::Action(id), Order::NESTED_PROBE);
+            let start = End::of(replica.container, Task::Start);
+            graph.defer(start, End::Action(id), Order::NESTED_PROBE);
         }
     }
     any
@@ -140,58 +133,58 @@ fn probe_bundle(cluster: &mut Cluster<'_>, r: ResourceId, node: NodeId) -> bool 
 /// Orders the probe of one container before the starts of the others on that host, because at most
 /// one replica may run there.
 fn order_other_containers(
-    cluster: &mut Cluster<'_>,
+    graph: &mut Graph<'_, '_>,
     replicas: &[crate::cluster::resource::Replica],
     container: ResourceId,
 ) {
     for other in replicas.iter().filter(|o| o.container != container) {
-        let first = End::Key(container, Key::op(Task::Monitor));
-        let then = End::Key(other.container, Key::op(Task::Start));
-        cluster.defer(first, then, Order::ORDER | Order::SAME_NODE);
+        let first = End::of(container, Task::Monitor);
+        let then = End::of(other.container, Task::Start);
+        graph.defer(first, then, Order::ORDER | Order::SAME_NODE);
     }
 }
 
 /// Probes a primitive unless it cannot run on the node, its state there is known, or a constraint
 /// forbids it. Returns the probe that was created.
-fn probe_primitive(cluster: &mut Cluster<'_>, r: ResourceId, node: NodeId) -> Option<ActionId> {
-    if !cluster.options.startup_probes || excluded(cluster, r, node) {
+fn probe_primitive(graph: &mut Graph<'_, '_>, r: ResourceId, node: NodeId) -> Option<ActionId> {
+    if !graph.cluster.options.startup_probes || excluded(graph, r, node) {
         return None;
     }
-    let top = cluster.top(r);
-    if cluster.is_guest(node) && waits_for_launcher(cluster, node, top) {
+    let top = graph.cluster.top(r);
+    if graph.cluster.is_guest(node) && waits_for_launcher(graph, node, top) {
         return None;
     }
-    let id = cluster.request(r, Task::Monitor, 0, Some(node), false);
-    cluster.actions[id].flags.optional = false;
-    cluster.order_after_unfencing(r, node, id, Order::ORDER);
-    let res = cluster.resource(r);
+    let id = graph.request(r, Task::Monitor, 0, Some(node), false);
+    graph.update(id, Event::Needed);
+    graph.order_after_unfencing(r, node, id, Order::ORDER);
+    let res = graph.resource(r);
     if !res.active_on.contains(&node) {
-        cluster.actions[id].target_rc = Some(rc::NOT_RUNNING);
-    } else if res.current_role == Role::Promoted {
-        cluster.actions[id].target_rc = Some(rc::PROMOTED);
+        graph.actions[id].target_rc = Some(rc::NOT_RUNNING);
+    } else if graph.current_role(r) == Role::Promoted {
+        graph.actions[id].target_rc = Some(rc::PROMOTED);
     }
-    let x = if cluster.resource(top).is_clone() { top } else { r };
+    let x = if graph.resource(top).is_clone() { top } else { r };
     let mut flags = Order::ORDER;
-    if !cluster.actions[id].flags.runnable && cluster.resource(x).active_on.is_empty() {
+    if !graph.actions[id].runnable() && graph.resource(x).active_on.is_empty() {
         flags |= Order::FIRST_BLOCKS;
     }
     let probe = End::Action(id);
-    cluster.defer(probe, End::Key(x, Key::op(Task::Start)), flags);
+    graph.defer(probe, End::of(x, Task::Start), flags);
     let reload = Key::op(Task::ReloadAgent);
     // Reloads have been planned by now. They are rare, so the relation is created only where there
     // is one.
-    if cluster.actions.with_key(x, reload).next().is_some() {
-        cluster.defer(probe, End::Key(x, reload), Order::ORDER);
+    if graph.actions.with_key(x, reload).next().is_some() {
+        graph.defer(probe, End::Key(x, reload), Order::ORDER);
     }
     Some(id)
 }
 
-fn excluded(cluster: &Cluster<'_>, r: ResourceId, node: NodeId) -> bool {
-    let res = cluster.resource(r);
-    let n = cluster.node(node);
+fn excluded(graph: &Graph<'_, '_>, r: ResourceId, node: NodeId) -> bool {
+    let res = graph.resource(r);
+    let n = graph.node(node);
     if n.is_pacemaker_remote()
         && (res.flags.fence_device
-            || (cluster.is_guest(node) && launches_guest(cluster, r))
+            || (graph.cluster.is_guest(node) && launches_guest(graph, r))
             || res.flags.remote_connection)
     {
         return true;
@@ -202,9 +195,9 @@ fn excluded(cluster: &Cluster<'_>, r: ResourceId, node: NodeId) -> bool {
     {
         return true;
     }
-    let top = cluster.top(r);
-    let entry = res.table.get(node);
-    if (res.flags.exclusive_discovery || cluster.resource(top).flags.exclusive_discovery)
+    let top = graph.cluster.top(r);
+    let entry = graph.table(r).get(node);
+    if (res.flags.exclusive_discovery || graph.resource(top).flags.exclusive_discovery)
         && entry.is_none_or(|e| e.probe != ProbeMode::Exclusive)
     {
         return true;
@@ -212,39 +205,37 @@ fn excluded(cluster: &Cluster<'_>, r: ResourceId, node: NodeId) -> bool {
     entry.map_or(n.probe, |e| e.probe) == ProbeMode::Never
 }
 
-pub fn launches_guest(cluster: &Cluster<'_>, r: ResourceId) -> bool {
-    cluster.resource(r).launched.iter().any(|l| cluster.resource(*l).flags.remote_connection)
+pub fn launches_guest(graph: &Graph<'_, '_>, r: ResourceId) -> bool {
+    graph.resource(r).launched.iter().any(|l| graph.resource(*l).flags.remote_connection)
 }
 
 /// Returns true if the guest node is down or will be stopped. Its resources are not probed then;
 /// their start waits for the launcher's probe or stop.
-fn waits_for_launcher(cluster: &mut Cluster<'_>, node: NodeId, top: ResourceId) -> bool {
-    let Some(launcher) = cluster.node(node).connection.and_then(|c| cluster.resource(c).launcher)
-    else {
+fn waits_for_launcher(graph: &mut Graph<'_, '_>, node: NodeId, top: ResourceId) -> bool {
+    let Some(launcher) = graph.cluster.launcher_of(node) else {
         return false;
     };
-    let l = cluster.resource(launcher);
-    let start = End::Key(top, Key::op(Task::Start));
-    if l.current_role == Role::Stopped {
-        let assigned = l.assigned.map(|a| a.node);
+    let l = graph.resource(launcher);
+    let start = End::of(top, Task::Start);
+    if graph.current_role(launcher) == Role::Stopped {
+        let assigned = graph.assigned(launcher);
         if assigned.is_some_and(|n| !l.known_on.contains(n)) {
-            let probe = End::Key(launcher, Key::op(Task::Monitor));
-            cluster.defer(probe, start, Order::ORDER);
+            let probe = End::of(launcher, Task::Monitor);
+            graph.defer(probe, start, Order::ORDER);
         }
         return true;
     }
-    let n = cluster.node(node);
-    let moving = match (cluster.current_node(launcher), l.assigned) {
-        (Some(current), Some(assigned)) => current != assigned.node,
+    let moving = match (graph.current_node(launcher), graph.assigned(launcher)) {
+        (Some(current), Some(assigned)) => current != assigned,
         _ => false,
     };
-    if n.remote_reset
-        || n.unclean
-        || l.flags.failed
-        || l.next_role == Role::Stopped
-        || (l.current_role >= Role::Started && moving)
+    if graph.presence(node).remote_reset
+        || graph.presence(node).unclean
+        || graph.has_failed(launcher)
+        || graph.next_role(launcher) == Role::Stopped
+        || (graph.current_role(launcher) >= Role::Started && moving)
     {
-        cluster.defer(End::Key(launcher, Key::op(Task::Stop)), start, Order::ORDER);
+        graph.defer(End::of(launcher, Task::Stop), start, Order::ORDER);
         return true;
     }
     false
@@ -252,8 +243,8 @@ fn waits_for_launcher(cluster: &mut Cluster<'_>, node: NodeId, top: ResourceId) 
 
 /// Primitives below a resource. Those of a bundle are sorted by replica: address, container,
 /// connection, inner instance.
-pub fn parts_in_probe_order(cluster: &Cluster<'_>, r: ResourceId) -> Vec<ResourceId> {
-    let res = cluster.resource(r);
+pub fn parts_in_probe_order(graph: &Graph<'_, '_>, r: ResourceId) -> Vec<ResourceId> {
+    let res = graph.resource(r);
     match &res.variant {
         Variant::Primitive => vec![r],
         Variant::Bundle(bundle) => {
@@ -262,11 +253,11 @@ pub fn parts_in_probe_order(cluster: &Cluster<'_>, r: ResourceId) -> Vec<Resourc
                 let parts =
                     [replica.ip, Some(replica.container), replica.connection, replica.child];
                 for part in parts.into_iter().flatten() {
-                    out.extend(parts_in_probe_order(cluster, part));
+                    out.extend(parts_in_probe_order(graph, part));
                 }
             }
             out
         }
-        _ => res.children.iter().flat_map(|c| parts_in_probe_order(cluster, *c)).collect(),
+        _ => graph.children(r).iter().flat_map(|c| parts_in_probe_order(graph, *c)).collect(),
     }
 }

@@ -1,9 +1,11 @@
 //! Recurring operations, usually monitors.
 
-use crate::cluster::Cluster;
-use crate::cluster::constraint::End;
+use crate::actions::Graph;
+use crate::actions::flags::Event;
+use crate::actions::relations::{End, Order};
+use crate::cluster::demand::Site;
 use crate::cluster::history::entry::rc;
-use crate::model::action::Order;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::{Key, Task};
@@ -17,36 +19,35 @@ struct Recurring {
 }
 
 /// Creates the recurring actions of a primitive, and cancels those that do not fit its next role.
-pub fn create(cluster: &mut Cluster<'_>, r: ResourceId) {
-    let res = cluster.resource(r);
+pub fn create(graph: &mut Graph<'_, '_>, r: ResourceId) {
+    let res = graph.resource(r);
     if res.flags.blocked || res.flags.maintenance {
         return;
     }
-    let operations = configured(cluster, r);
-    let res = cluster.resource(r);
-    let assigned = res.assigned.map(|a| a.node);
-    let active = assigned.is_some_and(|n| !cluster.node(n).maintenance)
-        && (res.next_role != Role::Stopped || !res.flags.managed);
-    let start = active.then(|| cluster.request(r, Task::Start, 0, assigned, true));
+    let operations = configured(graph, r);
+    let assigned = graph.assigned(r);
+    let active = assigned.is_some_and(|n| !graph.node(n).maintenance)
+        && (graph.next_role(r) != Role::Stopped || !graph.is_managed(r));
+    let start = active.then(|| graph.request(r, Task::Start, 0, assigned, true));
     for op in operations {
         if op.role == Some(Role::Stopped) {
-            monitor_stopped(cluster, r, &op, assigned);
+            monitor_stopped(graph, r, &op, assigned);
         } else if let Some(start) = start {
-            monitor_active(cluster, r, &op, assigned, start);
+            monitor_active(graph, r, &op, assigned, start);
         }
     }
 }
 
 /// The recurring operations that are valid and enabled, in document order.
-fn configured(cluster: &mut Cluster<'_>, r: ResourceId) -> Vec<Recurring> {
-    let definition = cluster.resource(r).definition;
-    let operations = &cluster.definitions[definition.index()].operations;
+fn configured(graph: &mut Graph<'_, '_>, r: ResourceId) -> Vec<Recurring> {
+    let definition = graph.resource(r).definition;
+    let operations = &graph.cluster.definitions[definition.index()].operations;
     if operations.iter().all(|op| op.interval_ms == 0) {
         return Vec::new();
     }
-    let operations = operations.clone();
+
     let mut out = Vec::new();
-    for op in &operations {
+    for op in operations {
         let same = |o: &&crate::cluster::resource::OperationDefinition<'_>| {
             o.name == op.name && o.interval_ms == op.interval_ms
         };
@@ -74,7 +75,7 @@ fn configured(cluster: &mut Cluster<'_>, r: ResourceId) -> Vec<Recurring> {
                 _ => continue,
             },
         };
-        let task = cluster.actions.task(op.name);
+        let task = graph.names.task(op.name);
         out.push(Recurring { task, interval_ms: op.interval_ms, role });
     }
     out
@@ -82,27 +83,26 @@ fn configured(cluster: &mut Cluster<'_>, r: ResourceId) -> Vec<Recurring> {
 
 /// Monitors the resource on its assigned node, in the role for which the operation is configured.
 fn monitor_active(
-    cluster: &mut Cluster<'_>,
+    graph: &mut Graph<'_, '_>,
     r: ResourceId,
     op: &Recurring,
     assigned: Option<NodeId>,
     start: ActionId,
 ) {
     let key = Key::recurring(op.task, op.interval_ms);
-    let already = start_optional(cluster, start) && {
+    let already = start_optional(graph, start) && {
         let mut any = false;
         let mut reschedule = false;
-        for id in cluster.actions.besides_probes(r) {
-            let a = &cluster.actions[*id];
+        for id in graph.actions.besides_probes(r) {
+            let a = &graph.actions[*id];
             if a.key == key && a.node == assigned {
                 any = true;
-                reschedule |= a.flags.reschedule;
+                reschedule |= a.reschedule;
             }
         }
         any && !reschedule
     };
-    let res = cluster.resource(r);
-    let (current, next, managed) = (res.current_role, res.next_role, res.flags.managed);
+    let (current, next, managed) = (graph.current_role(r), graph.next_role(r), graph.is_managed(r));
     let matches = match op.role {
         None => next != Role::Promoted,
         Some(role) => next == role,
@@ -112,40 +112,37 @@ fn monitor_active(
     };
     if !matches {
         if already {
-            let cancel = cluster.cancel(r, op.task, op.interval_ms, node, None);
-            order_cancel(cluster, r, cancel, current, next);
+            let cancel = graph.cancel(r, op.task, op.interval_ms, Site::of(graph, r, node), None);
+            order_cancel(graph, r, cancel, current, next);
         }
         return;
     }
-    let id = cluster.request(r, op.task, op.interval_ms, assigned, already);
-    let n = cluster.node(node);
-    if !cluster.actions[start].flags.runnable || !n.online || n.unclean {
-        cluster.actions[id].flags.runnable = false;
-    }
+    let id = graph.request(r, op.task, op.interval_ms, assigned, already);
+    graph.update(id, Event::Watches(Some(start)));
     if next == Role::Promoted {
-        cluster.actions[id].target_rc = Some(rc::PROMOTED);
+        graph.actions[id].target_rc = Some(rc::PROMOTED);
     }
     if managed {
         let then = End::Action(id);
-        let on = |task| End::Key(r, Key::op(task));
+        let on = |task| End::of(r, task);
         let strong = Order::FIRST_REQ | Order::FIRST_BLOCKS;
-        cluster.defer(on(Task::Start), then, strong);
-        cluster.defer(on(Task::ReloadAgent), then, strong);
+        graph.defer(on(Task::Start), then, strong);
+        graph.defer(on(Task::ReloadAgent), then, strong);
         let weak = Order::ORDER | Order::FIRST_BLOCKS;
         if next == Role::Promoted {
-            cluster.defer(on(Task::Promote), then, weak);
+            graph.defer(on(Task::Promote), then, weak);
         } else if current == Role::Promoted {
-            cluster.defer(on(Task::Demote), then, weak);
+            graph.defer(on(Task::Demote), then, weak);
         }
     }
 }
 
-fn start_optional(cluster: &Cluster<'_>, start: ActionId) -> bool {
-    cluster.actions[start].flags.optional
+fn start_optional(graph: &Graph<'_, '_>, start: ActionId) -> bool {
+    graph.actions[start].optional()
 }
 
 fn order_cancel(
-    cluster: &mut Cluster<'_>,
+    graph: &mut Graph<'_, '_>,
     r: ResourceId,
     cancel: ActionId,
     current: Role,
@@ -161,47 +158,47 @@ fn order_cancel(
     } else {
         return;
     };
-    cluster.defer(End::Action(cancel), End::Key(r, Key::op(then)), Order::FIRST_BLOCKS);
+    graph.defer(End::Action(cancel), End::of(r, then), Order::FIRST_BLOCKS);
 }
 
 /// Monitors with `role=Stopped`: they run on all other nodes and check that the resource is not
 /// active there.
 fn monitor_stopped(
-    cluster: &mut Cluster<'_>,
+    graph: &mut Graph<'_, '_>,
     r: ResourceId,
     op: &Recurring,
     assigned: Option<NodeId>,
 ) {
-    let top = cluster.top(r);
-    if cluster.resource(top).is_clone() && !cluster.resource(r).flags.unique {
+    let top = graph.cluster.top(r);
+    if graph.resource(top).is_clone() && !graph.resource(r).flags.unique {
         return;
     }
     let key = Key::recurring(op.task, op.interval_ms);
-    let exists = |c: &Cluster<'_>, node: NodeId| {
+    let exists = |c: &Graph<'_, '_>, node: NodeId| {
         c.actions.with_key(r, key).any(|a| c.actions[a].node == Some(node))
     };
-    for i in 0..cluster.node_order.len() {
-        let node = cluster.node_order[i];
+    for &node in &graph.cluster.node_order {
         if Some(node) == assigned {
-            if exists(cluster, node) {
-                let cancel = cluster.cancel(r, op.task, op.interval_ms, node, None);
-                if matches!(cluster.resource(r).next_role, Role::Started | Role::Unpromoted) {
-                    let start = End::Key(r, Key::op(Task::Start));
-                    cluster.defer(End::Action(cancel), start, Order::FIRST_BLOCKS);
+            if exists(graph, node) {
+                let cancel =
+                    graph.cancel(r, op.task, op.interval_ms, Site::of(graph, r, node), None);
+                if matches!(graph.next_role(r), Role::Started | Role::Unpromoted) {
+                    let start = End::of(r, Task::Start);
+                    graph.defer(End::Action(cancel), start, Order::FIRST_BLOCKS);
                 }
             }
             continue;
         }
-        let optional = exists(cluster, node);
-        let id = cluster.request(r, op.task, op.interval_ms, Some(node), optional);
-        cluster.actions[id].target_rc = Some(rc::NOT_RUNNING);
-        order_stopped_monitor(cluster, r, id, node);
+        let optional = exists(graph, node);
+        let id = graph.request(r, op.task, op.interval_ms, Some(node), optional);
+        graph.actions[id].target_rc = Some(rc::NOT_RUNNING);
+        order_stopped_monitor(graph, r, id, node);
     }
 }
 
-fn order_stopped_monitor(cluster: &mut Cluster<'_>, r: ResourceId, id: ActionId, node: NodeId) {
-    let managed = cluster.resource(r).flags.managed;
-    let on_node = |c: &Cluster<'_>, wanted: &dyn Fn(Key, Task) -> bool| -> Vec<ActionId> {
+fn order_stopped_monitor(graph: &mut Graph<'_, '_>, r: ResourceId, id: ActionId, node: NodeId) {
+    let managed = graph.is_managed(r);
+    let on_node = |c: &Graph<'_, '_>, wanted: &dyn Fn(Key, Task) -> bool| -> Vec<ActionId> {
         let ids = c.actions.of(r).iter().copied();
         ids.filter(|a| {
             wanted(c.actions[*a].key, c.actions[*a].task) && c.actions[*a].node == Some(node)
@@ -209,25 +206,16 @@ fn order_stopped_monitor(cluster: &mut Cluster<'_>, r: ResourceId, id: ActionId,
         .collect()
     };
     if managed {
-        for probe in on_node(cluster, &|key, _| key.is_op(Task::Monitor)) {
-            cluster.actions.relate(probe, id, Order::FIRST_BLOCKS);
+        for probe in on_node(graph, &|key, _| key.is_op(Task::Monitor)) {
+            graph.actions.relate(probe, id, Order::FIRST_BLOCKS);
         }
-        cluster.sweeps.relate(r, id, Order::FIRST_BLOCKS | Order::SAME_NODE);
+        graph.sweeps.relate(r, id, Order::FIRST_BLOCKS | Order::SAME_NODE);
     }
-    for stop in on_node(cluster, &|_, task| task == Task::Stop) {
-        let stop_flags = cluster.actions[stop].flags;
-        if !stop_flags.optional && cluster.actions[id].required() && !managed {
-            cluster.actions[id].flags.optional = true;
-        }
-        if !stop_flags.runnable {
-            cluster.actions[id].flags.runnable = false;
-        }
+    for stop in on_node(graph, &|_, task| task == Task::Stop) {
+        graph.update(id, Event::WatchesAfter(stop));
         if managed {
-            cluster.actions.relate(stop, id, Order::FIRST_REQ | Order::FIRST_BLOCKS);
+            graph.actions.relate(stop, id, Order::FIRST_REQ | Order::FIRST_BLOCKS);
         }
     }
-    let n = cluster.node(node);
-    if !n.online || n.unclean {
-        cluster.actions[id].flags.runnable = false;
-    }
+    graph.update(id, Event::Watches(None));
 }

@@ -1,11 +1,14 @@
 //! Constraints as placement and ordering use them.
 
-use crate::model::ids::{ActionId, NodeId, ResourceId};
+use crate::cluster::Cluster;
+use crate::cluster::situation::Situation;
+use crate::model::ids::{ColocationId, NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::table::ProbeMode;
-use crate::model::task::Key;
+use crate::model::task::Task;
 use cib_model::Score;
 use std::borrow::Cow;
+use std::cmp;
 
 /// A location constraint: scores of nodes for one resource.
 #[derive(Debug, Clone)]
@@ -46,27 +49,30 @@ pub struct Colocation<'d> {
 }
 
 impl Colocation<'_> {
+    /// A colocation that follows from the kinds of two resources: by node name, in all roles.
+    pub fn implicit(
+        id: &'static str,
+        dependent: ResourceId,
+        primary: ResourceId,
+        score: Score,
+    ) -> Self {
+        Colocation {
+            id: id.into(),
+            dependent,
+            primary,
+            score,
+            dependent_role: Role::Unknown,
+            primary_role: Role::Unknown,
+            node_attribute: "#uname".into(),
+            influence: true,
+            explicit: false,
+        }
+    }
+
     /// Score of at least +INFINITY or at most -INFINITY.
     pub fn is_mandatory(&self) -> bool {
         self.score >= Score::INFINITY || self.score <= Score::MINUS_INFINITY
     }
-}
-
-/// One side of a deferred relation: a key of a resource, or an action.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum End {
-    /// Action(s) of the resource with this key.
-    Key(ResourceId, Key),
-    /// One action that exists already.
-    Action(ActionId),
-}
-
-/// A relation between actions that may not exist yet; it is applied once all are created.
-#[derive(Debug, Clone, Copy)]
-pub struct Deferred {
-    pub first: End,
-    pub then: End,
-    pub flags: crate::model::action::Order,
 }
 
 /// State of a ticket, which permits a site of a multi-site cluster to run the resources that depend
@@ -81,4 +87,105 @@ pub struct Ticket<'d> {
     pub last_granted: i64,
     /// All attributes of the state entry, in document order, for listings.
     pub attributes: Vec<(&'d str, &'d str)>,
+}
+
+/// On which side of its colocations a resource is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Direction {
+    WithThis,
+    ThisWith,
+}
+
+/// The order in which a resource's colocations count, by the resources at their other ends:
+/// priority, kind of resource, promotable clones first, then id.
+pub fn precedence<'d>(at: &impl Situation<'d>, a: ResourceId, b: ResourceId) -> cmp::Ordering {
+    let rank = |id| {
+        let r = at.resource(id);
+        (at.priority(id), r.variant_rank(), r.is_clone() && r.flags.promotable)
+    };
+    rank(b).cmp(&rank(a)).then_with(|| at.resource(a).id.cmp(&at.resource(b).id))
+}
+
+impl<'d> Cluster<'d> {
+    /// Records a colocation. [`Cluster::list_colocations`] tells its resources of it.
+    pub(super) fn add_colocation(&mut self, colocation: Colocation<'d>) {
+        self.colocations.push(colocation);
+    }
+
+    /// Gives each resource the lists of its colocations: by [`precedence`], then the newest first.
+    pub(super) fn list_colocations(&mut self) {
+        let mut by_primary = vec![Vec::new(); self.resources.len()];
+        let mut by_dependent = by_primary.clone();
+        for (i, c) in self.colocations.iter().enumerate().rev() {
+            by_primary[c.primary.index()].push((c.dependent, ColocationId::from(i)));
+            by_dependent[c.dependent.index()].push((c.primary, ColocationId::from(i)));
+        }
+        let mut ends: Vec<ResourceId> = (0..self.resources.len())
+            .filter(|i| !by_primary[*i].is_empty() || !by_dependent[*i].is_empty())
+            .map(ResourceId::from)
+            .collect();
+        ends.sort_by(|a, b| precedence(self, *a, *b));
+        for end in ends {
+            for (dependent, id) in &by_primary[end.index()] {
+                self.resource_mut(*dependent).this_with.push(*id);
+            }
+            for (primary, id) in &by_dependent[end.index()] {
+                self.resource_mut(*primary).with_this.push(*id);
+            }
+        }
+    }
+}
+
+/// An ordering from the configuration (`rsc_order`).
+#[derive(Debug, Clone)]
+pub struct Ordering<'d> {
+    pub id: &'d str,
+    pub kind: Kind,
+    pub symmetry: Symmetry,
+    pub ordered: Ordered<'d>,
+}
+
+/// What an ordering is between.
+#[derive(Debug, Clone)]
+pub enum Ordered<'d> {
+    Pair {
+        first: (ResourceId, Task),
+        then: (ResourceId, Task),
+        /// How many instances of the first resource are enough (`clone-min`); 0 for no such rule.
+        minimum: u32,
+    },
+    Sets(Vec<OrderedSet<'d>>),
+}
+
+/// A `resource_set` of an ordering.
+#[derive(Debug, Clone)]
+pub struct OrderedSet<'d> {
+    pub id: &'d str,
+    pub members: Vec<ResourceId>,
+    pub task: Task,
+    /// Of the relations within the set.
+    pub kind: Kind,
+    /// Of the relations within the set.
+    pub symmetry: Symmetry,
+    pub sequential: bool,
+    /// `sequential` is written out. Only then one member stands for the set towards other sets.
+    pub explicitly_sequential: bool,
+    pub require_all: bool,
+}
+
+/// `kind` of an ordering.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    Mandatory,
+    Optional,
+    Serialize,
+}
+
+/// The direction of a relation: an ordering that is symmetrical has an inverse for the opposite
+/// actions (stop for start).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Symmetry {
+    Asymmetric,
+    Symmetric,
+    Inverse,
 }

@@ -1,53 +1,46 @@
-//! The working model of one run: arenas of nodes, resources, constraints and actions.
+//! First stage: what is there.
+//!
+//! - In: a CIB and a time ([`read`]).
+//! - Out: a [`Cluster`]: nodes, resources and constraints, the state that history tells, and the
+//!   scores that hold before anything is placed.
+//! - Not here: no node is chosen and no action is made. What history and constraints call for is
+//!   listed as [`Demand`]s and [`Redefinition`]s.
+//!
+//! All methods that change a cluster are private to this module.
 
 pub mod constraint;
+mod criteria;
+pub mod demand;
+pub mod excerpt;
+pub mod fencing;
 pub mod history;
 pub mod input;
 pub mod node;
 mod node_index;
 pub mod options;
+pub mod read;
 pub mod resource;
+pub mod situation;
+pub mod unfencing;
 
-use self::constraint::{Colocation, Deferred, Location, Ticket};
+use self::constraint::{Colocation, Location, Ticket};
 use self::node::Node;
 use self::node_index::NodeIndex;
 use self::options::Options;
-use self::resource::{Definition, Resource, Variant};
-use crate::model::action::Actions;
+use self::resource::{Definition, Resource};
+use crate::cluster::demand::Demand;
+use crate::cluster::excerpt::Filtered;
+use crate::cluster::history::definition_changes::Redefinition;
 use crate::model::ids::{ColocationId, LocationId, NodeId, ResourceId, TicketId};
-use crate::model::role::Role;
-use crate::model::score_line::ScoreLine;
-use crate::model::sweeps::Sweeps;
+use crate::model::notes::{Level, Notes};
+use crate::model::score_trace::{Cause, ScoreTrace};
 use crate::model::table::Entry;
-use crate::model::trace::{Cause, Trace};
+use crate::model::task::Names;
 use cib_model::scalar::natural_cmp;
 use cib_model::{DateTime, Document, Element, Score};
 use foldhash::{HashMap, HashMapExt};
 use smallvec::SmallVec;
-use std::collections::{BTreeMap, BTreeSet};
-
-/// Severity of a message. The scheduler of a live cluster keeps inputs with errors, with warnings
-/// and without either in separate series of files.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Level {
-    /// Detail that helps to follow a decision.
-    Info,
-    /// Unusual but harmless.
-    Notice,
-    /// Warning about the configuration or the status.
-    Warning,
-    /// Error in the configuration or the status.
-    Error,
-}
-
-/// A message for the log, or for the output of a check.
-#[derive(Debug, Clone)]
-pub struct Message {
-    /// How serious it is.
-    pub level: Level,
-    /// Text without level or time.
-    pub text: String,
-}
+use std::collections::BTreeMap;
 
 /// A failed operation, as listed under "Failed Resource Actions".
 #[derive(Debug, Clone, Copy)]
@@ -73,11 +66,11 @@ pub struct Switches {
     /// Record score changes for explanations.
     pub trace: bool,
     /// Somebody looks at single actions once all is decided: none is kept as part of a
-    /// [sweep](crate::model::sweeps).
+    /// sweep of probes.
     pub all_actions: bool,
 }
 
-/// The working model: what the stages have read from the CIB and decided.
+/// The cluster as it was found.
 #[derive(Debug)]
 pub struct Cluster<'d> {
     /// The CIB that was given to the scheduler.
@@ -125,52 +118,32 @@ pub struct Cluster<'d> {
     pub locations: Vec<Location<'d>>,
     /// Colocations in order of creation.
     pub colocations: Vec<Colocation<'d>>,
-    /// Deferred relations in order of creation.
-    pub deferred: Vec<Deferred>,
-    pub actions: Actions<'d>,
-    /// Probes that are no actions of their own.
-    pub sweeps: Sweeps,
-    /// Pseudo-actions for notifications, by clone with `notify=true`.
-    pub notifications: BTreeMap<ResourceId, crate::actions::notify::Notifications>,
+    /// What has to be done wherever resources are placed, in the order in which it was found.
+    pub demands: Vec<Demand<'d>>,
+    /// Where history no longer fits the configuration.
+    pub redefinitions: Vec<Redefinition<'d>>,
+    /// Names of the tasks that demands mention.
+    pub names: Names,
+    pub notes: Notes,
     pub failed_operations: Vec<FailedOperation<'d>>,
     /// Checks of bundle connections' history that wait until placement tells the host's address.
-    pub deferred_checks: Vec<DeferredCheck<'d>>,
-    /// Score and utilization lines.
-    pub score_lines: Vec<ScoreLine>,
-    pub messages: Vec<Message>,
-    /// What the simulator tells before the scores.
-    pub remarks: Vec<String>,
-    /// Why scores and actions changed; kept only for explanations.
-    pub trace: Trace,
+    deferred_checks: Vec<DeferredCheck<'d>>,
+    /// Why scores changed; kept only for explanations.
+    pub trace: ScoreTrace,
     /// The `rsc_defaults` element, if exactly one.
     pub resource_defaults: Option<Element<'d>>,
     /// The `op_defaults` element, if exactly one.
     pub operation_defaults: Option<Element<'d>>,
-    /// Epoch at which the result may change by itself.
-    pub recheck_by: Option<i64>,
     pub counts: Counts,
-    /// What reading history leaves for later stages.
-    pub history: crate::cluster::history::Memory,
-    /// What actions of collectives amounted to last.
-    pub effective: crate::ordering::Known,
-    /// Values of colocation attributes as small numbers.
-    pub attribute_classes: crate::placement::AttributeClasses,
+    /// What reading history leaves for later steps.
+    history: history::Memory<'d>,
     /// Indexes over the document and the resources.
-    pub lookups: crate::cluster::input::Lookups<'d>,
+    pub lookups: input::Lookups<'d>,
     /// Some operation, or the operation defaults, have rules: what an operation is may change by
     /// itself.
     pub operation_rules: bool,
     /// What a filter makes of listings.
     pub filtered: Filtered,
-}
-
-/// What a filter makes of listings.
-#[derive(Debug, Clone, Default)]
-pub struct Filtered {
-    /// Parts of listed resources that are left out themselves.
-    pub unlisted: BTreeSet<ResourceId>,
-    /// Resources that are listed even when they are not active.
-    pub named: BTreeSet<ResourceId>,
 }
 
 /// Instance counts for the summary header.
@@ -202,7 +175,7 @@ pub type Leaves = SmallVec<[ResourceId; 6]>;
 
 impl<'d> Cluster<'d> {
     /// A model without nodes and resources.
-    pub fn new(
+    fn new(
         document: &'d Document,
         generated: &'d Document,
         now: DateTime,
@@ -231,24 +204,18 @@ impl<'d> Cluster<'d> {
             ticket_index: HashMap::new(),
             locations: Vec::new(),
             colocations: Vec::new(),
-            deferred: Vec::new(),
-            actions: Actions::default(),
-            sweeps: Sweeps::default(),
-            notifications: BTreeMap::new(),
+            demands: Vec::new(),
+            redefinitions: Vec::new(),
+            names: Names::default(),
+            notes: Notes::default(),
             failed_operations: Vec::new(),
             deferred_checks: Vec::new(),
-            score_lines: Vec::new(),
-            messages: Vec::new(),
-            remarks: Vec::new(),
-            trace: Trace { enabled: switches.trace, ..Trace::default() },
+            trace: ScoreTrace { enabled: switches.trace, ..ScoreTrace::default() },
             resource_defaults: None,
             operation_defaults: None,
-            recheck_by: None,
             counts: Counts::default(),
             history: Default::default(),
-            effective: Default::default(),
-            attribute_classes: Default::default(),
-            lookups: crate::cluster::input::Lookups::new(document, generated),
+            lookups: input::Lookups::new(document, generated),
             operation_rules: false,
             filtered: Default::default(),
         }
@@ -259,7 +226,7 @@ impl<'d> Cluster<'d> {
     }
 
     /// A node, for changing it.
-    pub fn node_mut(&mut self, id: NodeId) -> &mut Node<'d> {
+    fn node_mut(&mut self, id: NodeId) -> &mut Node<'d> {
         &mut self.nodes[id.index()]
     }
 
@@ -268,8 +235,12 @@ impl<'d> Cluster<'d> {
     }
 
     /// A resource, for changing it.
-    pub fn resource_mut(&mut self, id: ResourceId) -> &mut Resource<'d> {
+    fn resource_mut(&mut self, id: ResourceId) -> &mut Resource<'d> {
         &mut self.resources[id.index()]
+    }
+
+    pub fn definition(&self, id: ResourceId) -> &Definition<'d> {
+        &self.definitions[self.resource(id).definition.index()]
     }
 
     pub fn colocation(&self, id: ColocationId) -> &Colocation<'d> {
@@ -286,15 +257,21 @@ impl<'d> Cluster<'d> {
     }
 
     /// Keeps a message for the caller, who may log it.
-    pub fn message(&mut self, level: Level, text: impl Into<String>) {
-        self.messages.push(Message { level, text: text.into() });
+    fn message(&mut self, level: Level, text: impl Into<String>) {
+        self.notes.message(level, text);
     }
 
-    /// Asks for a new calculation at this time (epoch seconds). The earliest future time counts.
-    pub fn recheck(&mut self, epoch: i64) {
-        if epoch > self.now_epoch() && self.recheck_by.is_none_or(|by| epoch < by) {
-            self.recheck_by = Some(epoch);
-        }
+    /// Asks for a new calculation at this time (epoch seconds).
+    fn recheck(&mut self, epoch: i64) {
+        self.notes.recheck(epoch, self.now);
+    }
+
+    /// Asks a question that may have something to note, and keeps that among the cluster's notes.
+    fn noting<T>(&mut self, ask: impl FnOnce(&Self, &mut Notes) -> T) -> T {
+        let mut notes = std::mem::take(&mut self.notes);
+        let answer = ask(self, &mut notes);
+        self.notes = notes;
+        answer
     }
 
     /// The outermost ancestor inside a bundle, or of all: the parent chain is followed up to, but
@@ -337,23 +314,6 @@ impl<'d> Cluster<'d> {
         self.resource(top).is_bundle().then_some(top)
     }
 
-    /// Primitives at or below a resource, depth first in child order.
-    pub fn leaves(&self, id: ResourceId) -> Leaves {
-        let mut out = Leaves::new();
-        self.collect_leaves(id, &mut out);
-        out
-    }
-
-    fn collect_leaves(&self, id: ResourceId, out: &mut Leaves) {
-        let r = self.resource(id);
-        if r.is_primitive() {
-            out.push(id);
-        }
-        for child in &r.children {
-            self.collect_leaves(*child, out);
-        }
-    }
-
     /// Are there nodes that take part through Pacemaker Remote? Most clusters have none.
     pub fn has_remote_nodes(&self) -> bool {
         self.remote_nodes
@@ -370,16 +330,21 @@ impl<'d> Cluster<'d> {
         self.node(node).is_pacemaker_remote() && !self.is_guest(node)
     }
 
+    /// The resource that launches a guest or bundle node.
+    pub fn launcher_of(&self, node: NodeId) -> Option<ResourceId> {
+        self.resource(self.node(node).connection?).launcher
+    }
+
+    /// Is the resource, or a part of it, blocked?
+    pub fn is_blocked(&self, id: ResourceId) -> bool {
+        let r = self.resource(id);
+        r.flags.blocked || r.children.iter().any(|c| self.is_blocked(*c))
+    }
+
     /// Is it the node of a bundle replica?
     pub fn is_bundle_node(&self, node: NodeId) -> bool {
         self.is_guest(node)
             && self.node(node).connection.is_some_and(|c| self.bundle_of(c).is_some())
-    }
-
-    /// Leaves only some nodes to be seen.
-    pub fn keep_nodes(&mut self, mut keep: impl FnMut(NodeId) -> bool) {
-        self.node_order.retain(|node| keep(*node));
-        self.node_index = NodeIndex::of(&self.nodes, &self.node_order);
     }
 
     /// Looks a node up by id, then by name, without regard to letter case.
@@ -388,72 +353,23 @@ impl<'d> Cluster<'d> {
             .or_else(|| name.and_then(|name| self.node_index.by_name(name)))
     }
 
-    /// The one active node that stands for the resource's location: the source of a partial
-    /// migration; else, if the resource does not require fencing, the first that is online and
-    /// clean; else the first.
-    pub fn current_node(&self, id: ResourceId) -> Option<NodeId> {
-        self.current_node_and_counts(id).0
-    }
-
-    /// [`Cluster::current_node`], the number of active nodes, and the number of those online and
-    /// clean.
-    pub fn current_node_and_counts(&self, id: ResourceId) -> (Option<NodeId>, usize, usize) {
-        let r = self.resource(id);
-        let mut union = Vec::new();
-        let (active, fencing): (&[NodeId], bool) = match &r.variant {
-            Variant::Bundle(b) => {
-                if let [only] = b.replicas.as_slice() {
-                    return self.current_node_and_counts(only.container);
-                }
-                let mut fencing = false;
-                for replica in &b.replicas {
-                    let c = self.resource(replica.container);
-                    fencing |= c.requires.fencing && !c.active_on.is_empty();
-                    for n in &c.active_on {
-                        if !union.contains(n) {
-                            union.push(*n);
-                        }
-                    }
-                }
-                (&union, fencing)
-            }
-            _ => (&r.active_on, r.requires.fencing),
-        };
-        let clean = |n: NodeId| self.node(n).online && !self.node(n).unclean;
-        let clean_count = active.iter().filter(|n| clean(**n)).count();
-        let chosen = match r.partial_migration_source {
-            Some(source) if active.contains(&source) => Some(source),
-            _ if fencing => active.first().copied(),
-            _ => active.iter().copied().find(|n| clean(*n)).or_else(|| active.first().copied()),
-        };
-        (chosen, active.len(), clean_count)
-    }
-
     /// Adds a score in a resource's table, children first. A node without entry gets one, which
     /// starts with the node's base score.
-    pub fn add_score(&mut self, id: ResourceId, node: NodeId, score: Score, cause: Cause) {
+    fn add_score(&mut self, id: ResourceId, node: NodeId, score: Score, cause: Cause) {
         for i in 0..self.resource(id).children.len() {
             let child = self.resource(id).children[i];
             self.add_score(child, node, score, cause);
         }
         let base = self.base_entry(node);
-        let r = &mut self.resources[id.index()];
-        let before = r.table.get(node).map(|e| e.score);
-        let mut entry = r.table.get(node).copied().unwrap_or(base);
-        entry.score += score;
-        r.table.insert(node, entry);
-        self.trace.note(id, node, before, entry.score, cause);
+        let (before, after) = self.resource_mut(id).table.add(node, score, base);
+        self.trace.note(id, node, before, after, cause);
     }
 
-    /// Adds the score on every node in node order. With −INFINITY, the resource loses an assignment
-    /// that it has already; its descendants keep theirs.
-    pub fn add_score_everywhere(&mut self, id: ResourceId, score: Score, cause: Cause) {
+    /// Adds the score on every node in node order.
+    fn add_score_everywhere(&mut self, id: ResourceId, score: Score, cause: Cause) {
         for i in 0..self.node_order.len() {
             let node = self.node_order[i];
             self.add_score(id, node, score, cause);
-        }
-        if score <= Score::MINUS_INFINITY {
-            self.resource_mut(id).assigned = None;
         }
     }
 
@@ -464,7 +380,7 @@ impl<'d> Cluster<'d> {
     }
 
     /// Inserts a node into the natural order of names, before nodes of the same name.
-    pub fn insert_node(&mut self, node: Node<'d>) -> NodeId {
+    fn insert_node(&mut self, node: Node<'d>) -> NodeId {
         let id = NodeId::from(self.nodes.len());
         let at = self.node_order.partition_point(|n| {
             natural_cmp(&self.node(*n).name, &node.name) == std::cmp::Ordering::Less
@@ -477,57 +393,5 @@ impl<'d> Cluster<'d> {
             self.node_index = NodeIndex::of(&self.nodes, &self.node_order);
         }
         id
-    }
-
-    /// Highest current role of a collective's parts, or a primitive's own; a group's is its
-    /// members' highest.
-    pub fn current_role_of(&self, id: ResourceId) -> Role {
-        let r = self.resource(id);
-        if r.is_primitive() {
-            return r.current_role;
-        }
-        r.children.iter().map(|c| self.current_role_of(*c)).max().unwrap_or(Role::Unknown)
-    }
-
-    /// Highest next role of a collective's parts, or a primitive's own.
-    pub fn next_role_of(&self, id: ResourceId) -> Role {
-        let r = self.resource(id);
-        if r.is_primitive() {
-            return r.next_role;
-        }
-        r.children.iter().map(|c| self.next_role_of(*c)).max().unwrap_or(Role::Unknown)
-    }
-
-    /// The single node to which the parts of a resource are assigned; none if they have several.
-    pub fn assigned_node(&self, id: ResourceId) -> Option<NodeId> {
-        let r = self.resource(id);
-        if r.children.is_empty() {
-            return r.assigned.map(|a| a.node);
-        }
-        let mut found = None;
-        for leaf in self.leaves(id) {
-            if let Some(a) = self.resource(leaf).assigned {
-                match found {
-                    None => found = Some(a.node),
-                    Some(node) if node == a.node => {}
-                    Some(_) => return None,
-                }
-            }
-        }
-        found
-    }
-
-    /// Is the node available and, for a guest node, its launcher assigned to exactly one node?
-    pub fn available_guest_checked(&self, node: NodeId) -> bool {
-        if !self.node(node).available() {
-            return false;
-        }
-        if !self.is_guest(node) {
-            return true;
-        }
-        self.node(node)
-            .connection
-            .and_then(|c| self.resource(c).launcher)
-            .is_some_and(|l| self.assigned_node(l).is_some())
     }
 }

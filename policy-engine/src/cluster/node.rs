@@ -1,6 +1,6 @@
 //! What is known of a node.
 
-use crate::model::ids::{NodeId, ResourceId};
+use crate::model::ids::ResourceId;
 use crate::model::table::ProbeMode;
 use cib_model::Score;
 use std::borrow::Cow;
@@ -30,9 +30,9 @@ pub struct Node<'d> {
     /// Permanent and transient attributes, also those that start with `#` (`#uname`, `#kind`, ...),
     /// which the scheduler sets for rules.
     pub attributes: BTreeMap<Cow<'d, str>, Cow<'d, str>>,
-    /// Utilization attributes as configured; what is left of them is in `capacity`.
+    /// Utilization attributes as configured.
     pub utilization: BTreeMap<Cow<'d, str>, Cow<'d, str>>,
-    /// What placement has left of each utilization attribute, clamped to 32 bits.
+    /// The same as numbers, clamped to 32 bits.
     pub capacity: BTreeMap<Cow<'d, str>, i32>,
     /// May run resources as far as membership tells.
     pub online: bool,
@@ -72,10 +72,6 @@ pub struct Node<'d> {
     pub active: Vec<ResourceId>,
     /// Sum of the priorities of the resources active here, for `priority-fencing-delay`.
     pub priority: i32,
-    /// How many nodes have a smaller name, byte by byte; known once placement has begun.
-    pub name_rank: u32,
-    /// Primitives assigned here in this run.
-    pub assigned_count: u32,
     /// Feature set the node's state reports, for listings.
     pub feature_set: Option<&'d str>,
     /// Worst value among the health attributes, for listings: −1 red, 0 yellow, 1 green.
@@ -113,17 +109,20 @@ impl<'d> Node<'d> {
             connection: None,
             active: Vec::new(),
             priority: 0,
-            name_rank: 0,
-            assigned_count: 0,
             feature_set: None,
             health: 1,
         }
     }
 
-    /// May resources be placed here: online and neither shutting down, unclean, in standby nor in
-    /// maintenance.
-    pub fn available(&self) -> bool {
-        self.online & !(self.shutdown | self.unclean | self.standby | self.maintenance)
+    pub(super) fn presence(&self) -> Presence {
+        let Node { online, unclean, shutdown, remote_reset, .. } = *self;
+        Presence {
+            online,
+            unclean,
+            shutdown,
+            remote_reset,
+            closed: self.standby || self.maintenance,
+        }
     }
 
     /// Takes part through Pacemaker Remote: it exists because of a connection resource.
@@ -132,11 +131,30 @@ impl<'d> Node<'d> {
     }
 }
 
-/// A node chosen for a resource, with its score at that moment (colocations with clones add it
-/// later).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Assignment {
-    pub node: NodeId,
-    /// Its score in the resource's table when it was chosen.
-    pub score: Score,
+/// Whether a node can be used, as one stage sees it. The fields are those of [`Node`].
+#[derive(Debug, Clone, Copy)]
+pub struct Presence {
+    pub online: bool,
+    pub unclean: bool,
+    pub shutdown: bool,
+    pub remote_reset: bool,
+    /// In standby or in maintenance.
+    closed: bool,
+}
+
+impl Presence {
+    /// Online and clean.
+    pub fn is_sound(self) -> bool {
+        self.online && !self.unclean
+    }
+
+    /// Online, clean and not shutting down.
+    pub fn stays(self) -> bool {
+        self.is_sound() && !self.shutdown
+    }
+
+    /// May resources be placed here?
+    pub fn available(self) -> bool {
+        self.online & !(self.shutdown | self.unclean | self.closed)
+    }
 }

@@ -1,10 +1,10 @@
 //! Resources of every variant, one record each.
 
-use super::node::Assignment;
 use crate::model::ids::{ColocationId, DefinitionId, LocationId, NodeId, ResourceId, TicketId};
 use crate::model::role::Role;
 use crate::model::table::NodeTable;
 use crate::model::texts::Texts;
+use cib_model::nvpair::NameValues;
 use cib_model::{Element, Score};
 use smallvec::SmallVec;
 use std::borrow::Cow;
@@ -31,7 +31,7 @@ pub struct GroupVariant {
     pub colocated: bool,
 }
 
-/// Parameters of a clone and the state of its placement.
+/// Parameters of a clone.
 #[derive(Debug, Clone)]
 pub struct CloneVariant {
     /// `clone-max`: number of instances in the whole cluster.
@@ -51,10 +51,6 @@ pub struct CloneVariant {
     pub child: DefinitionId,
     /// Number of the next instance to be created.
     pub next_instance: u32,
-    /// Promotion scores were added to the instances' tables, which is done only once.
-    pub promotion_scores_added: bool,
-    /// Placement has begun to choose the instances to be promoted.
-    pub roles_begun: bool,
 }
 
 /// One replica of a bundle.
@@ -146,7 +142,7 @@ pub struct Requires {
     pub unfencing: bool,
 }
 
-/// Yes/no facts of a resource, from its configuration, its history and the stage that works on it.
+/// Yes/no facts of a resource, from its configuration and its history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Flags {
     /// The cluster may act on it.
@@ -182,19 +178,6 @@ pub struct Flags {
     pub exclusive_discovery: bool,
     /// A start is pending in history, or the agent changed.
     pub start_pending: bool,
-    /// A reload is planned.
-    pub reload: bool,
-    /// Its actions are being created as for a restart: stop, then back to the current role.
-    pub restarting: bool,
-    /// Multiply active with policy `stop_unexpected`.
-    pub stop_unexpected: bool,
-    /// Placement not final yet.
-    pub unassigned: bool,
-    /// A node is being looked for; a circle of colocations ends here.
-    pub assigning: bool,
-    /// Its preferences are being merged for a colocation. Colocations may form a circle, which ends
-    /// here.
-    pub merging: bool,
     /// Is part of a bundle.
     pub in_bundle: bool,
 }
@@ -207,6 +190,13 @@ pub struct TicketDependency<'d> {
     pub ticket: TicketId,
     /// Role filter; `Unknown` for none.
     pub role: Role,
+}
+
+/// The ends of a live migration.
+#[derive(Debug, Clone, Copy)]
+pub struct Migration {
+    pub source: NodeId,
+    pub target: NodeId,
 }
 
 /// An operation that history records as begun but not finished.
@@ -231,7 +221,7 @@ pub struct Resource<'d> {
     pub definition: DefinitionId,
     pub variant: Variant,
     pub parent: Option<ResourceId>,
-    /// Members, instances or parts in order; instances get re-sorted.
+    /// Members, instances or parts in order; instances by number.
     pub children: Vec<ResourceId>,
     /// Resource whose start creates the place where this runs.
     pub launcher: Option<ResourceId>,
@@ -246,8 +236,7 @@ pub struct Resource<'d> {
     /// Meta-attributes in effect: its own, then those of its ancestors, then `rsc_defaults`.
     pub meta: Texts<'d>,
     pub flags: Flags,
-    /// Starts as `priority`. Promotion scores and colocations of roles change it for clone
-    /// instances.
+    /// `priority` as configured.
     pub priority: Score,
     /// `resource-stickiness`: how much it prefers to stay where it is.
     pub stickiness: Score,
@@ -265,7 +254,7 @@ pub struct Resource<'d> {
     pub utilization: Vec<(Cow<'d, str>, Cow<'d, str>)>,
     /// The role that history tells.
     pub current_role: Role,
-    /// The role that it is to have.
+    /// The role to which `target-role` or a failure limits it; `Unknown` if nothing does.
     pub next_role: Role,
     /// Nodes where history says it is active, in order of discovery.
     pub active_on: Vec<NodeId>,
@@ -276,14 +265,12 @@ pub struct Resource<'d> {
     /// Pending operation of history.
     pub pending: Option<PendingAction<'d>>,
     /// Ends of a half-done migration.
-    pub partial_migration_source: Option<NodeId>,
-    /// The node to which the half-done migration leads.
-    pub partial_migration_target: Option<NodeId>,
+    pub partial_migration: Option<Migration>,
     /// Sources that still have to be stopped (newest first).
     pub dangling_sources: Vec<NodeId>,
     /// Shutdown lock: node and time.
     pub lock: Option<(NodeId, i64)>,
-    /// The nodes with their scores.
+    /// The nodes with the scores that they have before anything is placed.
     pub table: NodeTable,
     /// Location constraints given to it, newest first.
     pub locations: Vec<LocationId>,
@@ -294,10 +281,6 @@ pub struct Resource<'d> {
     pub with_this: SmallVec<[ColocationId; 4]>,
     /// Ticket dependencies, newest first.
     pub tickets: Vec<TicketDependency<'d>>,
-    /// Where it was placed.
-    pub assigned: Option<Assignment>,
-    /// Rank for promotion: the instances with the highest are promoted. Negative: never.
-    pub promotion_priority: Score,
     /// For the connection of a bundle whose `addr` is `#uname`: substitute when known.
     pub address_from_host: bool,
 }
@@ -422,6 +405,6 @@ pub struct Definition<'d> {
     /// First the operations of the primitive itself, then those of its template that have another
     /// name or role.
     pub operations: Vec<OperationDefinition<'d>>,
-    /// Instance attributes never depend on the node (no rule in any block, ancestors included).
-    pub plain_parameters: bool,
+    /// Instance attributes, if no rule makes them depend on node or time (ancestors included).
+    pub plain_parameters: Option<NameValues<'d>>,
 }

@@ -2,13 +2,14 @@
 
 use super::chain::Chains;
 use super::roots;
-use crate::cluster::Cluster;
-use crate::graph::belongs;
-use crate::model::action::Order;
+use crate::actions::Graph;
+use crate::actions::relations::Order;
+use crate::actions::trace::{Became, By, Change};
+use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, ResourceId};
 use crate::model::task::Key;
-use crate::model::trace::{Became, By, Change};
 use crate::ordering;
+use crate::ordering::belongs;
 use foldhash::{HashMap, HashMapExt};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -124,31 +125,31 @@ pub struct Wait {
 }
 
 /// Explanations of all actions, by number.
-pub(super) fn all(cluster: &Cluster<'_>, chains: &Chains<'_>) -> Vec<ActionStory> {
+pub(super) fn all(graph: &Graph<'_, '_>, chains: &Chains<'_>) -> Vec<ActionStory> {
     let mut changes: HashMap<ActionId, Vec<&Change>> = HashMap::new();
-    for change in &cluster.trace.changes {
+    for change in &graph.trace.changes {
         changes.entry(change.action).or_default().push(change);
     }
-    let teller = Teller { cluster, chains, changes, orderings: orderings(cluster) };
-    cluster.actions.ids().map(|id| teller.story(id)).collect()
+    let teller = Teller { graph, chains, changes, orderings: orderings(graph) };
+    graph.actions.ids().map(|id| teller.story(id)).collect()
 }
 
 /// An action as text: key, and node if it has one.
-pub(super) fn name(cluster: &Cluster<'_>, id: ActionId) -> String {
-    let key = cluster.key_text(id);
-    match cluster.actions[id].node {
-        Some(node) => format!("{key} on {}", cluster.node(node).name),
+pub(super) fn name(graph: &Graph<'_, '_>, id: ActionId) -> String {
+    let key = graph.key_text(id);
+    match graph.actions[id].node {
+        Some(node) => format!("{key} on {}", graph.node(node).name),
         None => key,
     }
 }
 
 /// The configured orderings by the outermost resources between which they made relations, first and then.
-fn orderings<'t>(cluster: &'t Cluster<'_>) -> BTreeMap<(ResourceId, ResourceId), &'t str> {
+fn orderings<'t>(graph: &'t Graph<'_, '_>) -> BTreeMap<(ResourceId, ResourceId), &'t str> {
     let mut out = BTreeMap::new();
-    let top = |id: ActionId| Some(cluster.top(cluster.actions[id].resource?));
-    for ((first, then), made_from) in &cluster.trace.relations {
+    let top = |id: ActionId| Some(graph.cluster.top(graph.actions[id].resource?));
+    for ((first, then), made_from) in &graph.trace.relations {
         if let (Some(id), Some(first), Some(then)) =
-            (ordering(cluster, *made_from), top(*first), top(*then))
+            (ordering(graph, *made_from), top(*first), top(*then))
         {
             let known = out.entry((first, then)).or_insert(id);
             // The map of relations has no order: the answer must not depend on it.
@@ -159,15 +160,15 @@ fn orderings<'t>(cluster: &'t Cluster<'_>) -> BTreeMap<(ResourceId, ResourceId),
 }
 
 /// The id of the configured ordering that made a deferred relation.
-fn ordering<'t>(cluster: &'t Cluster<'_>, made_from: usize) -> Option<&'t str> {
-    let orderings = &cluster.trace.orderings;
+fn ordering<'t>(graph: &'t Graph<'_, '_>, made_from: usize) -> Option<&'t str> {
+    let orderings = &graph.trace.orderings;
     let after = orderings.partition_point(|(range, _)| range.start <= made_from);
     let (range, id) = orderings.get(after.checked_sub(1)?)?;
     range.contains(&made_from).then_some(id.as_str())
 }
 
 struct Teller<'t, 'd> {
-    cluster: &'t Cluster<'d>,
+    graph: &'t Graph<'t, 'd>,
     chains: &'t Chains<'t>,
     changes: HashMap<ActionId, Vec<&'t Change>>,
     orderings: BTreeMap<(ResourceId, ResourceId), &'t str>,
@@ -175,17 +176,17 @@ struct Teller<'t, 'd> {
 
 impl Teller<'_, '_> {
     fn story(&self, id: ActionId) -> ActionStory {
-        let c = self.cluster;
+        let c = self.graph;
         let a = &c.actions[id];
         let needed = self.needed(id);
         let standing = match () {
             _ if a.in_graph => Standing::InTransition,
             _ if !needed => Standing::NotNeeded,
-            _ if !a.flags.runnable => Standing::Blocked,
-            _ if belongs(c, id) => Standing::NotNeeded,
+            _ if !a.runnable() => Standing::Blocked,
+            _ if belongs(c, a) => Standing::NotNeeded,
             _ => Standing::Withheld,
         };
-        let blocked = needed && !a.flags.runnable;
+        let blocked = needed && !a.runnable();
         ActionStory {
             number: a.number,
             key: c.key_text(id),
@@ -221,20 +222,19 @@ impl Teller<'_, '_> {
                     (at, became) = (other, next);
                 }
                 _ => {
-                    let (here, there) =
-                        (self.cluster.actions[id].node, self.cluster.actions[at].node);
+                    let (here, there) = (self.graph.actions[id].node, self.graph.actions[at].node);
                     if let (Some((step, clone)), true) =
                         (wide, here.is_some() && there.is_some() && here != there)
                     {
-                        let clone = &self.cluster.resource(clone).id;
+                        let clone = &self.graph.resource(clone).id;
                         let hint = format!(
                             "; with interleave=true, {clone} would follow only what is on the same node"
                         );
                         out[step].text.push_str(&hint);
                     }
                     out.extend(match became {
-                        Became::Unrunnable => roots::of_unrunnable(self.cluster, self.chains, at),
-                        _ => roots::of_required(self.cluster, self.chains, at),
+                        Became::Unrunnable => roots::of_unrunnable(self.graph, self.chains, at),
+                        _ => roots::of_required(self.graph, self.chains, at),
                     });
                     return out;
                 }
@@ -244,17 +244,17 @@ impl Teller<'_, '_> {
 
     /// The clone of an action that waits for all instances of another clone instead of for that on its node.
     fn waits_for_whole(&self, id: ActionId, other: ActionId) -> Option<ResourceId> {
-        let c = self.cluster;
+        let c = self.graph;
         let clone = |id: ActionId| {
-            Some(c.top(c.actions[id].resource?)).filter(|r| c.resource(*r).is_clone())
+            Some(c.cluster.top(c.actions[id].resource?)).filter(|r| c.resource(*r).is_clone())
         };
         let (own, others) = (clone(id)?, clone(other)?);
         (own != others && !ordering::is_interleaved(c, own)).then_some(own)
     }
 
     fn needed(&self, id: ActionId) -> bool {
-        let a = &self.cluster.actions[id];
-        a.required() || a.flags.forced
+        let a = &self.graph.actions[id];
+        a.required() || a.forced()
     }
 
     /// Which question to ask about an action that is a cause: why it is required, or, if it is not
@@ -265,7 +265,7 @@ impl Teller<'_, '_> {
         became: Became,
         open: impl Fn(Became) -> bool,
     ) -> Option<Became> {
-        let possible = self.cluster.actions[other].flags.runnable;
+        let possible = self.graph.actions[other].runnable();
         let asks = match became {
             Became::Unrunnable => [None, Some(Became::Unrunnable)],
             _ => [
@@ -278,13 +278,13 @@ impl Teller<'_, '_> {
 
     /// The action that made another one required or unrunnable, if any.
     fn cause(&self, id: ActionId, became: Became) -> Option<(ActionId, By)> {
-        let c = self.cluster;
+        let c = self.graph;
         let recorded = self.decisive(id, became).map(|change| change.by);
         let by = recorded.or_else(|| roots::stands_for(c, id, became).map(By::Part))?;
         let other = match by {
             By::Relation(other, _) | By::Part(other) => other,
             By::Colocation(r) => {
-                let blocked = |a: &ActionId| !c.actions[*a].flags.runnable;
+                let blocked = |a: &ActionId| !c.actions[*a].runnable();
                 let same = |a: &ActionId| c.actions[*a].task == c.actions[id].task;
                 let own = c.actions.of(r).iter().rev().copied();
                 own.clone().find(|a| blocked(a) && same(a)).or_else(|| own.clone().find(blocked))?
@@ -295,7 +295,7 @@ impl Teller<'_, '_> {
 
     /// One step of a chain: `id` because of `other`, for which the question is then repeated.
     fn because(&self, id: ActionId, other: ActionId, by: By, asked: Became) -> Because {
-        let c = self.cluster;
+        let c = self.graph;
         let (kind, text, element) = match by {
             By::Relation(_, flags) => {
                 let constraint = self.constraint(id, other);
@@ -316,7 +316,7 @@ impl Teller<'_, '_> {
 
     /// The change that gave the action its final state.
     fn decisive(&self, id: ActionId, became: Became) -> Option<&Change> {
-        let a = &self.cluster.actions[id];
+        let a = &self.graph.actions[id];
         let (wanted, opposite) = match became {
             Became::Unrunnable => (Became::Unrunnable, Became::Runnable),
             _ if a.required() => (Became::Required, Became::Optional),
@@ -339,7 +339,7 @@ impl Teller<'_, '_> {
     }
 
     fn configured(&self, first: ActionId, then: ActionId) -> Option<String> {
-        let c = self.cluster;
+        let c = self.graph;
         let trace = &c.trace;
         let made_from = trace.relations.get(&(first, then)).copied().or_else(|| {
             // An action that waits for a collective waits for its completion instead.
@@ -351,7 +351,7 @@ impl Teller<'_, '_> {
 
     /// The configured ordering between the outermost resources of two actions.
     fn between(&self, a: ActionId, b: ActionId) -> Option<String> {
-        let top = |id: ActionId| Some(self.cluster.top(self.cluster.actions[id].resource?));
+        let top = |id: ActionId| Some(self.graph.cluster.top(self.graph.actions[id].resource?));
         let (a, b) = (top(a)?, top(b)?);
         let found = self.orderings.get(&(a, b)).or_else(|| self.orderings.get(&(b, a)));
         found.filter(|_| a != b).map(|id| (*id).to_owned())
@@ -365,7 +365,7 @@ impl Teller<'_, '_> {
         became: Became,
         constraint: Option<&str>,
     ) -> String {
-        let c = self.cluster;
+        let c = self.graph;
         let (a, o) = (&c.actions[id], &c.actions[other]);
         let other_name = name(c, other);
         let how = match (constraint, a.resource, o.resource) {
@@ -373,24 +373,26 @@ impl Teller<'_, '_> {
             (None, Some(x), Some(y)) if x == y => {
                 "the order of one resource's own actions".to_owned()
             }
-            (None, Some(x), Some(y)) if c.is_ancestor(y, x) || c.is_ancestor(x, y) => {
+            (None, Some(x), Some(y))
+                if c.cluster.is_ancestor(y, x) || c.cluster.is_ancestor(x, y) =>
+            {
                 "part and whole belong together".to_owned()
             }
-            (None, Some(x), Some(y)) if c.top(x) == c.top(y) => {
-                format!("both are in {}", c.resource(c.top(x)).id)
+            (None, Some(x), Some(y)) if c.cluster.top(x) == c.cluster.top(y) => {
+                format!("both are in {}", c.resource(c.cluster.top(x)).id)
             }
             (None, _, None) | (None, None, _) => "order relative to a node".to_owned(),
             _ => format!("relation {}", flags.names().join("+")),
         };
         match became {
             Became::Unrunnable => format!("{other_name} cannot be done ({how})"),
-            _ if a.flags.optional => format!("{other_name} takes it along ({how})"),
+            _ if a.optional() => format!("{other_name} takes it along ({how})"),
             _ => format!("{other_name} is required ({how})"),
         }
     }
 
     fn waits(&self, id: ActionId) -> Vec<Wait> {
-        let c = self.cluster;
+        let c = self.graph;
         let a = &c.actions[id];
         if !a.in_graph {
             return Vec::new();

@@ -1,9 +1,10 @@
 //! The steps that lead to one entry of a node table.
 
 use super::source::{self, Source};
-use crate::cluster::Cluster;
+use crate::actions::Graph;
 use crate::model::ids::{ColocationId, NodeId, ResourceId};
-use crate::model::trace::{Cause, Placed, Step};
+use crate::model::score_trace::{Cause, Step};
+use crate::placement::trace::Placed;
 use cib_model::Score;
 
 /// One change of a score.
@@ -34,17 +35,17 @@ pub(super) struct Chains<'t> {
 }
 
 impl<'t> Chains<'t> {
-    pub fn of(cluster: &'t Cluster<'_>) -> Chains<'t> {
-        let mut by_resource = vec![Vec::new(); cluster.resources.len()];
-        for (at, step) in cluster.trace.steps.iter().enumerate() {
+    pub fn of(graph: &'t Graph<'_, '_>) -> Chains<'t> {
+        let mut by_resource = vec![Vec::new(); graph.cluster.resources.len()];
+        for (at, step) in graph.placement.trace.scores.steps.iter().enumerate() {
             by_resource[step.resource.index()].push((at, step));
         }
-        let mut reports = vec![None; cluster.resources.len()];
-        for report in &cluster.trace.reports {
+        let mut reports = vec![None; graph.cluster.resources.len()];
+        for report in &graph.placement.trace.reports {
             reports[report.resource.index()] = Some(report.at);
         }
-        let mut choices = vec![None; cluster.resources.len()];
-        for placed in &cluster.trace.placed {
+        let mut choices = vec![None; graph.cluster.resources.len()];
+        for placed in graph.placement.trace.placed.iter().chain(&graph.trace.withdrawn) {
             choices[placed.resource.index()] = Some(placed);
         }
         Chains { by_resource, reports, choices }
@@ -113,7 +114,7 @@ impl<'t> Chains<'t> {
     /// Contributions to an entry as of a step.
     pub fn tell(
         &self,
-        cluster: &Cluster<'_>,
+        graph: &Graph<'_, '_>,
         r: ResourceId,
         node: NodeId,
         at: usize,
@@ -123,7 +124,7 @@ impl<'t> Chains<'t> {
             .map(|(_, step)| Contribution {
                 before: step.before,
                 after: step.after,
-                source: source::of_step(cluster, step.cause, r, node),
+                source: source::of_step(graph, step.cause, r, node),
             })
             .collect()
     }

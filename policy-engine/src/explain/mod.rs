@@ -1,6 +1,8 @@
 //! Why things are as a plan has them: where every score comes from, why the chosen node won, and what
 //! leads to every action.
 //!
+//! This module reads the results of all stages by shared reference, and changes none.
+//!
 //! Ask for it with [`Options::explain`](crate::Options), then [`Plan::explain`](crate::Plan::explain) with
 //! a resource, an action key, or an action number. What comes back is data (it serialises) and prints
 //! itself as text. What of a configuration cannot work as it is meant is told by [`advice`].
@@ -55,7 +57,7 @@ pub use promotion::{Promotion, RankContribution, Verdict};
 pub use source::Source;
 pub use together::{Reason, Reasons};
 
-use crate::cluster::Cluster;
+use crate::actions::Graph;
 use chain::Chains;
 
 /// Everything that can be told about a plan; independent of the run it comes from.
@@ -68,11 +70,11 @@ pub struct Record {
 }
 
 impl Record {
-    /// Takes down what a scheduled cluster's trace tells.
-    pub(crate) fn of(cluster: &Cluster<'_>) -> Record {
-        let chains = Chains::of(cluster);
-        let placements = placement::all(cluster, &chains);
-        let actions = causes::all(cluster, &chains);
+    /// Takes down what the traces of the stages tell.
+    pub(crate) fn of(graph: &Graph<'_, '_>) -> Record {
+        let chains = Chains::of(graph);
+        let placements = placement::all(graph, &chains);
+        let actions = causes::all(graph, &chains);
         Record { placements, actions }
     }
 }

@@ -4,12 +4,12 @@ use super::chain::{Chains, Contribution};
 use super::promotion::{self, Promotion};
 use super::remarks;
 use super::source::Source;
-use crate::cluster::Cluster;
-use crate::cluster::node::Node;
+use crate::actions::Graph;
 use crate::cluster::options::PlacementStrategy;
 use crate::cluster::resource::Variant;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
-use crate::model::trace::{Candidate, Choice, Placed};
+use crate::placement::trace::{Candidate, Choice, Placed};
 use cib_model::Score;
 use std::collections::BTreeMap;
 
@@ -130,18 +130,18 @@ pub enum Loss {
 }
 
 /// Explanations of all resources, collectives before their parts.
-pub(super) fn all(cluster: &Cluster<'_>, chains: &Chains<'_>) -> Vec<Placement> {
-    let roles = promotion::Roles::of(cluster);
-    let teller = Teller { cluster, chains, roles };
+pub(super) fn all(graph: &Graph<'_, '_>, chains: &Chains<'_>) -> Vec<Placement> {
+    let roles = promotion::Roles::of(graph);
+    let teller = Teller { graph, chains, roles };
     let mut out = Vec::new();
-    for top in &cluster.order {
+    for top in graph.order() {
         teller.walk(*top, &mut out);
     }
     out
 }
 
 struct Teller<'t, 'd> {
-    cluster: &'t Cluster<'d>,
+    graph: &'t Graph<'t, 'd>,
     chains: &'t Chains<'t>,
     roles: promotion::Roles<'t>,
 }
@@ -149,19 +149,19 @@ struct Teller<'t, 'd> {
 impl Teller<'_, '_> {
     fn walk(&self, r: ResourceId, out: &mut Vec<Placement>) {
         out.push(self.placement(r));
-        for child in &self.cluster.resource(r).children {
+        for child in self.graph.children(r) {
             self.walk(*child, out);
         }
     }
 
     fn placement(&self, r: ResourceId) -> Placement {
-        let c = self.cluster;
+        let c = self.graph;
         let res = c.resource(r);
         let name = |n: &NodeId| c.node(*n).name.to_string();
         let choice = self.chains.choice(r);
         let end = match choice {
             Some(placed) => placed.at,
-            None => self.chains.reported(r).unwrap_or(c.trace.steps.len()),
+            None => self.chains.reported(r).unwrap_or(c.placement.trace.scores.steps.len()),
         };
         Placement {
             resource: res.id.to_string(),
@@ -172,7 +172,7 @@ impl Teller<'_, '_> {
                 Variant::Clone(_) => "clone",
                 Variant::Bundle(_) => "bundle",
             },
-            parts: res.children.iter().map(|p| c.resource(*p).id.to_string()).collect(),
+            parts: c.children(r).iter().map(|p| c.resource(*p).id.to_string()).collect(),
             active_on: res.active_on.iter().map(name).collect(),
             role: c.current_role_of(r).name(),
             next_role: c.next_role_of(r).name(),
@@ -189,30 +189,30 @@ impl Teller<'_, '_> {
             Some(Choice::ByScore { .. }) => Decision::Scores,
             Some(Choice::Unmanaged(_)) => Decision::Unmanaged,
             Some(Choice::StopAll) => Decision::StopAll,
-            Some(Choice::NoPartner(c)) => {
-                Decision::NoPartner { constraint: self.cluster.colocation(*c).id.to_string() }
-            }
+            Some(Choice::NoPartner(c)) => Decision::NoPartner {
+                constraint: self.graph.placement.colocation(*c).id.to_string(),
+            },
             Some(Choice::TooManyInstances) => Decision::TooManyInstances,
             Some(Choice::Given) => Decision::InterleavedAway,
-            None if !self.cluster.resource(r).is_primitive() => Decision::Parts,
+            None if !self.graph.resource(r).is_primitive() => Decision::Parts,
             None => Decision::NotPlaced,
         }
     }
 
     fn nodes(&self, r: ResourceId, choice: Option<&Placed>, end: usize) -> Vec<NodeStory> {
-        let c = self.cluster;
+        let c = self.graph;
         let mut outcomes: BTreeMap<NodeId, Outcome> = BTreeMap::new();
         let mut order: Vec<NodeId> = Vec::new();
         if let Some(Choice::ByScore { candidates, preferred, chosen }) = choice.map(|p| &p.choice) {
             let current = c.current_node(r);
-            let verdict = Comparison { cluster: c, candidates, preferred: *preferred, current };
+            let verdict = Comparison { graph: c, candidates, preferred: *preferred, current };
             for (rank, candidate) in candidates.iter().enumerate() {
                 order.push(candidate.node);
                 outcomes.insert(candidate.node, verdict.outcome(rank, candidate, *chosen));
             }
         }
         let known = |n: &&NodeId| self.chains.has(r, **n) && !outcomes.contains_key(n);
-        order.extend(c.node_order.iter().filter(known));
+        order.extend(c.cluster.node_order.iter().filter(known));
         let reported = self.chains.reported(r);
         order
             .into_iter()
@@ -239,7 +239,7 @@ impl Teller<'_, '_> {
 
 /// Compares the nodes as they were when the choice was made.
 struct Comparison<'t, 'd> {
-    cluster: &'t Cluster<'d>,
+    graph: &'t Graph<'t, 'd>,
     candidates: &'t [Candidate],
     preferred: Option<NodeId>,
     current: Option<NodeId>,
@@ -251,10 +251,11 @@ impl Comparison<'_, '_> {
             return Outcome::Chosen;
         }
         let winner = self.candidates.iter().enumerate().find(|(_, w)| Some(w.node) == chosen);
-        let strategy = self.cluster.options.placement_strategy;
-        let node = self.cluster.node(candidate.node);
+        let strategy = self.graph.cluster.options.placement_strategy;
         Outcome::Lost(match winner {
-            _ if !node.available() => Loss::Unavailable(state(node)),
+            _ if !self.graph.presence(candidate.node).available() => {
+                Loss::Unavailable(state(self.graph, candidate.node))
+            }
             _ if candidate.score < Score::ZERO => Loss::NegativeScore,
             None => Loss::NegativeScore,
             Some((_, w)) if candidate.score < w.score => Loss::LowerScore { than: w.score },
@@ -271,15 +272,16 @@ impl Comparison<'_, '_> {
 }
 
 /// Why a node is not available.
-pub(super) fn state(node: &Node<'_>) -> String {
+pub(super) fn state(graph: &Graph<'_, '_>, id: NodeId) -> String {
+    let (node, presence) = (graph.node(id), graph.presence(id));
     let mut words = Vec::new();
-    if node.unclean {
+    if presence.unclean {
         words.push("unclean");
     }
-    if !node.online {
+    if !presence.online {
         words.push(if node.pending { "joining" } else { "offline" });
     }
-    if node.shutdown {
+    if presence.shutdown {
         words.push("shutting down");
     }
     if node.standby {

@@ -2,9 +2,10 @@
 
 use super::chain::{Chains, Contribution};
 use super::source::{self, Source};
-use crate::cluster::Cluster;
+use crate::actions::Graph;
+use crate::cluster::situation::Situation;
 use crate::model::ids::ResourceId;
-use crate::model::trace::{RankCause, RankStep, Refusal, RoleChoice};
+use crate::placement::trace::{RankCause, RankStep, Refusal, RoleChoice};
 use cib_model::Score;
 
 /// The story of an instance's role.
@@ -75,13 +76,13 @@ pub(super) struct Roles<'t> {
 }
 
 impl<'t> Roles<'t> {
-    pub fn of(cluster: &'t Cluster<'_>) -> Roles<'t> {
-        let mut choices = vec![None; cluster.resources.len()];
-        for choice in &cluster.trace.roles {
+    pub fn of(graph: &'t Graph<'_, '_>) -> Roles<'t> {
+        let mut choices = vec![None; graph.cluster.resources.len()];
+        for choice in &graph.placement.trace.roles {
             choices[choice.instance.index()] = Some(choice);
         }
-        let mut steps = vec![Vec::new(); cluster.resources.len()];
-        for step in &cluster.trace.ranks {
+        let mut steps = vec![Vec::new(); graph.cluster.resources.len()];
+        for step in &graph.placement.trace.ranks {
             steps[step.instance.index()].push(step);
         }
         Roles { choices, steps }
@@ -89,7 +90,7 @@ impl<'t> Roles<'t> {
 
     pub fn tell(
         &self,
-        cluster: &Cluster<'_>,
+        graph: &Graph<'_, '_>,
         chains: &Chains<'_>,
         r: ResourceId,
     ) -> Option<Promotion> {
@@ -100,15 +101,15 @@ impl<'t> Roles<'t> {
             .iter()
             .map(|step| RankContribution {
                 after: step.after,
-                source: source::of_rank(cluster, step.cause, r),
+                source: source::of_rank(graph, step.cause, r),
             })
             .collect();
-        let clone = match (cluster.resource(r).parent, choice.node) {
-            (Some(clone), Some(node)) if by_clone => chains.tell(cluster, clone, node, choice.at),
+        let clone = match (graph.resource(r).parent, choice.node) {
+            (Some(clone), Some(node)) if by_clone => chains.tell(graph, clone, node, choice.at),
             _ => Vec::new(),
         };
         Some(Promotion {
-            node: choice.node.map(|n| cluster.node(n).name.to_string()),
+            node: choice.node.map(|n| graph.node(n).name.to_string()),
             priority,
             clone,
             score: choice.score,

@@ -2,8 +2,9 @@
 
 use super::chain::Chains;
 use super::source::Source;
-use crate::cluster::Cluster;
+use crate::actions::Graph;
 use crate::cluster::constraint::{Colocation, Location};
+use crate::cluster::situation::Situation;
 use crate::model::ids::{ColocationId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::Task;
@@ -13,25 +14,25 @@ use cib_model::{DateTime, Element, Score};
 pub(super) const BLOCKED: &str = "blocked";
 
 /// All remarks about a resource.
-pub(super) fn of(cluster: &Cluster<'_>, chains: &Chains<'_>, r: ResourceId) -> Vec<Source> {
-    let idle = cluster.locations.iter().filter(|l| l.resource == r && l.nodes.is_empty());
-    let mut remarks: Vec<Source> = idle.filter_map(|l| without_effect(cluster, l)).collect();
-    remarks.extend(opt_in(cluster, chains, r));
-    remarks.extend(cluster.colocations.iter().enumerate().filter_map(|(id, colocation)| {
-        set_aside(cluster, chains, r, ColocationId::from(id), colocation)
+pub(super) fn of(graph: &Graph<'_, '_>, chains: &Chains<'_>, r: ResourceId) -> Vec<Source> {
+    let idle = graph.cluster.locations.iter().filter(|l| l.resource == r && l.nodes.is_empty());
+    let mut remarks: Vec<Source> = idle.filter_map(|l| without_effect(graph, l)).collect();
+    remarks.extend(opt_in(graph, chains, r));
+    remarks.extend(graph.placement.colocations().enumerate().filter_map(|(id, colocation)| {
+        set_aside(graph, chains, r, ColocationId::from(id), colocation)
     }));
-    remarks.extend(blocked(cluster, r));
+    remarks.extend(blocked(graph, r));
     remarks
 }
 
 /// A location constraint whose rule gives no node a score.
-fn without_effect(cluster: &Cluster<'_>, location: &Location<'_>) -> Option<Source> {
-    let (constraint, rule) = cluster.lookups.locations().find_map(|constraint| {
+fn without_effect(graph: &Graph<'_, '_>, location: &Location<'_>) -> Option<Source> {
+    let (constraint, rule) = graph.cluster.lookups.locations().find_map(|constraint| {
         let rule = constraint.child("rule")?;
         (rule.xml_id() == Some(&*location.id)).then_some((constraint, rule))
     })?;
     let id = constraint.xml_id()?;
-    let text = match end(rule, cluster.now) {
+    let text = match end(rule, graph.cluster.now) {
         Some(end) => format!("{id} has no effect any more: its rule held until {end}"),
         None => format!("{id} has no effect: its rule holds on no node"),
     };
@@ -49,10 +50,10 @@ fn end<'d>(rule: Element<'d>, now: DateTime) -> Option<&'d str> {
 }
 
 /// Where `symmetric-cluster` is false, a resource runs only where a location constraint allows it.
-fn opt_in(cluster: &Cluster<'_>, chains: &Chains<'_>, r: ResourceId) -> Option<Source> {
-    let is_top = cluster.resource(r).parent.is_none();
-    let is_allowed = cluster.node_order.iter().any(|node| chains.has(r, *node));
-    if cluster.options.symmetric || !is_top || is_allowed {
+fn opt_in(graph: &Graph<'_, '_>, chains: &Chains<'_>, r: ResourceId) -> Option<Source> {
+    let is_top = graph.resource(r).parent.is_none();
+    let is_allowed = graph.cluster.node_order.iter().any(|node| chains.has(r, *node));
+    if graph.cluster.options.symmetric || !is_top || is_allowed {
         return None;
     }
     let text =
@@ -62,14 +63,14 @@ fn opt_in(cluster: &Cluster<'_>, chains: &Chains<'_>, r: ResourceId) -> Option<S
 
 /// A configured colocation that does not hold for the nodes that were chosen.
 fn set_aside(
-    cluster: &Cluster<'_>,
+    graph: &Graph<'_, '_>,
     chains: &Chains<'_>,
     r: ResourceId,
     id: ColocationId,
     colocation: &Colocation<'_>,
 ) -> Option<Source> {
     let Colocation { dependent, primary, score, .. } = *colocation;
-    let several = |r: ResourceId| cluster.resource(r).is_clone() || cluster.resource(r).is_bundle();
+    let several = |r: ResourceId| graph.resource(r).is_clone() || graph.resource(r).is_bundle();
     if dependent != r
         || !colocation.explicit
         || score == Score::ZERO
@@ -78,12 +79,12 @@ fn set_aside(
     {
         return None;
     }
-    let differs = |role: Role, r| role != Role::Unknown && role != cluster.next_role_of(r);
+    let differs = |role: Role, r| role != Role::Unknown && role != graph.next_role_of(r);
     if differs(colocation.dependent_role, r) || differs(colocation.primary_role, primary) {
         return None;
     }
     let place = |r| {
-        let node = cluster.node(cluster.assigned_node(r)?);
+        let node = graph.node(graph.assigned_node(r)?);
         match &*colocation.node_attribute {
             "#uname" => Some(&*node.name),
             attribute => node.attributes.get(attribute).map(|value| &**value),
@@ -93,8 +94,8 @@ fn set_aside(
     if are_together == (score > Score::ZERO) {
         return None;
     }
-    let counted = cluster.leaves(r).iter().any(|leaf| chains.follows(*leaf, id));
-    let name = &cluster.resource(r).id;
+    let counted = graph.leaves(r).iter().any(|leaf| chains.follows(*leaf, id));
+    let name = &graph.resource(r).id;
     let reason = match (colocation.is_mandatory(), counted) {
         (true, _) => format!("{name} could not be placed by it"),
         (false, true) => format!("its score {score} is a wish, and others weigh more"),
@@ -105,15 +106,15 @@ fn set_aside(
 }
 
 /// A start or promotion that is needed and not possible.
-fn blocked(cluster: &Cluster<'_>, r: ResourceId) -> Option<Source> {
-    let node = cluster.resource(r).is_primitive().then(|| cluster.assigned_node(r))??;
-    let id = *cluster.actions.of(r).iter().find(|id| {
-        let action = &cluster.actions[**id];
+fn blocked(graph: &Graph<'_, '_>, r: ResourceId) -> Option<Source> {
+    let node = graph.resource(r).is_primitive().then(|| graph.assigned_node(r))??;
+    let id = *graph.actions.of(r).iter().find(|id| {
+        let action = &graph.actions[**id];
         action.node == Some(node)
             && matches!(action.task, Task::Start | Task::Promote)
             && action.required()
-            && !action.flags.runnable
+            && !action.runnable()
     })?;
-    let text = format!("{} on {} is not possible", cluster.key_text(id), cluster.node(node).name);
+    let text = format!("{} on {} is not possible", graph.key_text(id), graph.node(node).name);
     Some(Source { kind: BLOCKED, constraint: None, text })
 }

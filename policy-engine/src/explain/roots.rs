@@ -4,12 +4,15 @@
 use super::causes::{Because, Kind};
 use super::chain::Chains;
 use super::placement::state;
-use crate::cluster::Cluster;
+use crate::actions::Graph;
+use crate::actions::trace::Became;
 use crate::cluster::resource::Variant;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::role::Role;
+use crate::model::score_trace::Cause;
 use crate::model::task::{Key, Task};
-use crate::model::trace::{Became, Candidate, Cause, Choice};
+use crate::placement::trace::{Candidate, Choice};
 use cib_model::Score;
 
 fn root(kind: Kind, text: impl Into<String>) -> Because {
@@ -22,15 +25,15 @@ fn about(kind: Kind, element: Option<&str>, text: impl Into<String>) -> Because 
 
 /// For an action of a whole: an action of a part that stands for it. For a notification: the operation
 /// that is told of.
-pub(super) fn stands_for(cluster: &Cluster<'_>, id: ActionId, became: Became) -> Option<ActionId> {
-    let a = &cluster.actions[id];
+pub(super) fn stands_for(graph: &Graph<'_, '_>, id: ActionId, became: Became) -> Option<ActionId> {
+    let a = &graph.actions[id];
     let r = a.resource?;
     let fits = |other: ActionId| {
-        let o = &cluster.actions[other];
+        let o = &graph.actions[other];
         other != id
             && match became {
-                Became::Unrunnable => !o.flags.runnable,
-                _ => o.required() || o.flags.forced,
+                Became::Unrunnable => !o.runnable(),
+                _ => o.required() || o.forced(),
             }
     };
     if let Key::Notify { task, .. } = a.key {
@@ -38,48 +41,48 @@ pub(super) fn stands_for(cluster: &Cluster<'_>, id: ActionId, became: Became) ->
         while let Some(w) = whole {
             let told = [task, task.plain()];
             let found = told.iter().find_map(|t| {
-                cluster
+                graph
                     .actions
                     .of(w)
                     .iter()
                     .copied()
-                    .find(|x| cluster.actions[*x].key == Key::op(*t) && fits(*x))
+                    .find(|x| graph.actions[*x].key == Key::op(*t) && fits(*x))
             });
             if found.is_some() {
                 return found;
             }
-            whole = cluster.resource(w).parent;
+            whole = graph.resource(w).parent;
         }
     }
-    if cluster.resource(r).is_primitive() {
+    if graph.resource(r).is_primitive() {
         return None;
     }
     let task = a.task.plain();
     let mut parts = vec![r];
     while let Some(part) = parts.pop() {
-        let own = cluster.actions.of(part).iter().copied();
+        let own = graph.actions.of(part).iter().copied();
         let found =
-            own.into_iter().find(|x| part != r && cluster.actions[*x].task == task && fits(*x));
+            own.into_iter().find(|x| part != r && graph.actions[*x].task == task && fits(*x));
         if found.is_some() {
             return found;
         }
-        parts.extend(cluster.resource(part).children.iter().rev());
+        parts.extend(graph.children(part).iter().rev());
     }
     None
 }
 
 /// What calls for an action that no other action calls for.
 pub(super) fn of_required(
-    cluster: &Cluster<'_>,
+    graph: &Graph<'_, '_>,
     chains: &Chains<'_>,
     id: ActionId,
 ) -> Vec<Because> {
-    let a = &cluster.actions[id];
+    let a = &graph.actions[id];
     let reason = a.reason.as_deref();
     match (a.task, a.resource) {
-        (Task::Stonith, _) => of_fencing(cluster, id),
+        (Task::Stonith, _) => of_fencing(graph, id),
         (Task::DoShutdown, _) => {
-            vec![root(Kind::Node, format!("{} is to shut down", node_name(cluster, a.node)))]
+            vec![root(Kind::Node, format!("{} is to shut down", node_name(graph, a.node)))]
         }
         (Task::LoadStopped, _) => {
             vec![root(
@@ -96,7 +99,7 @@ pub(super) fn of_required(
         (Task::ClearFailcount, Some(_)) => {
             vec![root(Kind::CleanUp, reason.unwrap_or("the failures no longer count"))]
         }
-        (Task::Delete | Task::LrmDelete, Some(r)) => of_clean_up(cluster, r, reason),
+        (Task::Delete | Task::LrmDelete, Some(r)) => of_clean_up(graph, r, reason),
         (Task::Cancel, Some(_)) => vec![root(
             Kind::Configuration,
             match reason {
@@ -108,36 +111,34 @@ pub(super) fn of_required(
             },
         )],
         (Task::Monitor, Some(r)) if a.key.interval_ms() == 0 => {
-            let (name, node) = (&cluster.resource(r).id, node_name(cluster, a.node));
+            let (name, node) = (&graph.resource(r).id, node_name(graph, a.node));
             vec![root(Kind::UnknownState, format!("nothing is recorded of {name} on {node}"))]
         }
-        (Task::ReloadAgent, Some(r)) => of_definition_change(cluster, r),
+        (Task::ReloadAgent, Some(r)) => of_definition_change(graph, r),
         (Task::Notify | Task::Notified, Some(r)) => {
             vec![root(
                 Kind::Configuration,
-                format!("notify is on for {}", cluster.resource(cluster.top(r)).id),
+                format!("notify is on for {}", graph.resource(graph.cluster.top(r)).id),
             )]
         }
-        (_, Some(r)) if a.key.interval_ms() > 0 => of_recurring(cluster, id, r),
-        (_, Some(r)) if cluster.resource(r).is_primitive() => {
-            of_role_change(cluster, chains, id, r)
-        }
+        (_, Some(r)) if a.key.interval_ms() > 0 => of_recurring(graph, id, r),
+        (_, Some(r)) if graph.resource(r).is_primitive() => of_role_change(graph, chains, id, r),
         (_, Some(r)) => vec![about(
             Kind::Configuration,
-            Some(&cluster.resource(r).id),
-            format!("it brackets what happens to the parts of {}", cluster.resource(r).id),
+            Some(&graph.resource(r).id),
+            format!("it brackets what happens to the parts of {}", graph.resource(r).id),
         )],
         _ => vec![root(Kind::Unexplained, reason.unwrap_or("unknown"))],
     }
 }
 
-fn node_name(cluster: &Cluster<'_>, node: Option<NodeId>) -> String {
-    node.map_or_else(|| "no node".to_owned(), |n| cluster.node(n).name.to_string())
+fn node_name(graph: &Graph<'_, '_>, node: Option<NodeId>) -> String {
+    node.map_or_else(|| "no node".to_owned(), |n| graph.node(n).name.to_string())
 }
 
-fn of_fencing(cluster: &Cluster<'_>, id: ActionId) -> Vec<Because> {
-    let a = &cluster.actions[id];
-    let node = node_name(cluster, a.node);
+fn of_fencing(graph: &Graph<'_, '_>, id: ActionId) -> Vec<Because> {
+    let a = &graph.actions[id];
+    let node = node_name(graph, a.node);
     let reason = a.reason.as_deref();
     if a.meta("stonith_action") == Some("on") {
         let text = format!("{node} has to be unfenced: {}", reason.unwrap_or("it was not yet"));
@@ -149,8 +150,8 @@ fn of_fencing(cluster: &Cluster<'_>, id: ActionId) -> Vec<Because> {
     )]
 }
 
-fn of_clean_up(cluster: &Cluster<'_>, r: ResourceId, reason: Option<&str>) -> Vec<Because> {
-    let res = cluster.resource(r);
+fn of_clean_up(graph: &Graph<'_, '_>, r: ResourceId, reason: Option<&str>) -> Vec<Because> {
+    let res = graph.resource(r);
     let text = match reason {
         Some(reason) => reason.to_owned(),
         None if res.flags.removed => format!("{} is no longer configured", res.id),
@@ -159,23 +160,23 @@ fn of_clean_up(cluster: &Cluster<'_>, r: ResourceId, reason: Option<&str>) -> Ve
     vec![root(Kind::CleanUp, text)]
 }
 
-fn of_definition_change(cluster: &Cluster<'_>, r: ResourceId) -> Vec<Because> {
-    let id = cluster.resource(r).id.to_string();
-    let entry = cluster.trace.redefined.get(&r).map(String::as_str);
+fn of_definition_change(graph: &Graph<'_, '_>, r: ResourceId) -> Vec<Because> {
+    let id = graph.resource(r).id.to_string();
+    let entry = graph.trace.redefined.get(&r).map(String::as_str);
     let text = format!("the definition of {id} is not the one it runs with");
     vec![about(Kind::DefinitionChange, entry.or(Some(&id)), text)]
 }
 
-fn of_recurring(cluster: &Cluster<'_>, id: ActionId, r: ResourceId) -> Vec<Because> {
-    let a = &cluster.actions[id];
-    let res = cluster.resource(r);
-    let definition = &cluster.definitions[res.definition.index()];
+fn of_recurring(graph: &Graph<'_, '_>, id: ActionId, r: ResourceId) -> Vec<Because> {
+    let a = &graph.actions[id];
+    let res = graph.resource(r);
+    let definition = &graph.cluster.definitions[res.definition.index()];
     let op = definition.operations.iter().find(|op| {
         op.interval_ms == a.key.interval_ms()
             && Task::from_known_name(op.name).is_none_or(|t| t == a.definition_task)
     });
     let element = op.and_then(|op| op.element.xml_id());
-    let (interval, node) = (a.key.interval_ms(), node_name(cluster, a.node));
+    let (interval, node) = (a.key.interval_ms(), node_name(graph, a.node));
     let text = format!(
         "{} has an operation every {interval} ms that {node} does not run yet, or not so",
         res.id
@@ -185,75 +186,76 @@ fn of_recurring(cluster: &Cluster<'_>, id: ActionId, r: ResourceId) -> Vec<Becau
 
 /// A start, stop, promotion, demotion or migration.
 fn of_role_change(
-    cluster: &Cluster<'_>,
+    graph: &Graph<'_, '_>,
     chains: &Chains<'_>,
     id: ActionId,
     r: ResourceId,
 ) -> Vec<Because> {
-    let a = &cluster.actions[id];
-    let res = cluster.resource(r);
+    let a = &graph.actions[id];
+    let res = graph.resource(r);
     let name = &res.id;
-    let assigned = res.assigned.map(|n| n.node);
-    let current = cluster.current_node(r);
-    if res.flags.failed
-        && let Some(failure) = failure_of(cluster, r)
+    let assigned = graph.assigned(r);
+    let current = graph.current_node(r);
+    if graph.has_failed(r)
+        && let Some(failure) = failure_of(graph, r)
         && !(a.task == Task::Stop && assigned.is_none())
     {
         return vec![failure];
     }
-    let stays = current == assigned && res.current_role == res.next_role;
-    if res.flags.reload || (stays && cluster.trace.redefined.contains_key(&r)) {
-        return of_definition_change(cluster, r);
+    let stays = current == assigned && graph.current_role(r) == graph.next_role(r);
+    if graph.is_reloading(r) || (stays && graph.trace.redefined.contains_key(&r)) {
+        return of_definition_change(graph, r);
     }
     if res.active_on.len() > 1
         && matches!(a.task, Task::Stop | Task::Start | Task::Demote | Task::Promote)
     {
-        let nodes: Vec<&str> = res.active_on.iter().map(|n| &*cluster.node(*n).name).collect();
+        let nodes: Vec<&str> = res.active_on.iter().map(|n| &*graph.node(*n).name).collect();
         let text = format!("{name} is active on {}: multiple-active decides", nodes.join(" and "));
         return vec![root(Kind::Node, text)];
     }
     if res.flags.removed {
         return vec![root(Kind::Configuration, format!("{name} is no longer configured"))];
     }
-    let abandoned = cluster.trace.abandoned.contains(&r);
-    if a.flags.migration_abort
-        || abandoned
-        || (!res.dangling_sources.is_empty() && a.task == Task::Stop)
+    let abandoned = graph.is_migration_abandoned(r);
+    if a.migration_abort || abandoned || (!res.dangling_sources.is_empty() && a.task == Task::Stop)
     {
         return vec![root(Kind::Interrupted, format!("a migration of {name} was not completed"))];
     }
     if res.pending.is_some() || res.flags.start_pending {
         return vec![root(Kind::Interrupted, format!("an operation of {name} is still pending"))];
     }
-    let (role, next) = (res.current_role, res.next_role);
+    let (role, next) = (graph.current_role(r), graph.next_role(r));
     let stopping = assigned.is_none() || next == Role::Stopped;
     match a.task {
         Task::Stop | Task::Demote if stopping => {
             let mut out = vec![root(Kind::Placement, format!("{name} can run on no node"))];
-            out.extend(nowhere(cluster, chains, r));
+            out.extend(nowhere(graph, chains, r));
             out
         }
         _ if current.is_some() && assigned.is_some() && current != assigned => {
             let text = format!(
                 "{name} belongs on {}, not on {}",
-                node_name(cluster, assigned),
-                node_name(cluster, current)
+                node_name(graph, assigned),
+                node_name(graph, current)
             );
             let mut out = vec![root(Kind::Placement, text)];
             if let Some(placed) = chains.choice(r)
                 && let Choice::ByScore { candidates, .. } = &placed.choice
                 && let Some(candidate) = candidates.iter().find(|c| Some(c.node) == current)
             {
-                out.push(why_not(cluster, chains, r, candidate, placed.at));
-            } else if let Some(node) = current.map(|n| cluster.node(n)).filter(|n| !n.available()) {
-                out.push(root(Kind::Node, format!("{} is {}", node.name, state(node))));
+                out.push(why_not(graph, chains, r, candidate, placed.at));
+            } else if let Some(node) = current.filter(|n| !graph.presence(*n).available()) {
+                out.push(root(
+                    Kind::Node,
+                    format!("{} is {}", graph.node(node).name, state(graph, node)),
+                ));
             }
             out
         }
         Task::Start if res.active_on.is_empty() => vec![about(
             Kind::Placement,
             Some(&res.base_id),
-            format!("{name} is not active and belongs on {}", node_name(cluster, assigned)),
+            format!("{name} is not active and belongs on {}", node_name(graph, assigned)),
         )],
         _ if role != next => vec![about(
             Kind::Placement,
@@ -263,70 +265,69 @@ fn of_role_change(
         Task::Stop | Task::Start if res.flags.blocked => {
             vec![root(Kind::Failure, format!("{name} is blocked by an earlier failure"))]
         }
-        Task::Start | Task::Stop | Task::Promote | Task::Demote => of_restart(cluster, id, r),
+        Task::Start | Task::Stop | Task::Promote | Task::Demote => of_restart(graph, id, r),
         Task::MigrateTo | Task::MigrateFrom => {
             vec![root(Kind::Interrupted, format!("a migration of {name} goes on"))]
         }
         _ => vec![about(
             Kind::Configuration,
             Some(&res.base_id),
-            format!("an ordering asks for the operation {}", cluster.task_text(id)),
+            format!("an ordering asks for the operation {}", graph.task_text(a)),
         )],
     }
 }
 
 /// It stays where it is, in the role it has, and yet something is to be done: another of its own actions is
 /// required.
-fn of_restart(cluster: &Cluster<'_>, id: ActionId, r: ResourceId) -> Vec<Because> {
-    let name = &cluster.resource(r).id;
-    let shut_down = cluster.actions[id].node.filter(|n| cluster.node(*n).shutdown);
+fn of_restart(graph: &Graph<'_, '_>, id: ActionId, r: ResourceId) -> Vec<Because> {
+    let name = &graph.resource(r).id;
+    let shut_down = graph.actions[id].node.filter(|n| graph.presence(*n).shutdown);
     if let Some(node) = shut_down {
-        let text = format!("{} is to shut down", cluster.node(node).name);
+        let text = format!("{} is to shut down", graph.node(node).name);
         return vec![root(Kind::Node, text)];
     }
-    if cluster.resource(r).lock.is_some() {
+    if graph.resource(r).lock.is_some() {
         return vec![root(Kind::Node, format!("{name} is locked to a node that is shut down"))];
     }
-    let stops =
-        |x: &ActionId| cluster.actions[*x].task == Task::Stop && cluster.actions[*x].required();
-    if cluster.actions[id].task == Task::Start && !cluster.actions.of(r).iter().any(stops) {
-        let node = node_name(cluster, cluster.actions[id].node);
+    let stops = |x: &ActionId| graph.actions[*x].task == Task::Stop && graph.actions[*x].required();
+    if graph.actions[id].task == Task::Start && !graph.actions.of(r).iter().any(stops) {
+        let node = node_name(graph, graph.actions[id].node);
         let text = format!("{name} did not get to run on {node}: a migration ended halfway");
         return vec![root(Kind::Interrupted, text)];
     }
-    if let Some(inside) = failed_inside(cluster, r)
-        && let Some(failure) = failure_of(cluster, inside)
+    if let Some(inside) = failed_inside(graph, r)
+        && let Some(failure) = failure_of(graph, inside)
     {
-        let inside = cluster.resource(inside).id.to_string();
+        let inside = graph.resource(inside).id.to_string();
         let text = format!("{name} launches {inside}, whose failure restarts it");
         return vec![about(Kind::Placement, Some(&inside), text), failure];
     }
-    match cluster.actions[id].reason.as_deref() {
+    match graph.actions[id].reason.as_deref() {
         Some(reason) => vec![root(Kind::Configuration, reason)],
         None => vec![root(Kind::Unexplained, format!("{name} has to be restarted"))],
     }
 }
 
 /// What a resource launches that has failed: directly, or inside its bundle's replica.
-fn failed_inside(cluster: &Cluster<'_>, r: ResourceId) -> Option<ResourceId> {
-    let bundle = cluster.bundle_of(r).and_then(|b| cluster.resource(b).as_bundle());
+fn failed_inside(graph: &Graph<'_, '_>, r: ResourceId) -> Option<ResourceId> {
+    let bundle = graph.cluster.bundle_of(r).and_then(|b| graph.resource(b).as_bundle());
     let replica = bundle.and_then(|b| b.replicas.iter().find(|replica| replica.container == r));
-    let child = replica.and_then(|replica| replica.child).map(|child| cluster.leaves(child));
-    let inside = cluster.resource(r).launched.iter().copied().chain(child.into_iter().flatten());
-    inside.into_iter().find(|inside| cluster.resource(*inside).flags.failed)
+    let child = replica.and_then(|replica| replica.child).map(|child| graph.leaves(child));
+    let inside = graph.resource(r).launched.iter().copied().chain(child.into_iter().flatten());
+    inside.into_iter().find(|inside| graph.has_failed(*inside))
 }
 
 /// The failed operation of a resource.
-fn failure_of(cluster: &Cluster<'_>, r: ResourceId) -> Option<Because> {
-    let res = cluster.resource(r);
+fn failure_of(graph: &Graph<'_, '_>, r: ResourceId) -> Option<Because> {
+    let res = graph.resource(r);
     let own = |f: &&crate::cluster::FailedOperation<'_>| f.resource == r;
-    if let Some(failed) = cluster.failed_operations.iter().rev().find(own) {
+    if let Some(failed) = graph.cluster.failed_operations.iter().rev().find(own) {
         let e = failed.element;
         let text = format!(
             "{} of {} failed on {} (rc={})",
             e.attribute("operation").unwrap_or("an operation"),
             res.id,
-            cluster.node(failed.node).name,
+            graph.node(failed.node).name,
             e.attribute("rc-code").unwrap_or("?"),
         );
         return Some(about(Kind::Failure, e.xml_id(), text));
@@ -335,7 +336,7 @@ fn failure_of(cluster: &Cluster<'_>, r: ResourceId) -> Option<Because> {
 }
 
 /// Why a resource can run on no node.
-fn nowhere(cluster: &Cluster<'_>, chains: &Chains<'_>, r: ResourceId) -> Vec<Because> {
+fn nowhere(graph: &Graph<'_, '_>, chains: &Chains<'_>, r: ResourceId) -> Vec<Because> {
     let choice = chains.choice(r);
     match choice.map(|p| &p.choice) {
         Some(Choice::ByScore { candidates, .. }) => {
@@ -344,7 +345,7 @@ fn nowhere(cluster: &Cluster<'_>, chains: &Chains<'_>, r: ResourceId) -> Vec<Bec
             }
             let mut out: Vec<Because> = Vec::new();
             for candidate in candidates {
-                let because = why_not(cluster, chains, r, candidate, choice.map_or(0, |p| p.at));
+                let because = why_not(graph, chains, r, candidate, choice.map_or(0, |p| p.at));
                 if !out.contains(&because) {
                     out.push(because);
                 }
@@ -356,7 +357,7 @@ fn nowhere(cluster: &Cluster<'_>, chains: &Chains<'_>, r: ResourceId) -> Vec<Bec
             vec![root(Kind::Configuration, "there are as many instances as there may be")]
         }
         Some(Choice::NoPartner(c)) => {
-            let id = cluster.colocation(*c).id.to_string();
+            let id = graph.placement.colocation(*c).id.to_string();
             vec![about(Kind::Configuration, Some(&id), format!("colocation {id} finds no partner"))]
         }
         Some(Choice::Given) => {
@@ -368,20 +369,20 @@ fn nowhere(cluster: &Cluster<'_>, chains: &Chains<'_>, r: ResourceId) -> Vec<Bec
 
 /// Why a resource may not, or would rather not, be on a node. `at`: steps when that was decided.
 fn why_not(
-    cluster: &Cluster<'_>,
+    graph: &Graph<'_, '_>,
     chains: &Chains<'_>,
     r: ResourceId,
     candidate: &Candidate,
     at: usize,
 ) -> Because {
     let node = candidate.node;
-    let n = cluster.node(node);
-    if !n.available() {
-        return root(Kind::Node, format!("{} is {}", n.name, state(n)));
+    let n = graph.node(node);
+    if !graph.presence(node).available() {
+        return root(Kind::Node, format!("{} is {}", n.name, state(graph, node)));
     }
     match chains.ban(r, node, at) {
         Some(step) if candidate.score < Score::ZERO => {
-            let source = super::source::of_step(cluster, step.cause, r, node);
+            let source = super::source::of_step(graph, step.cause, r, node);
             let kind = match step.cause {
                 Cause::FailLimit | Cause::Failure | Cause::MaskedProbe => Kind::Failure,
                 Cause::ShutdownLock => Kind::Node,
@@ -396,15 +397,15 @@ fn why_not(
 
 /// What rules an action out that no other action rules out.
 pub(super) fn of_unrunnable(
-    cluster: &Cluster<'_>,
+    graph: &Graph<'_, '_>,
     chains: &Chains<'_>,
     id: ActionId,
 ) -> Vec<Because> {
-    let a = &cluster.actions[id];
+    let a = &graph.actions[id];
     let Some(r) = a.resource else {
         return vec![root(Kind::Node, "nothing makes it possible")];
     };
-    let res = cluster.resource(r);
+    let res = graph.resource(r);
     if a.task == Task::Promote && res.is_clone() && !res.flags.promotable {
         let text =
             format!("{} is never promoted: its meta attribute promotable is not true", res.id);
@@ -413,24 +414,24 @@ pub(super) fn of_unrunnable(
     let Some(node) = a.node else {
         let mut out = vec![root(Kind::Placement, format!("{} has no node", res.id))];
         if let Variant::Primitive = res.variant {
-            out.extend(nowhere(cluster, chains, r));
+            out.extend(nowhere(graph, chains, r));
         }
         return out;
     };
-    let n = cluster.node(node);
-    let can_stop = n.online && !n.unclean && matches!(a.task, Task::Stop | Task::Demote);
-    if !n.available() && !can_stop {
-        return vec![root(Kind::Node, format!("{} is {}", n.name, state(n)))];
+    let n = graph.node(node);
+    let can_stop = graph.presence(node).is_sound() && matches!(a.task, Task::Stop | Task::Demote);
+    if !graph.presence(node).available() && !can_stop {
+        return vec![root(Kind::Node, format!("{} is {}", n.name, state(graph, node)))];
     }
-    if !res.flags.managed {
+    if !graph.is_managed(r) {
         return vec![root(Kind::Configuration, format!("{} is not managed", res.id))];
     }
     if let Some(reason @ ("no quorum" | "quorum freeze")) = a.reason.as_deref() {
         return vec![root(Kind::Quorum, reason)];
     }
-    if res.assigned.is_none() {
+    if graph.assigned(r).is_none() {
         let mut out = vec![root(Kind::Placement, format!("{} has no node", res.id))];
-        out.extend(nowhere(cluster, chains, r));
+        out.extend(nowhere(graph, chains, r));
         return out;
     }
     vec![root(Kind::Node, a.reason.as_deref().unwrap_or("its node cannot do it now"))]

@@ -1,9 +1,11 @@
 //! Where a change of a score comes from, in the words of the configuration.
 
-use crate::cluster::Cluster;
+use crate::actions::Graph;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{ColocationId, LocationId, NodeId, ResourceId};
 use crate::model::role::Role;
-use crate::model::trace::{Cause, RankCause};
+use crate::model::score_trace::Cause;
+use crate::placement::trace::RankCause;
 
 /// Origin of a contribution.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
@@ -24,9 +26,9 @@ fn role_suffix(role: Role) -> String {
     if role == Role::Unknown { String::new() } else { format!(" in role {role}") }
 }
 
-fn location(cluster: &Cluster<'_>, id: LocationId) -> Source {
-    let l = cluster.location(id);
-    let of = &cluster.resource(l.resource).id;
+fn location(graph: &Graph<'_, '_>, id: LocationId) -> Source {
+    let l = graph.cluster.location(id);
+    let of = &graph.resource(l.resource).id;
     Source {
         kind: "location",
         constraint: Some(l.id.to_string()),
@@ -34,10 +36,9 @@ fn location(cluster: &Cluster<'_>, id: LocationId) -> Source {
     }
 }
 
-fn colocation(cluster: &Cluster<'_>, id: ColocationId, as_dependent: bool) -> Source {
-    let c = cluster.colocation(id);
-    let name =
-        |r: ResourceId, role: Role| format!("{}{}", cluster.resource(r).id, role_suffix(role));
+fn colocation(graph: &Graph<'_, '_>, id: ColocationId, as_dependent: bool) -> Source {
+    let c = graph.placement.colocation(id);
+    let name = |r: ResourceId, role: Role| format!("{}{}", graph.resource(r).id, role_suffix(role));
     let (dependent, primary) =
         (name(c.dependent, c.dependent_role), name(c.primary, c.primary_role));
     let by = match &*c.node_attribute {
@@ -56,9 +57,9 @@ fn colocation(cluster: &Cluster<'_>, id: ColocationId, as_dependent: bool) -> So
 }
 
 /// What a node lacks for a resource, such as `cpu: needs 3, 1 of 2 left`.
-fn capacity(cluster: &Cluster<'_>, r: ResourceId, node: NodeId) -> String {
-    let n = cluster.node(node);
-    let lacking = cluster.trace.shortages.get(&(r, node)).into_iter().flatten();
+fn capacity(graph: &Graph<'_, '_>, r: ResourceId, node: NodeId) -> String {
+    let n = graph.node(node);
+    let lacking = graph.placement.trace.shortages.get(&(r, node)).into_iter().flatten();
     let told: Vec<String> = lacking
         .map(|short| {
             let whole = n.utilization.get(short.name.as_str()).map_or("0", |value| value);
@@ -69,11 +70,11 @@ fn capacity(cluster: &Cluster<'_>, r: ResourceId, node: NodeId) -> String {
 }
 
 /// The ticket that a resource, or what it is a part of, lacks.
-fn ticket(cluster: &Cluster<'_>, r: ResourceId) -> Source {
-    let whole = std::iter::successors(Some(r), |r| cluster.resource(*r).parent);
-    let needed = whole.flat_map(|r| &cluster.resource(r).tickets);
+fn ticket(graph: &Graph<'_, '_>, r: ResourceId) -> Source {
+    let whole = std::iter::successors(Some(r), |r| graph.resource(*r).parent);
+    let needed = whole.flat_map(|r| &graph.resource(r).tickets);
     let lacked = needed.filter_map(|needed| {
-        let ticket = &cluster.tickets[needed.ticket.index()];
+        let ticket = &graph.cluster.tickets[needed.ticket.index()];
         let state = match (ticket.granted, ticket.standby) {
             (false, _) => "not granted to this site",
             (true, true) => "in standby",
@@ -90,28 +91,28 @@ fn ticket(cluster: &Cluster<'_>, r: ResourceId) -> Source {
 }
 
 /// The origin of a table step.
-pub fn of_step(cluster: &Cluster<'_>, cause: Cause, r: ResourceId, node: NodeId) -> Source {
-    let id = &cluster.resource(r).id;
-    let name = &cluster.node(node).name;
+pub fn of_step(graph: &Graph<'_, '_>, cause: Cause, r: ResourceId, node: NodeId) -> Source {
+    let id = &graph.resource(r).id;
+    let name = &graph.node(node).name;
     match cause {
         Cause::Symmetric => plain("symmetric", "every node is allowed, at the node's own score"),
-        Cause::Location(l) => location(cluster, l),
+        Cause::Location(l) => location(graph, l),
         Cause::Stickiness => plain("stickiness", format!("resource-stickiness: active on {name}")),
         Cause::NotManaged => plain("unmanaged", format!("unmanaged and active on {name}")),
-        Cause::ColocationWith(c) => colocation(cluster, c, true),
-        Cause::DependentPreference(c) => colocation(cluster, c, false),
+        Cause::ColocationWith(c) => colocation(graph, c, true),
+        Cause::DependentPreference(c) => colocation(graph, c, false),
         Cause::FailLimit => {
             plain("failures", format!("migration-threshold reached by failures on {name}"))
         }
         Cause::Failure => plain("failures", format!("a recorded failure bans {id} from {name}")),
         Cause::MaskedProbe => plain("failures", format!("a probe on {name} failed for good")),
-        Cause::Ticket => ticket(cluster, r),
+        Cause::Ticket => ticket(graph, r),
         Cause::ShutdownLock => plain("shutdown-lock", "locked to a node that was shut down"),
         Cause::Discovery => plain("discovery", "exclusive discovery on other nodes"),
         Cause::Removed => plain("removed", "no longer configured"),
         Cause::TargetRole => plain("target-role", "shall be stopped"),
         Cause::Nesting => plain("nesting", "may not run on such a node"),
-        Cause::Utilization => plain("utilization", capacity(cluster, r, node)),
+        Cause::Utilization => plain("utilization", capacity(graph, r, node)),
         Cause::InstanceLimit => {
             plain("instances", "no further instance is allowed on the node, or in all")
         }
@@ -122,8 +123,8 @@ pub fn of_step(cluster: &Cluster<'_>, cause: Cause, r: ResourceId, node: NodeId)
 }
 
 /// The origin of a step of an instance's priority.
-pub fn of_rank(cluster: &Cluster<'_>, cause: RankCause, instance: ResourceId) -> Source {
-    let id = &cluster.resource(instance).id;
+pub fn of_rank(graph: &Graph<'_, '_>, cause: RankCause, instance: ResourceId) -> Source {
+    let id = &graph.resource(instance).id;
     match cause {
         RankCause::Attribute => plain(
             "promotion",
@@ -132,8 +133,8 @@ pub fn of_rank(cluster: &Cluster<'_>, cause: RankCause, instance: ResourceId) ->
         RankCause::TargetRole => plain("target-role", format!("{id} may not be promoted")),
         RankCause::MustPromote => plain("target-role", format!("{id} has to be promoted")),
         RankCause::NoNode => plain("placement", format!("{id} has no node")),
-        RankCause::Location(l) => location(cluster, l),
-        RankCause::Colocation(c) => colocation(cluster, c, true),
+        RankCause::Location(l) => location(graph, l),
+        RankCause::Colocation(c) => colocation(graph, c, true),
         RankCause::CloneTable => plain("clone", "with the score of the whole clone on the node"),
     }
 }

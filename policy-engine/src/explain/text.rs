@@ -1,8 +1,10 @@
 //! Explanations as text.
 
 use super::remarks::BLOCKED;
-use super::{ActionStory, Because, Contribution, Decision, Explanation, Loss, NodeStory, Outcome};
-use super::{Placement, Promotion, Source, Standing, Verdict, together};
+use super::{
+    ActionStory, Because, Contribution, Decision, Explanation, Loss, NodeStory, Outcome, Placement,
+    Promotion, Source, Standing, Verdict, together,
+};
 use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
 

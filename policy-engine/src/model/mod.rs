@@ -1,15 +1,14 @@
-//! The working model: typed arenas that the stages read and fill.
+//! The words that all stages share: identities, roles, tasks, node tables, messages.
 //!
-//! `input` and `history` build it, `placement` fills tables and assignments, `actions` and `ordering`
-//! fill [`action::Actions`], `graph` turns that into the transition.
+//! Nothing here knows a stage or holds the state of a run.
 
-pub mod action;
+pub mod duration;
 pub mod ids;
 pub mod merge_sort;
+pub mod notes;
 pub mod role;
 pub mod score_line;
-pub mod sweeps;
+pub mod score_trace;
 pub mod table;
 pub mod task;
 pub mod texts;
-pub mod trace;

@@ -68,11 +68,14 @@ impl NodeTable {
         self.entries[node.index()] = Some(entry);
     }
 
-    /// Takes a node out of the table.
-    pub fn remove(&mut self, node: NodeId) {
-        if let Some(slot) = self.entries.get_mut(node.index()) {
-            *slot = None;
-        }
+    /// Adds to the score of a node; without entry it starts from `base`. Returns the score before,
+    /// if there was one, and the new one.
+    pub fn add(&mut self, node: NodeId, score: Score, base: Entry) -> (Option<Score>, Score) {
+        let before = self.get(node).copied();
+        let mut entry = before.unwrap_or(base);
+        entry.score += score;
+        self.insert(node, entry);
+        (before.map(|e| e.score), entry.score)
     }
 
     /// Empties the table.

@@ -1,8 +1,10 @@
 //! Tasks and operation keys, typed so that no string is compared on a hot path.
 
+use foldhash::HashMap;
+use std::borrow::Cow;
 use std::fmt;
 
-/// A string of this run that is no known task: index into `Actions::names`.
+/// A string of this run that is no known task: index into [`Names`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct NameId(pub u32);
 
@@ -57,7 +59,7 @@ pub enum Task {
 }
 
 impl Task {
-    /// Known names. `Other` has none here: ask the action store.
+    /// Known names. `Other` has none here: ask [`Names`].
     pub fn known_name(self) -> Option<&'static str> {
         Some(match self {
             Task::Start => "start",
@@ -125,6 +127,21 @@ impl Task {
             Task::Notify => Task::Notified,
             other => other,
         }
+    }
+
+    /// The task that undoes this one: `stop` for `start` and so on.
+    pub fn inverse(self) -> Option<Task> {
+        Some(match self {
+            Task::Start => Task::Stop,
+            Task::Stop => Task::Start,
+            Task::Promote => Task::Demote,
+            Task::Demote => Task::Promote,
+            Task::Promoted => Task::Demoted,
+            Task::Demoted => Task::Promoted,
+            Task::Running => Task::Stopped,
+            Task::Stopped => Task::Running,
+            _ => return None,
+        })
     }
 
     /// The task that a completion belongs to: `start` for `running` and so on. Other tasks stay.
@@ -221,5 +238,62 @@ impl Key {
 impl fmt::Display for NotifyPhase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
+    }
+}
+
+/// Task names and keys that are not among the known [`Task`]s.
+#[derive(Debug, Clone, Default)]
+pub struct Names {
+    names: Vec<String>,
+    index: HashMap<String, NameId>,
+}
+
+impl Names {
+    /// The id of a name, which is added if it is new.
+    pub fn intern(&mut self, name: &str) -> NameId {
+        if let Some(id) = self.index.get(name) {
+            return *id;
+        }
+        let id = NameId(self.names.len() as u32);
+        self.names.push(name.to_owned());
+        self.index.insert(name.to_owned(), id);
+        id
+    }
+
+    /// The task of that name, interning unknown ones.
+    pub fn task(&mut self, name: &str) -> Task {
+        Task::from_known_name(name).unwrap_or_else(|| Task::Other(self.intern(name)))
+    }
+
+    /// The name of a task as the graph writes it.
+    pub fn task_name(&self, task: Task) -> &str {
+        match task {
+            Task::Other(id) => &self.names[id.0 as usize],
+            known => known.known_name().unwrap_or(""),
+        }
+    }
+
+    /// Name of a task, for keeping.
+    pub fn owned_task_name(&self, task: Task) -> Cow<'static, str> {
+        match task.known_name() {
+            Some(name) => name.into(),
+            None => self.task_name(task).to_owned().into(),
+        }
+    }
+
+    /// Text of a key for a resource of this name, such as `web_monitor_10000`.
+    pub fn key_text(&self, key: Key, resource: &str) -> String {
+        match key {
+            Key::Op { task, interval_ms: 0 } => {
+                [resource, "_", self.task_name(task), "_0"].concat()
+            }
+            Key::Op { task, interval_ms } => {
+                format!("{resource}_{}_{interval_ms}", self.task_name(task))
+            }
+            Key::Notify { phase, task } => {
+                format!("{resource}_{phase}_notify_{}_0", self.task_name(task))
+            }
+            Key::Named(name) => self.names[name.0 as usize].clone(),
+        }
     }
 }

@@ -1,53 +1,58 @@
 //! Drops relations that cannot hold, after propagation.
 
-use crate::cluster::Cluster;
-use crate::graph::is_trigger;
-use crate::model::action::Order;
+use super::trigger::is_trigger;
+use crate::actions::Graph;
+use crate::actions::relations::Order;
+use crate::cluster::situation::Situation;
 use crate::model::ids::ActionId;
 use crate::model::task::Task;
 
 /// Drops orderings of a resource inside a guest node before that guest's own launcher, and
 /// orderings by capacity that would form a loop with a migration.
-pub fn drop_invalid(cluster: &mut Cluster<'_>) {
-    for then in cluster.actions.ids().rev() {
-        let launches = cluster.actions[then]
-            .resource
-            .is_some_and(|r| !cluster.resource(r).launched.is_empty());
-        let migrates = cluster.actions[then].task == Task::MigrateTo;
+pub fn drop_invalid(graph: &mut Graph<'_, '_>) {
+    for then in graph.actions.ids().rev() {
+        let launches =
+            graph.actions[then].resource.is_some_and(|r| !graph.resource(r).launched.is_empty());
+        let migrates = graph.actions[then].task == Task::MigrateTo;
         if !launches && !migrates {
             continue;
         }
-        for i in 0..cluster.actions[then].before.len() {
-            let relation = cluster.actions[then].before[i];
+        for i in 0..graph.actions[then].before.len() {
+            let relation = graph.actions[then].before[i];
             let against_guest = launches
-                && !relation.flags.has(Order::GUEST_OK)
-                && inside_guest(cluster, relation.other, then);
+                && !relation.flags.contains(Order::GUEST_OK)
+                && inside_guest(graph, relation.other, then);
             let loops = migrates
                 && relation.flags == Order::LOAD
-                && leads_back(cluster, relation.other, then);
+                && leads_back(graph, relation.other, then);
             if against_guest || loops {
-                cluster.actions[then].before[i].flags = Order::NONE;
+                graph.actions[then].before[i].flags = Order::empty();
             }
         }
     }
 }
 
-fn inside_guest(cluster: &Cluster<'_>, first: ActionId, then: ActionId) -> bool {
-    let f = &cluster.actions[first];
+fn inside_guest(graph: &Graph<'_, '_>, first: ActionId, then: ActionId) -> bool {
+    let f = &graph.actions[first];
     let (Some(_), Some(node)) = (f.resource, f.node) else {
         return false;
     };
-    let launcher = cluster.node(node).connection.and_then(|c| cluster.resource(c).launcher);
-    launcher.is_some() && launcher == cluster.actions[then].resource
+    let launcher = graph.cluster.launcher_of(node);
+    launcher.is_some() && launcher == graph.actions[then].resource
 }
 
 /// Returns true if the actions for which `from` waits include `to`, directly or through others.
-fn leads_back(cluster: &Cluster<'_>, from: ActionId, to: ActionId) -> bool {
+fn leads_back(graph: &Graph<'_, '_>, from: ActionId, to: ActionId) -> bool {
     let mut visited = std::collections::HashSet::from([from]);
     let mut stack = vec![from];
     while let Some(id) = stack.pop() {
-        for relation in &cluster.actions[id].before {
-            if !is_trigger(cluster, relation, id) {
+        for relation in &graph.actions[id].before {
+            if !is_trigger(
+                graph,
+                &graph.actions[relation.other],
+                relation.flags,
+                &graph.actions[id],
+            ) {
                 continue;
             }
             if relation.other == to {

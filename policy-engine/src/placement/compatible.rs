@@ -1,11 +1,12 @@
 //! Finds the instance of a clone or bundle that is on the node of another resource.
 
 use super::colocation::attribute;
+use super::instances_of;
 use super::preference::node_preference;
-use super::{instances_of, is_blocked};
-use crate::cluster::Cluster;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role;
+use crate::placement::Placement;
 
 /// Conditions for an instance.
 #[derive(Debug, Clone, Copy)]
@@ -17,18 +18,18 @@ pub struct Match<'a> {
 }
 
 impl Match<'_> {
-    fn accepts(self, cluster: &Cluster<'_>, instance: ResourceId, node: NodeId) -> bool {
-        if self.role != Role::Unknown && cluster.next_role_of(instance) != self.role {
+    fn accepts(self, placement: &Placement<'_, '_>, instance: ResourceId, node: NodeId) -> bool {
+        if self.role != Role::Unknown && placement.next_role_of(instance) != self.role {
             return false;
         }
-        if is_blocked(cluster, instance) {
+        if placement.cluster.is_blocked(instance) {
             return false;
         }
-        let Some(own) = cluster.assigned_node(instance) else { return false };
+        let Some(own) = placement.assigned_node(instance) else { return false };
         own == node
             || self.attribute.is_some_and(|classes| {
-                attribute::class_of(cluster, classes, Some(own), instance)
-                    == attribute::class_of(cluster, classes, Some(node), instance)
+                attribute::class_of(placement, classes, Some(own), instance)
+                    == attribute::class_of(placement, classes, Some(node), instance)
             })
     }
 }
@@ -36,15 +37,17 @@ impl Match<'_> {
 /// The instance of `m` on the node of `d`. If `d` has none yet, the instance on the best node in
 /// its table.
 pub fn compatible_instance(
-    cluster: &Cluster<'_>,
+    placement: &Placement<'_, '_>,
     d: ResourceId,
     m: ResourceId,
     wanted: Match<'_>,
 ) -> Option<ResourceId> {
-    let instances = instances_of(cluster, m);
-    let at = |node: NodeId| instances.iter().copied().find(|i| wanted.accepts(cluster, *i, node));
-    match cluster.assigned_node(d) {
+    let instances = instances_of(placement, m);
+    let at = |node: NodeId| instances.iter().copied().find(|i| wanted.accepts(placement, *i, node));
+    match placement.assigned_node(d) {
         Some(node) => at(node),
-        None => node_preference(cluster, &cluster.resource(d).table, None).into_iter().find_map(at),
+        None => node_preference(placement, &placement.loads, placement.table(d), None)
+            .into_iter()
+            .find_map(at),
     }
 }

@@ -1,35 +1,37 @@
 //! Placement of a group: its members in order.
 
 use super::{Wish, place as place_resource, report};
-use crate::cluster::Cluster;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::score_line::AssignStage;
+use crate::placement::Placement;
 
 /// Places all members. Returns the first node to which one of them was assigned, if the group is
 /// colocated.
-pub(super) fn place(cluster: &mut Cluster<'_>, r: ResourceId, wish: Wish) -> Option<NodeId> {
-    let flags = cluster.resource(r).flags;
-    if !flags.unassigned || flags.assigning {
+pub(super) fn place(
+    placement: &mut Placement<'_, '_>,
+    r: ResourceId,
+    wish: Wish,
+) -> Option<NodeId> {
+    if !placement.of(r).unassigned || placement.of(r).assigning {
         return None;
     }
-    let members = cluster.resource(r).children.clone();
+    let members = placement.children(r).to_vec();
     let Some(first) = members.first().copied() else {
-        cluster.resource_mut(r).flags.unassigned = false;
+        placement.of_mut(r).unassigned = false;
         return None;
     };
-    let current = cluster.resource(first).current_role;
-    let group = cluster.resource_mut(r);
-    group.flags.assigning = true;
-    group.current_role = current;
-    report::tree(cluster, r, AssignStage::Group);
+    let current = placement.of(first).current_role;
+    placement.of_mut(r).assigning = true;
+    placement.of_mut(r).current_role = current;
+    report::tree(placement, r, AssignStage::Group);
     let mut found = None;
     for member in members {
-        found = found.or(place_resource(cluster, member, wish));
+        found = found.or(place_resource(placement, member, wish));
     }
-    let next = cluster.resource(first).next_role;
-    let group = cluster.resource_mut(r);
-    group.next_role = next;
-    group.flags.unassigned = false;
-    group.flags.assigning = false;
-    found.filter(|_| group.as_group().is_some_and(|g| g.colocated))
+    let next = placement.of(first).next_role;
+    placement.of_mut(r).next_role = next;
+    placement.of_mut(r).unassigned = false;
+    placement.of_mut(r).assigning = false;
+    found.filter(|_| placement.resource(r).as_group().is_some_and(|g| g.colocated))
 }

@@ -1,12 +1,14 @@
 //! The order in which the instances of a clone, or the containers of a bundle, are placed.
 
 use super::colocation::influence::has_influence;
-use super::colocation::lists::{self, Direction};
+use super::colocation::lists;
 use super::colocation::merge::{self, Mode};
-use crate::cluster::Cluster;
+use crate::cluster::constraint::Direction;
 use crate::cluster::resource::Variant;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::merge_sort::merge_sort;
+use crate::placement::Placement;
 use cib_model::Score;
 use std::cmp::Ordering;
 
@@ -29,51 +31,58 @@ pub(super) struct SortKey {
 }
 
 impl SortKey {
-    pub(super) fn of(cluster: &Cluster<'_>, parent: ResourceId, instance: ResourceId) -> SortKey {
-        let r = cluster.resource(instance);
-        let at = cluster.current_node(instance);
-        let allowed = at.is_none_or(|n| r.table.get(n).is_some_and(|e| e.score >= Score::ZERO));
+    pub(super) fn of(
+        placement: &Placement<'_, '_>,
+        parent: ResourceId,
+        instance: ResourceId,
+    ) -> SortKey {
+        let r = placement.resource(instance);
+        let at = placement.current_node(instance);
+        let allowed = at.is_none_or(|n| {
+            placement.of(instance).table.get(n).is_some_and(|e| e.score >= Score::ZERO)
+        });
         let current = at.filter(|_| allowed);
-        let table = &cluster.resource(parent).table;
+        let table = placement.table(parent);
         SortKey {
             instance,
             active_nodes: r.active_on.len(),
             allowed,
             current,
-            priority: r.priority,
-            available: current.is_some_and(|n| cluster.node(n).available()),
+            priority: placement.of(instance).priority,
+            available: current.is_some_and(|n| placement.presence(n).available()),
             neighbours: current.and_then(|n| table.get(n)).map(|e| e.count),
-            failed: r.flags.failed || r.children.iter().any(|c| cluster.resource(*c).flags.failed),
-            number: number(cluster, parent, instance),
+            failed: r.flags.failed
+                || placement.children(instance).iter().any(|c| placement.resource(*c).flags.failed),
+            number: number(placement, parent, instance),
             colocation_score: None,
         }
     }
 }
 
-fn number(cluster: &Cluster<'_>, parent: ResourceId, instance: ResourceId) -> u64 {
-    match &cluster.resource(parent).variant {
+fn number(placement: &Placement<'_, '_>, parent: ResourceId, instance: ResourceId) -> u64 {
+    match &placement.resource(parent).variant {
         Variant::Bundle(b) => {
             b.replicas.iter().find(|r| r.container == instance).map_or(0, |r| u64::from(r.offset))
         }
-        _ => cluster.resource(instance).instance.map_or(0, u64::from),
+        _ => placement.resource(instance).instance.map_or(0, u64::from),
     }
 }
 
 pub(super) fn sort_instances(
-    cluster: &mut Cluster<'_>,
+    placement: &mut Placement<'_, '_>,
     parent: ResourceId,
     instances: Vec<ResourceId>,
 ) -> Vec<ResourceId> {
     let mut keys: Vec<SortKey> =
-        instances.iter().map(|i| SortKey::of(cluster, parent, *i)).collect();
+        instances.iter().map(|i| SortKey::of(placement, parent, *i)).collect();
     let mut positions: Vec<usize> = (0..instances.len()).collect();
-    merge_sort(&mut positions, &mut |a, b| compare(cluster, &mut keys, *a, *b));
+    merge_sort(&mut positions, &mut |a, b| compare(placement, &mut keys, *a, *b));
     positions.into_iter().map(|i| instances[i]).collect()
 }
 
 /// `Less` if the first is placed before the second.
 pub(super) fn compare(
-    cluster: &mut Cluster<'_>,
+    placement: &mut Placement<'_, '_>,
     keys: &mut [SortKey],
     a: usize,
     b: usize,
@@ -99,30 +108,30 @@ pub(super) fn compare(
     if decided != Ordering::Equal {
         return decided;
     }
-    let (sx, sy) = (colocation_score(cluster, keys, a), colocation_score(cluster, keys, b));
+    let (sx, sy) = (colocation_score(placement, keys, a), colocation_score(placement, keys, b));
     sy.cmp(&sx).then_with(|| keys[a].number.cmp(&keys[b].number))
 }
 
 /// The score of an instance's current node after merging the preferences of the resources colocated
 /// with it.
-fn colocation_score(cluster: &mut Cluster<'_>, keys: &mut [SortKey], i: usize) -> Score {
+fn colocation_score(placement: &mut Placement<'_, '_>, keys: &mut [SortKey], i: usize) -> Score {
     if let Some(known) = keys[i].colocation_score {
         return known;
     }
     let Some(node) = keys[i].current else { return Score::ZERO };
     let instance = keys[i].instance;
-    let mut score = cluster.node(node).score;
+    let mut score = placement.node(node).score;
     let mode =
         |positive_only| Mode { rollback: false, positive_only, direction: Direction::WithThis };
-    for c in lists::this_with(cluster, instance) {
-        let source = cluster.colocation(c).primary;
-        score = merge::into_single_node(cluster, source, instance, (node, score), c, mode(false));
+    for c in lists::this_with(placement, instance) {
+        let source = placement.colocation(c).primary;
+        score = merge::into_single_node(placement, source, instance, (node, score), c, mode(false));
     }
-    for c in lists::with_this(cluster, instance) {
-        if has_influence(cluster, c, Some(instance)) {
-            let source = cluster.colocation(c).dependent;
+    for c in lists::with_this(placement, instance) {
+        if has_influence(placement, c, Some(instance)) {
+            let source = placement.colocation(c).dependent;
             score =
-                merge::into_single_node(cluster, source, instance, (node, score), c, mode(true));
+                merge::into_single_node(placement, source, instance, (node, score), c, mode(true));
         }
     }
     keys[i].colocation_score = Some(score);

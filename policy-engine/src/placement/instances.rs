@@ -2,10 +2,12 @@
 
 use super::primitive::undo;
 use super::{Wish, place as place_resource};
-use crate::cluster::Cluster;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
+use crate::model::score_trace::Cause;
 use crate::model::table::NodeTable;
-use crate::model::trace::{Cause, Choice};
+use crate::placement::Placement;
+use crate::placement::trace::Choice;
 use cib_model::Score;
 
 /// Limits for the number of instances.
@@ -23,37 +25,44 @@ impl Limits {
 
 /// Places instances in the given order: first those that may stay on their node, then the rest.
 pub(super) fn place_all(
-    cluster: &mut Cluster<'_>,
+    placement: &mut Placement<'_, '_>,
     k: ResourceId,
     instances: &[ResourceId],
     limits: Limits,
 ) {
-    for (_, entry) in cluster.resource_mut(k).table.iter_mut() {
+    for (_, entry) in placement.of_mut(k).table.iter_mut() {
         entry.count = 0;
     }
-    let table = &cluster.resource(k).table;
-    let available = table.iter().filter(|(n, _)| cluster.node(*n).available()).count() as u32;
+    let table = placement.table(k);
+    let available = table.iter().filter(|(n, _)| placement.presence(*n).available()).count() as u32;
     let per_node = limits.total.checked_div(available).unwrap_or(1).max(1);
     let mut assigned = 0;
     for instance in instances {
         if assigned >= limits.total {
             break;
         }
-        if let Some(current) = may_stay(cluster, k, *instance, per_node)
-            && try_current(cluster, k, *instance, current, limits.total - assigned, limits.per_node)
+        if let Some(current) = may_stay(placement, k, *instance, per_node)
+            && try_current(
+                placement,
+                k,
+                *instance,
+                current,
+                limits.total - assigned,
+                limits.per_node,
+            )
         {
             assigned += 1;
         }
     }
     for instance in instances {
-        if !cluster.resource(*instance).flags.unassigned {
+        if !placement.of(*instance).unassigned {
             continue;
         }
         if assigned >= limits.total {
             let cause = Cause::InstanceLimit;
-            cluster.add_score_everywhere(*instance, Score::MINUS_INFINITY, cause);
-            note_surplus(cluster, *instance);
-        } else if place_one(cluster, k, *instance, Wish::ANYWHERE, limits.per_node).is_some() {
+            placement.ban_everywhere(*instance, cause);
+            note_surplus(placement, *instance);
+        } else if place_one(placement, k, *instance, Wish::ANYWHERE, limits.per_node).is_some() {
             assigned += 1;
         }
     }
@@ -61,47 +70,52 @@ pub(super) fn place_all(
 
 /// The current node of an instance, if it may stay there.
 fn may_stay(
-    cluster: &Cluster<'_>,
+    placement: &Placement<'_, '_>,
     k: ResourceId,
     instance: ResourceId,
     per_node: u32,
 ) -> Option<NodeId> {
-    let r = cluster.resource(instance);
-    if !r.flags.unassigned || r.active_on.is_empty() || r.flags.failed {
+    let r = placement.resource(instance);
+    if !placement.of(instance).unassigned || r.active_on.is_empty() || r.flags.failed {
         return None;
     }
-    let current = cluster.current_node(instance)?;
-    let node = cluster.node(current);
-    let crowded = cluster.resource(k).table.get(current).is_some_and(|e| e.count >= per_node);
-    (node.available() && node.score >= Score::ZERO && !crowded).then_some(current)
+    let current = placement.current_node(instance)?;
+    let node = placement.node(current);
+    let crowded = placement.of(k).table.get(current).is_some_and(|e| e.count >= per_node);
+    (placement.presence(current).available() && node.score >= Score::ZERO && !crowded)
+        .then_some(current)
 }
 
 /// Node tables of a resource and its parts.
-fn save_tables(cluster: &Cluster<'_>, r: ResourceId, out: &mut Vec<(ResourceId, NodeTable)>) {
-    out.push((r, cluster.resource(r).table.clone()));
-    for child in &cluster.resource(r).children {
-        save_tables(cluster, *child, out);
+fn save_tables(
+    placement: &Placement<'_, '_>,
+    r: ResourceId,
+    out: &mut Vec<(ResourceId, NodeTable)>,
+) {
+    out.push((r, placement.of(r).table.clone()));
+    for child in placement.children(r) {
+        save_tables(placement, *child, out);
     }
 }
 
 /// Records for explanations that there are as many instances as allowed.
-fn note_surplus(cluster: &mut Cluster<'_>, instance: ResourceId) {
-    if cluster.trace.enabled {
-        for leaf in cluster.leaves(instance) {
-            cluster.trace.chose(leaf, || Choice::TooManyInstances);
+fn note_surplus(placement: &mut Placement<'_, '_>, instance: ResourceId) {
+    if placement.trace.enabled() {
+        for leaf in placement.leaves(instance) {
+            placement.trace.chose(leaf, || Choice::TooManyInstances);
         }
     }
 }
 
 /// Records for explanations that an attempt was undone and the table restored.
-fn note_undone(cluster: &mut Cluster<'_>, r: ResourceId, saved: &NodeTable) {
-    if !cluster.trace.enabled {
+fn note_undone(placement: &mut Placement<'_, '_>, r: ResourceId, saved: &NodeTable) {
+    if !placement.trace.enabled() {
         return;
     }
     for (node, entry) in saved.iter() {
-        let before = cluster.resources[r.index()].table.get(node).map(|e| e.score);
+        let before = placement.positions[r.index()].table.get(node).map(|e| e.score);
         if before != Some(entry.score) {
-            cluster.trace.note(r, node, before, entry.score, Cause::Undone);
+            placement.trace.scores.note(r, node, before, entry.score, Cause::Undone);
         }
     }
 }
@@ -109,42 +123,42 @@ fn note_undone(cluster: &mut Cluster<'_>, r: ResourceId, saved: &NodeTable) {
 /// Tries to keep an instance on its current node. Each node that it prefers is reserved for one of
 /// the other instances. If that takes all instances that are left, this one cannot stay.
 fn try_current(
-    cluster: &mut Cluster<'_>,
+    placement: &mut Placement<'_, '_>,
     k: ResourceId,
     instance: ResourceId,
     current: NodeId,
     available: u32,
     per_node: u32,
 ) -> bool {
-    let entry = cluster.resource(instance).table.get(current);
-    if entry.is_none_or(|e| e.score < Score::ZERO) || !cluster.node(current).available() {
+    let entry = placement.of(instance).table.get(current);
+    if entry.is_none_or(|e| e.score < Score::ZERO) || !placement.presence(current).available() {
         return false;
     }
     let mut saved = Vec::new();
-    save_tables(cluster, instance, &mut saved);
-    let counters = cluster.resource(k).table.clone();
+    save_tables(placement, instance, &mut saved);
+    let counters = placement.of(k).table.clone();
     let wish = Wish { preferred: Some(current), last: false };
     let mut stays = false;
     let mut reserved = 0;
     while reserved < available {
-        let chosen = place_one(cluster, k, instance, wish, per_node);
+        let chosen = place_one(placement, k, instance, wish, per_node);
         if chosen == Some(current) {
             stays = true;
             break;
         }
         for (r, table) in &saved {
-            note_undone(cluster, *r, table);
-            cluster.resource_mut(*r).table.clone_from(table);
+            note_undone(placement, *r, table);
+            placement.of_mut(*r).table.clone_from(table);
         }
         if chosen.is_none() {
-            cluster.resource_mut(instance).flags.unassigned = true;
+            placement.of_mut(instance).unassigned = true;
             break;
         }
         reserved += 1;
-        undo(cluster, instance);
+        undo(placement, instance);
     }
-    cluster.resource_mut(k).table = counters;
-    if stays && let Some(entry) = cluster.resource_mut(k).table.get_mut(current) {
+    placement.of_mut(k).table = counters;
+    if stays && let Some(entry) = placement.of_mut(k).table.get_mut(current) {
         entry.count += 1;
     }
     stays
@@ -152,47 +166,52 @@ fn try_current(
 
 /// Places one instance on a node where the clone or bundle is allowed and has room.
 fn place_one(
-    cluster: &mut Cluster<'_>,
+    placement: &mut Placement<'_, '_>,
     k: ResourceId,
     instance: ResourceId,
     wish: Wish,
     per_node: u32,
 ) -> Option<NodeId> {
-    if cluster.resource(instance).flags.assigning {
+    if placement.of(instance).assigning {
         return None;
     }
-    ban_closed_nodes(cluster, k, instance, per_node);
-    let chosen = place_resource(cluster, instance, wish);
+    ban_closed_nodes(placement, k, instance, per_node);
+    let chosen = place_resource(placement, instance, wish);
     if let Some(node) = chosen
-        && let Some(entry) = cluster.resource_mut(k).table.get_mut(node)
+        && let Some(entry) = placement.of_mut(k).table.get_mut(node)
     {
         entry.count += 1;
     }
     chosen
 }
 
-fn ban_closed_nodes(cluster: &mut Cluster<'_>, k: ResourceId, instance: ResourceId, per_node: u32) {
-    let removed = cluster.resource(instance).flags.removed;
-    let gate = &cluster.resource(k).table;
-    let closed: Vec<NodeId> = cluster
-        .resource(instance)
+fn ban_closed_nodes(
+    placement: &mut Placement<'_, '_>,
+    k: ResourceId,
+    instance: ResourceId,
+    per_node: u32,
+) {
+    let removed = placement.resource(instance).flags.removed;
+    let gate = placement.table(k);
+    let closed: Vec<NodeId> = placement
+        .of(instance)
         .table
         .iter()
         .map(|(n, _)| n)
         .filter(|n| {
             let open = gate.get(*n).is_some_and(|e| e.score >= Score::ZERO && e.count < per_node);
-            removed || !open || !cluster.node(*n).available()
+            removed || !open || !placement.presence(*n).available()
         })
         .collect();
     let mut parts = vec![instance];
-    parts.extend(&cluster.resource(instance).children);
+    parts.extend(placement.children(instance));
     for r in parts {
         for node in &closed {
-            let Some(entry) = cluster.resources[r.index()].table.get_mut(*node) else { continue };
+            let Some(entry) = placement.positions[r.index()].table.get_mut(*node) else { continue };
             let before = entry.score;
             entry.score = Score::MINUS_INFINITY;
             let cause = Cause::InstanceLimit;
-            cluster.trace.note(r, *node, Some(before), Score::MINUS_INFINITY, cause);
+            placement.trace.scores.note(r, *node, Some(before), Score::MINUS_INFINITY, cause);
         }
     }
 }

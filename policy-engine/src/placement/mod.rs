@@ -1,4 +1,8 @@
-//! Placement: chooses the node of each resource, and the role of each promotable instance.
+//! Second stage: who runs where, and in which role.
+//!
+//! - In: `&`[`Cluster`].
+//! - Out: a [`Placement`], with the scores that explain it.
+//! - Not here: nothing is known of actions. Only this module can change a placement.
 //!
 //! [`assign`] places all resources. Each kind has its own procedure ([`primitive`], [`group`],
 //! [`clone`], [`bundle`]); instances of clones and containers of bundles share [`instances`].
@@ -6,12 +10,13 @@
 
 mod bundle;
 mod clone;
-pub mod colocation;
+mod colocation;
 mod compatible;
 mod group;
 mod hash_order;
 mod instance_order;
 mod instances;
+mod position;
 mod preference;
 mod primitive;
 mod promotion;
@@ -19,21 +24,67 @@ mod promotion_score;
 mod remote;
 mod report;
 mod sequence;
+pub mod trace;
 mod utilization;
 
 #[cfg(test)]
 mod examples;
 
-pub use colocation::attribute::AttributeClasses;
+pub use colocation::with_this;
 pub use preference::node_preference;
-pub use primitive::unassign;
-pub use sequence::assign;
+pub use utilization::Load;
 
 use crate::cluster::Cluster;
+use crate::cluster::constraint::Colocation;
+use crate::cluster::node::Presence;
 use crate::cluster::resource::Variant;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
+use crate::model::notes::Notes;
+use crate::model::score_line::ScoreLine;
 use crate::model::table::NodeTable;
 use cib_model::Score;
+use colocation::attribute::AttributeClasses;
+use position::Position;
+use trace::Trace;
+
+/// The node and the role of each resource. Later stages read it as a [`Situation`].
+#[derive(Debug)]
+pub struct Placement<'c, 'd> {
+    pub cluster: &'c Cluster<'d>,
+    /// Top-level resources in the order in which they are placed.
+    order: Vec<ResourceId>,
+    /// By [`ResourceId`].
+    positions: Vec<Position<'c>>,
+    /// By [`NodeId`]. A Pacemaker Remote node comes and goes with its connection.
+    presence: Vec<Presence>,
+    /// By [`NodeId`].
+    pub loads: Vec<Load<'d>>,
+    /// Colocations that follow from where something was placed; their ids continue the cluster's.
+    colocations: Vec<Colocation<'d>>,
+    attribute_classes: AttributeClasses,
+    pub score_lines: Vec<ScoreLine>,
+    pub trace: Trace,
+    pub notes: Notes,
+}
+
+/// Places all resources of a cluster that was read [for planning](Cluster::for_planning).
+pub fn assign<'c, 'd>(cluster: &'c Cluster<'d>) -> Placement<'c, 'd> {
+    let mut placement = Placement {
+        cluster,
+        order: cluster.order.clone(),
+        positions: cluster.resources.iter().map(Position::open).collect(),
+        presence: (0..cluster.nodes.len()).map(|node| cluster.presence(node.into())).collect(),
+        loads: Load::none(&cluster.nodes),
+        colocations: Vec::new(),
+        attribute_classes: AttributeClasses::default(),
+        score_lines: Vec::new(),
+        trace: Trace { scores: cluster.trace.clone(), ..Trace::default() },
+        notes: Notes::default(),
+    };
+    sequence::place_all(&mut placement);
+    placement
+}
 
 /// How one resource is to be placed.
 #[derive(Debug, Clone, Copy)]
@@ -60,40 +111,38 @@ fn with_stack<T>(level: impl FnOnce() -> T) -> T {
 }
 
 /// Places a resource, with what has to be placed before it. Its node, if it has a single one.
-pub(crate) fn place(cluster: &mut Cluster<'_>, r: ResourceId, wish: Wish) -> Option<NodeId> {
-    with_stack(|| place_by_variant(cluster, r, wish))
+fn place(placement: &mut Placement<'_, '_>, r: ResourceId, wish: Wish) -> Option<NodeId> {
+    with_stack(|| place_by_variant(placement, r, wish))
 }
 
-fn place_by_variant(cluster: &mut Cluster<'_>, r: ResourceId, wish: Wish) -> Option<NodeId> {
-    match cluster.resource(r).variant {
-        Variant::Primitive => primitive::place(cluster, r, wish),
-        Variant::Group(_) => group::place(cluster, r, wish),
+fn place_by_variant(
+    placement: &mut Placement<'_, '_>,
+    r: ResourceId,
+    wish: Wish,
+) -> Option<NodeId> {
+    match placement.resource(r).variant {
+        Variant::Primitive => primitive::place(placement, r, wish),
+        Variant::Group(_) => group::place(placement, r, wish),
         Variant::Clone(_) => {
-            clone::place(cluster, r, wish);
+            clone::place(placement, r, wish);
             None
         }
         Variant::Bundle(_) => {
-            bundle::place(cluster, r, wish);
+            bundle::place(placement, r, wish);
             None
         }
     }
 }
 
 /// Some entry is available and has a score that is not negative.
-pub(crate) fn any_available(cluster: &Cluster<'_>, table: &NodeTable) -> bool {
-    table.iter().any(|(n, e)| e.score >= Score::ZERO && cluster.node(n).available())
-}
-
-/// Is a part of the resource, or itself, blocked?
-pub(crate) fn is_blocked(cluster: &Cluster<'_>, r: ResourceId) -> bool {
-    let resource = cluster.resource(r);
-    resource.flags.blocked || resource.children.iter().any(|c| is_blocked(cluster, *c))
+fn any_available(placement: &Placement<'_, '_>, table: &NodeTable) -> bool {
+    table.iter().any(|(n, e)| e.score >= Score::ZERO && placement.presence(n).available())
 }
 
 /// The instances of a clone, or the containers of a bundle, in list order.
-pub(crate) fn instances_of(cluster: &Cluster<'_>, r: ResourceId) -> Vec<ResourceId> {
-    match &cluster.resource(r).variant {
+fn instances_of(placement: &Placement<'_, '_>, r: ResourceId) -> Vec<ResourceId> {
+    match &placement.resource(r).variant {
         Variant::Bundle(b) => b.replicas.iter().map(|r| r.container).collect(),
-        _ => cluster.resource(r).children.clone(),
+        _ => placement.children(r).to_vec(),
     }
 }

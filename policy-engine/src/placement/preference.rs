@@ -3,57 +3,62 @@
 
 use super::hash_order::hash_order;
 use super::utilization;
-use crate::cluster::Cluster;
-use crate::cluster::node::Node;
+use crate::cluster::node::Presence;
 use crate::cluster::options::PlacementStrategy;
+use crate::cluster::situation::Situation;
 use crate::model::ids::NodeId;
 use crate::model::merge_sort::merge_sort;
 use crate::model::table::NodeTable;
+use crate::placement::utilization::Load;
 use cib_model::Score;
 use std::cmp::Ordering;
 
 /// The nodes of a table, best first. `current` is the node on which the resource is active.
-pub fn node_preference(
-    cluster: &Cluster<'_>,
+pub fn node_preference<'d>(
+    at: &impl Situation<'d>,
+    loads: &[Load<'_>],
     table: &NodeTable,
     current: Option<NodeId>,
 ) -> Vec<NodeId> {
-    if cluster.options.placement_strategy == PlacementStrategy::Balanced {
-        return by_capacity(cluster, table, current);
+    if at.cluster().options.placement_strategy == PlacementStrategy::Balanced {
+        return by_capacity(at, loads, table, current);
     }
-    let mut ranked: Vec<_> = ranks(cluster, table, current).collect();
+    let mut ranked: Vec<_> = ranks(at, loads, table, current).collect();
     ranked.sort_by_key(|(rank, _)| *rank);
     ranked.into_iter().map(|(_, node)| node).collect()
 }
 
 /// The first of [`node_preference`], without sorting the others.
-pub fn preferred_node(
-    cluster: &Cluster<'_>,
+pub fn preferred_node<'d>(
+    at: &impl Situation<'d>,
+    loads: &[Load<'_>],
     table: &NodeTable,
     current: Option<NodeId>,
 ) -> Option<NodeId> {
-    if cluster.options.placement_strategy == PlacementStrategy::Balanced {
-        return by_capacity(cluster, table, current).first().copied();
+    if at.cluster().options.placement_strategy == PlacementStrategy::Balanced {
+        return by_capacity(at, loads, table, current).first().copied();
     }
-    ranks(cluster, table, current).min_by_key(|(rank, _)| *rank).map(|(_, node)| node)
+    ranks(at, loads, table, current).min_by_key(|(rank, _)| *rank).map(|(_, node)| node)
 }
 
 /// Sort key of a node, lowest first. The first number has the distance to the highest score and the
 /// load, the second whether it is another node than the current one and the rank of its name.
 type Rank = (u64, u64);
 
-fn ranks(
-    cluster: &Cluster<'_>,
+fn ranks<'d>(
+    at: &impl Situation<'d>,
+    loads: &[Load<'_>],
     table: &NodeTable,
     current: Option<NodeId>,
 ) -> impl Iterator<Item = (Rank, NodeId)> {
-    let by_load = cluster.options.placement_strategy != PlacementStrategy::Minimal;
+    let by_load = at.cluster().options.placement_strategy != PlacementStrategy::Minimal;
     let current = current.filter(|_| by_load);
-    let entries = table.by_id().zip(&cluster.nodes).enumerate();
+    let entries = table.by_id().zip(loads).enumerate();
     entries.filter_map(move |(i, (entry, n))| {
-        let (score, node) = (score_there(n, entry?.score), NodeId::from(i));
+        let node = NodeId::from(i);
+        let score = score_there(at.presence(node), entry?.score);
         let lacks = (Score::INFINITY.value() - score.value()) as u64;
-        let load = if by_load { n.assigned_count } else { 0 };
+        let load = if by_load { n.count } else { 0 };
         let elsewhere = current.is_some_and(|current| current != node);
         Some((
             (lacks << 32 | u64::from(load), u64::from(elsewhere) << 32 | u64::from(n.name_rank)),
@@ -63,35 +68,40 @@ fn ranks(
 }
 
 /// The score that counts: −INFINITY for a node that is not available.
-fn score_there(node: &Node<'_>, score: Score) -> Score {
+fn score_there(node: Presence, score: Score) -> Score {
     if node.available() { score } else { Score::MINUS_INFINITY }
 }
 
 /// As [`node_preference`], with free capacity before load. This comparison is not transitive, so
 /// the result depends on the initial order and on the sort algorithm.
-fn by_capacity(cluster: &Cluster<'_>, table: &NodeTable, current: Option<NodeId>) -> Vec<NodeId> {
-    let mut keyed: Vec<(NodeId, Score)> = iteration_order(cluster, table)
+fn by_capacity<'d>(
+    at: &impl Situation<'d>,
+    loads: &[Load<'_>],
+    table: &NodeTable,
+    current: Option<NodeId>,
+) -> Vec<NodeId> {
+    let mut keyed: Vec<(NodeId, Score)> = iteration_order(at, table)
         .into_iter()
         .rev()
         .map(|n| {
             let score = table.get(n).map_or(Score::MINUS_INFINITY, |e| e.score);
-            (n, score_there(cluster.node(n), score))
+            (n, score_there(at.presence(n), score))
         })
         .collect();
-    merge_sort(&mut keyed, &mut |x, y| compare(cluster, *x, *y, current));
+    merge_sort(&mut keyed, &mut |x, y| compare(loads, *x, *y, current));
     keyed.into_iter().map(|(n, _)| n).collect()
 }
 
 /// The nodes of a table in the order in which Pacemaker walks it.
-pub(super) fn iteration_order(cluster: &Cluster<'_>, table: &NodeTable) -> Vec<NodeId> {
+pub(super) fn iteration_order<'d>(at: &impl Situation<'d>, table: &NodeTable) -> Vec<NodeId> {
     let nodes: Vec<NodeId> =
-        cluster.node_order.iter().copied().filter(|n| table.contains(*n)).collect();
-    let ids: Vec<&str> = nodes.iter().map(|n| &*cluster.node(*n).id).collect();
+        at.cluster().node_order.iter().copied().filter(|n| table.contains(*n)).collect();
+    let ids: Vec<&str> = nodes.iter().map(|n| &*at.node(*n).id).collect();
     hash_order(&ids).into_iter().map(|i| nodes[i]).collect()
 }
 
 fn compare(
-    cluster: &Cluster<'_>,
+    loads: &[Load<'_>],
     (x, x_score): (NodeId, Score),
     (y, y_score): (NodeId, Score),
     current: Option<NodeId>,
@@ -99,9 +109,9 @@ fn compare(
     if x_score != y_score {
         return y_score.cmp(&x_score);
     }
-    let (nx, ny) = (cluster.node(x), cluster.node(y));
+    let (nx, ny) = (&loads[x.index()], &loads[y.index()]);
     utilization::compare_capacity(nx, ny)
-        .then_with(|| nx.assigned_count.cmp(&ny.assigned_count))
+        .then_with(|| nx.count.cmp(&ny.count))
         .then_with(|| (current != Some(x)).cmp(&(current != Some(y))))
         .then_with(|| nx.name_rank.cmp(&ny.name_rank))
 }

@@ -4,182 +4,194 @@ use super::colocation::{apply, influence, lists, merge};
 use super::preference::{node_preference, preferred_node};
 use super::remote::update_remote_node;
 use super::{Wish, place as place_resource, report, utilization};
-use crate::cluster::Cluster;
-use crate::cluster::node::Assignment;
+use crate::cluster::constraint::Direction;
 use crate::cluster::options::{NoQuorumPolicy, PlacementStrategy};
+use crate::cluster::situation::Situation;
 use crate::model::ids::{ColocationId, NodeId, ResourceId};
 use crate::model::role::Role;
-use crate::model::trace::{Candidate, Cause, Choice};
+use crate::model::score_trace::Cause;
+use crate::placement::Placement;
+use crate::placement::position::Assignment;
+use crate::placement::trace::{Candidate, Choice};
 use cib_model::Score;
 
 /// Places a primitive. Its parent is placed first, and so are the resources to which it is
 /// colocated.
-pub(super) fn place(cluster: &mut Cluster<'_>, r: ResourceId, wish: Wish) -> Option<NodeId> {
-    if let Some(parent) = cluster.resource(r).parent
-        && !cluster.resource(parent).flags.assigning
+pub(super) fn place(
+    placement: &mut Placement<'_, '_>,
+    r: ResourceId,
+    wish: Wish,
+) -> Option<NodeId> {
+    if let Some(parent) = placement.resource(r).parent
+        && !placement.of(parent).assigning
     {
-        place_resource(cluster, parent, wish);
+        place_resource(placement, parent, wish);
     }
-    if !cluster.resource(r).flags.unassigned {
-        return cluster.resource(r).assigned.map(|a| a.node);
+    if !placement.of(r).unassigned {
+        return placement.assigned(r);
     }
-    if cluster.resource(r).flags.assigning {
+    if placement.of(r).assigning {
         return None;
     }
-    cluster.resource_mut(r).flags.assigning = true;
-    apply_colocations(cluster, r);
-    settle_next_role(cluster, r);
-    report::table(cluster, r, crate::model::score_line::AssignStage::Primitive);
-    settle_node(cluster, r, wish);
-    cluster.resource_mut(r).flags.assigning = false;
-    if cluster.resource(r).flags.remote_connection {
-        update_remote_node(cluster, r);
+    placement.of_mut(r).assigning = true;
+    apply_colocations(placement, r);
+    settle_next_role(placement, r);
+    report::table(placement, r, crate::model::score_line::AssignStage::Primitive);
+    settle_node(placement, r, wish);
+    placement.of_mut(r).assigning = false;
+    if placement.resource(r).flags.remote_connection {
+        update_remote_node(placement, r);
     }
-    cluster.resource(r).assigned.map(|a| a.node)
+    placement.assigned(r)
 }
 
-fn apply_colocations(cluster: &mut Cluster<'_>, r: ResourceId) {
-    let this_with = lists::this_with(cluster, r);
-    let with_this = lists::with_this(cluster, r);
+fn apply_colocations(placement: &mut Placement<'_, '_>, r: ResourceId) {
+    let this_with = lists::this_with(placement, r);
+    let with_this = lists::with_this(placement, r);
     for mandatory in [true, false] {
-        let due = |cluster: &Cluster<'_>, c: &ColocationId| {
-            cluster.colocation(*c).is_mandatory() == mandatory
+        let due = |placement: &Placement<'_, '_>, c: &ColocationId| {
+            placement.colocation(*c).is_mandatory() == mandatory
         };
         for c in &this_with {
-            if due(cluster, c) {
-                apply::follow_primary(cluster, r, *c);
+            if due(placement, c) {
+                apply::follow_primary(placement, r, *c);
             }
         }
         for c in &with_this {
-            if due(cluster, c) {
-                consider_dependent(cluster, r, *c);
+            if due(placement, c) {
+                consider_dependent(placement, r, *c);
             }
         }
     }
 }
 
 /// Adds the preferences of a dependent to the primary's own table.
-pub(super) fn consider_dependent(cluster: &mut Cluster<'_>, primary: ResourceId, c: ColocationId) {
-    if !influence::has_influence(cluster, c, None) {
+pub(super) fn consider_dependent(
+    placement: &mut Placement<'_, '_>,
+    primary: ResourceId,
+    c: ColocationId,
+) {
+    if !influence::has_influence(placement, c, None) {
         return;
     }
-    let colocation = cluster.colocation(c);
+    let colocation = placement.colocation(c);
     let dependent = colocation.dependent;
     let mode = merge::Mode {
         rollback: true,
-        positive_only: cluster.resource(primary).is_clone(),
-        direction: lists::Direction::WithThis,
+        positive_only: placement.resource(primary).is_clone(),
+        direction: Direction::WithThis,
     };
     let factor = merge::factor(colocation.score);
-    merge::into_own_table(cluster, dependent, primary, c, factor, mode);
+    merge::into_own_table(placement, dependent, primary, c, factor, mode);
 }
 
-fn settle_next_role(cluster: &mut Cluster<'_>, r: ResourceId) {
-    let resource = cluster.resource(r);
-    let frozen = !cluster.quorate
-        && cluster.options.no_quorum_policy == NoQuorumPolicy::Freeze
-        && resource.next_role > resource.current_role;
-    if resource.next_role == Role::Stopped {
-        cluster.add_score_everywhere(r, Score::MINUS_INFINITY, Cause::TargetRole);
+fn settle_next_role(placement: &mut Placement<'_, '_>, r: ResourceId) {
+    let frozen = !placement.cluster.quorate
+        && placement.cluster.options.no_quorum_policy == NoQuorumPolicy::Freeze
+        && placement.of(r).next_role > placement.of(r).current_role;
+    if placement.of(r).next_role == Role::Stopped {
+        placement.ban_everywhere(r, Cause::TargetRole);
     } else if frozen {
-        let current = resource.current_role;
-        cluster.resource_mut(r).next_role = current;
+        let current = placement.of(r).current_role;
+        placement.of_mut(r).next_role = current;
     }
 }
 
-fn settle_node(cluster: &mut Cluster<'_>, r: ResourceId, wish: Wish) {
-    if cluster.options.fencing_enabled && !cluster.fence_device_exists {
-        cluster.resource_mut(r).flags.managed = false;
+fn settle_node(placement: &mut Placement<'_, '_>, r: ResourceId, wish: Wish) {
+    if placement.cluster.options.fencing_enabled && !placement.cluster.fence_device_exists {
+        placement.of_mut(r).managed = false;
     }
-    if !cluster.resource(r).flags.managed {
-        let current = cluster.resource(r).current_role;
-        cluster.resource_mut(r).next_role = current;
-        let assignment = cluster
+    if !placement.of(r).managed {
+        let current = placement.of(r).current_role;
+        placement.of_mut(r).next_role = current;
+        let assignment = placement
             .current_node(r)
-            .map(|node| Assignment { node, score: cluster.node(node).score });
-        cluster.trace.chose(r, || Choice::Unmanaged(assignment.map(|a| a.node)));
-        commit(cluster, r, assignment, wish.last);
-    } else if cluster.options.stop_all_resources {
-        cluster.trace.chose(r, || Choice::StopAll);
-        commit(cluster, r, None, wish.last);
-    } else if cluster.resource(r).flags.unassigned {
-        let assignment = choose(cluster, r, wish);
-        commit(cluster, r, assignment, wish.last);
+            .map(|node| Assignment { node, score: placement.node(node).score });
+        placement.trace.chose(r, || Choice::Unmanaged(assignment.map(|a| a.node)));
+        commit(placement, r, assignment, wish.last);
+    } else if placement.cluster.options.stop_all_resources {
+        placement.trace.chose(r, || Choice::StopAll);
+        commit(placement, r, None, wish.last);
+    } else if placement.of(r).unassigned {
+        let assignment = choose(placement, r, wish);
+        commit(placement, r, assignment, wish.last);
     }
 }
 
 /// Chooses the node: the preferred one if it is as good as the best, else the best, or the current
 /// one if that has the same score.
-fn choose(cluster: &mut Cluster<'_>, r: ResourceId, wish: Wish) -> Option<Assignment> {
-    let most_capable = utilization::ban_incapable(cluster, r);
+fn choose(placement: &mut Placement<'_, '_>, r: ResourceId, wish: Wish) -> Option<Assignment> {
+    let most_capable = utilization::ban_incapable(placement, r);
     let preferred = wish.preferred.or(most_capable);
-    let resource = cluster.resource(r);
-    let current = cluster.current_node(r);
-    let Some(best) = preferred_node(cluster, &resource.table, current) else {
-        note_choice(cluster, r, current, preferred, None);
+    let current = placement.current_node(r);
+    let Some(best) = preferred_node(placement, &placement.loads, placement.table(r), current)
+    else {
+        note_choice(placement, r, current, preferred, None);
         return None;
     };
-    let score = |n: NodeId| resource.table.get(n).map_or(Score::MINUS_INFINITY, |e| e.score);
-    let usable = |n: NodeId| cluster.node(n).available() && score(n) >= Score::ZERO;
-    let wanted =
-        preferred.filter(|p| resource.table.contains(*p) && score(*p) >= score(best) && usable(*p));
-    let chosen = wanted.unwrap_or_else(|| stay_or_take(cluster, r, best, current));
-    let accepted = score(chosen) >= Score::ZERO && (usable(chosen) || cluster.is_guest(chosen));
+    let score = |n: NodeId| placement.of(r).table.get(n).map_or(Score::MINUS_INFINITY, |e| e.score);
+    let usable = |n: NodeId| placement.presence(n).available() && score(n) >= Score::ZERO;
+    let wanted = preferred
+        .filter(|p| placement.of(r).table.contains(*p) && score(*p) >= score(best) && usable(*p));
+    let chosen = wanted.unwrap_or_else(|| stay_or_take(placement, r, best, current));
+    let accepted =
+        score(chosen) >= Score::ZERO && (usable(chosen) || placement.cluster.is_guest(chosen));
     let assignment = accepted.then(|| Assignment { node: chosen, score: score(chosen) });
-    note_choice(cluster, r, current, preferred, assignment.map(|a| a.node));
+    note_choice(placement, r, current, preferred, assignment.map(|a| a.node));
     assignment
 }
 
 /// Records the candidates for explanations.
 fn note_choice(
-    cluster: &mut Cluster<'_>,
+    placement: &mut Placement<'_, '_>,
     r: ResourceId,
     current: Option<NodeId>,
     preferred: Option<NodeId>,
     chosen: Option<NodeId>,
 ) {
-    if !cluster.trace.enabled {
+    if !placement.trace.enabled() {
         return;
     }
-    let nodes = node_preference(cluster, &cluster.resource(r).table, current);
-    let balanced = cluster.options.placement_strategy == PlacementStrategy::Balanced;
+    let nodes = node_preference(placement, &placement.loads, placement.table(r), current);
+    let balanced = placement.cluster.options.placement_strategy == PlacementStrategy::Balanced;
     let rank = |n: NodeId| {
-        let more =
-            |m: &&NodeId| utilization::compare_capacity(cluster.node(**m), cluster.node(n)).is_lt();
+        let more = |m: &&NodeId| {
+            utilization::compare_capacity(placement.load(**m), placement.load(n)).is_lt()
+        };
         if balanced { nodes.iter().filter(more).count() as u32 } else { 0 }
     };
-    let table = &cluster.resource(r).table;
+    let table = placement.table(r);
     let candidates = nodes
         .iter()
         .map(|n| Candidate {
             node: *n,
             score: table.get(*n).map_or(Score::MINUS_INFINITY, |e| e.score),
-            load: cluster.node(*n).assigned_count,
+            load: placement.load(*n).count,
             capacity: rank(*n),
         })
         .collect();
-    cluster.trace.chose(r, || Choice::ByScore { candidates, preferred, chosen });
+    placement.trace.chose(r, || Choice::ByScore { candidates, preferred, chosen });
 }
 
 /// The best node, or the current one if it has the same score.
 fn stay_or_take(
-    cluster: &Cluster<'_>,
+    placement: &Placement<'_, '_>,
     r: ResourceId,
     best: NodeId,
     current: Option<NodeId>,
 ) -> NodeId {
-    let resource = cluster.resource(r);
-    let score = |n: NodeId| resource.table.get(n).map_or(Score::MINUS_INFINITY, |e| e.score);
+    let resource = placement.resource(r);
+    let score = |n: NodeId| placement.of(r).table.get(n).map_or(Score::MINUS_INFINITY, |e| e.score);
     let of_unique_clone = resource
         .parent
-        .map(|p| cluster.resource(p))
+        .map(|p| placement.resource(p))
         .is_some_and(|p| p.is_clone() && p.flags.unique);
-    if of_unique_clone || score(best) <= Score::ZERO || !cluster.node(best).available() {
+    if of_unique_clone || score(best) <= Score::ZERO || !placement.presence(best).available() {
         return best;
     }
     let stays = |n: &NodeId| {
-        let node = cluster.node(*n);
-        node.available() && node.score >= Score::ZERO
+        let node = placement.node(*n);
+        placement.presence(*n).available() && node.score >= Score::ZERO
     };
     current.filter(stays).filter(|n| score(*n) == score(best)).unwrap_or(best)
 }
@@ -187,49 +199,40 @@ fn stay_or_take(
 /// Assigns the primitive to a node, or to none. `last`: if it gets no node it stays stopped;
 /// otherwise this was only an attempt.
 pub(super) fn commit(
-    cluster: &mut Cluster<'_>,
+    placement: &mut Placement<'_, '_>,
     r: ResourceId,
     assignment: Option<Assignment>,
     last: bool,
 ) {
-    release(cluster, r);
-    let resource = cluster.resource_mut(r);
-    resource.flags.unassigned = false;
-    resource.assigned = assignment;
+    release(placement, r);
+    placement.of_mut(r).unassigned = false;
+    placement.of_mut(r).assigned = assignment;
     match assignment {
         Some(Assignment { node, .. }) => {
-            cluster.node_mut(node).assigned_count += 1;
-            utilization::consume(cluster, r, node);
-            report::utilization(cluster, r, node);
+            placement.loads[node.index()].add(placement.cluster.resource(r));
+            report::utilization(placement, r, node);
         }
-        None if last => cluster.assignment_effects(r),
+        None if last => {
+            let position = placement.of_mut(r);
+            (position.next_role, position.left_out) = (Role::Stopped, true);
+        }
         None => {}
     }
 }
 
 /// Subtracts the resource from the load of its node and returns the capacity that it uses.
-fn release(cluster: &mut Cluster<'_>, r: ResourceId) {
-    if let Some(Assignment { node, .. }) = cluster.resource_mut(r).assigned.take() {
-        let n = cluster.node_mut(node);
-        n.assigned_count = n.assigned_count.saturating_sub(1);
-        utilization::give_back(cluster, r, node);
+fn release(placement: &mut Placement<'_, '_>, r: ResourceId) {
+    if let Some(Assignment { node, .. }) = placement.of_mut(r).assigned.take() {
+        placement.loads[node.index()] = placement.load(node).without(placement.resource(r));
     }
 }
 
 /// Undoes an attempt to place a resource and its parts.
-pub(super) fn undo(cluster: &mut Cluster<'_>, r: ResourceId) {
-    for i in 0..cluster.resource(r).children.len() {
-        let child = cluster.resource(r).children[i];
-        undo(cluster, child);
+pub(super) fn undo(placement: &mut Placement<'_, '_>, r: ResourceId) {
+    for i in 0..placement.children(r).len() {
+        let child = placement.children(r)[i];
+        undo(placement, child);
     }
-    release(cluster, r);
-    cluster.resource_mut(r).flags.unassigned = true;
-}
-
-/// Removes a resource and its parts from their nodes for good.
-pub fn unassign(cluster: &mut Cluster<'_>, r: ResourceId) {
-    for leaf in cluster.leaves(r) {
-        cluster.trace.chose(leaf, || Choice::Given);
-        commit(cluster, leaf, None, true);
-    }
+    release(placement, r);
+    placement.of_mut(r).unassigned = true;
 }

@@ -1,9 +1,9 @@
 //! Promotion scores, which agents set as node attributes.
 
-use crate::cluster::Cluster;
-use crate::cluster::input::HostKind;
+use crate::cluster::situation::{HostKind, Situation};
 use crate::model::ids::{NodeId, ResourceId};
-use crate::model::trace::Cause;
+use crate::model::score_trace::Cause;
+use crate::placement::Placement;
 use cib_model::Score;
 use cib_model::scalar::HealthScores;
 
@@ -11,30 +11,34 @@ use cib_model::scalar::HealthScores;
 pub(super) type PromotionScore = Option<i32>;
 
 /// Adds the scores to the tables and priorities of all instances. This happens once for each clone.
-pub(super) fn add_to_tables(cluster: &mut Cluster<'_>, c: ResourceId) {
-    match cluster.resource_mut(c).as_clone_mut() {
-        Some(v) if !v.promotion_scores_added => v.promotion_scores_added = true,
-        _ => return,
+pub(super) fn add_to_tables(placement: &mut Placement<'_, '_>, c: ResourceId) {
+    if std::mem::replace(&mut placement.of_mut(c).promotion_scores_added, true) {
+        return;
     }
-    for instance in cluster.resource(c).children.clone() {
-        let nodes: Vec<NodeId> = cluster
-            .resource(instance)
+    for instance in placement.children(c).to_vec() {
+        let nodes: Vec<NodeId> = placement
+            .of(instance)
             .table
             .iter()
             .map(|(n, _)| n)
-            .filter(|n| cluster.node(*n).available())
+            .filter(|n| placement.presence(*n).available())
             .collect();
         for node in nodes {
-            let score = Score::from(of_instance(cluster, c, instance, node).unwrap_or(0));
+            let score = Score::from(of_instance(placement, c, instance, node).unwrap_or(0));
             if score <= Score::ZERO {
                 continue;
             }
-            let resource = &mut cluster.resources[instance.index()];
-            resource.priority = resource.priority.max(score);
-            if let Some(entry) = resource.table.get_mut(node) {
+            placement.of_mut(instance).priority = placement.priority(instance).max(score);
+            if let Some(entry) = placement.positions[instance.index()].table.get_mut(node) {
                 let before = entry.score;
                 entry.score = before + score;
-                cluster.trace.note(instance, node, Some(before), entry.score, Cause::Promotion);
+                placement.trace.scores.note(
+                    instance,
+                    node,
+                    Some(before),
+                    entry.score,
+                    Cause::Promotion,
+                );
             }
         }
     }
@@ -42,43 +46,43 @@ pub(super) fn add_to_tables(cluster: &mut Cluster<'_>, c: ResourceId) {
 
 /// The promotion score of an instance on a node. For a cloned group, the sum over its members.
 pub(super) fn of_instance(
-    cluster: &Cluster<'_>,
+    placement: &Placement<'_, '_>,
     c: ResourceId,
     instance: ResourceId,
     node: NodeId,
 ) -> PromotionScore {
-    let members = &cluster.resource(instance).children;
+    let members = placement.children(instance);
     if members.is_empty() {
-        return of_primitive(cluster, c, instance, node);
+        return of_primitive(placement, c, instance, node);
     }
     members
         .iter()
-        .filter_map(|m| of_instance(cluster, c, *m, node))
+        .filter_map(|m| of_instance(placement, c, *m, node))
         .reduce(|a, b| a.saturating_add(b))
 }
 
 fn of_primitive(
-    cluster: &Cluster<'_>,
+    placement: &Placement<'_, '_>,
     c: ResourceId,
     r: ResourceId,
     node: NodeId,
 ) -> PromotionScore {
-    let resource = cluster.resource(r);
-    let allowed = resource.table.get(node).is_some_and(|e| e.score >= Score::ZERO);
-    if !allowed || !applies(cluster, c, r, node) {
+    let resource = placement.resource(r);
+    let allowed = placement.of(r).table.get(node).is_some_and(|e| e.score >= Score::ZERO);
+    if !allowed || !applies(placement, c, r, node) {
         return None;
     }
-    let assigned = !resource.flags.unassigned;
+    let assigned = !placement.of(r).unassigned;
     let host = if assigned { HostKind::Assigned } else { HostKind::Current };
     let lookup = |name: &str| {
         let attribute = format!("master-{name}");
-        cluster.node_attribute(node, &attribute, Some((r, host)))
+        placement.node_attribute(node, &attribute, Some((r, host)))
     };
     let text = lookup(resource.history_name()).or_else(|| {
         let plain = !resource.flags.unique && *resource.base_id != *resource.history_name();
         plain.then(|| lookup(&resource.base_id)).flatten()
     })?;
-    let options = &cluster.options;
+    let options = &placement.cluster.options;
     let health = HealthScores {
         red: options.health_red,
         yellow: options.health_yellow,
@@ -88,11 +92,11 @@ fn of_primitive(
 }
 
 /// Returns true if the score set on a node belongs to this instance and not to another one.
-fn applies(cluster: &Cluster<'_>, c: ResourceId, r: ResourceId, node: NodeId) -> bool {
-    let resource = cluster.resource(r);
-    if !cluster.resource(c).flags.unique {
+fn applies(placement: &Placement<'_, '_>, c: ResourceId, r: ResourceId, node: NodeId) -> bool {
+    let resource = placement.resource(r);
+    if !placement.resource(c).flags.unique {
         let base = &*resource.base_id;
-        let (active, probed) = twins(cluster, c, base, node);
+        let (active, probed) = twins(placement, c, base, node);
         match active {
             Some(active) if active == r => return true,
             None if probed => return true,
@@ -108,12 +112,12 @@ fn applies(cluster: &Cluster<'_>, c: ResourceId, r: ResourceId, node: NodeId) ->
 /// Looks through all instances for primitives with this id: the one that is active on the node, and
 /// whether any has been probed there.
 fn twins(
-    cluster: &Cluster<'_>,
+    placement: &Placement<'_, '_>,
     r: ResourceId,
     base: &str,
     node: NodeId,
 ) -> (Option<ResourceId>, bool) {
-    let resource = cluster.resource(r);
+    let resource = placement.resource(r);
     if resource.is_primitive() {
         if resource.base_id != base {
             return (None, false);
@@ -122,8 +126,8 @@ fn twins(
         return (active, resource.known_on.contains(node));
     }
     let mut out = (None, false);
-    for child in &resource.children {
-        let (active, probed) = twins(cluster, *child, base, node);
+    for child in placement.children(r) {
+        let (active, probed) = twins(placement, *child, base, node);
         out = (out.0.or(active), out.1 || probed);
     }
     out

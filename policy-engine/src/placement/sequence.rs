@@ -3,48 +3,56 @@
 use super::colocation::merge;
 use super::preference::node_preference;
 use super::{Wish, place, report};
-use crate::cluster::Cluster;
 use crate::cluster::options::PlacementStrategy;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::merge_sort::merge_sort;
+use crate::model::role::Role;
 use crate::model::table::NodeTable;
+use crate::placement::Placement;
 use cib_model::Score;
 use std::cmp::Ordering;
 
 /// Places all resources, those first that connect Pacemaker Remote nodes.
-pub fn assign(cluster: &mut Cluster<'_>) {
-    for resource in &mut cluster.resources {
-        resource.flags.unassigned = true;
-        resource.flags.assigning = false;
+pub(super) fn place_all(placement: &mut Placement<'_, '_>) {
+    if placement.cluster.options.placement_strategy != PlacementStrategy::Default {
+        sort_resources(placement);
     }
-    rank_names(cluster);
-    if cluster.options.placement_strategy != PlacementStrategy::Default {
-        sort_resources(cluster);
-    }
-    report::capacities(cluster, "Original");
-    let order = cluster.order.clone();
-    let connections = cluster.nodes.iter().any(|n| n.is_pacemaker_remote());
+    report::capacities(placement, "Original");
+    let order = placement.order.clone();
+    let connections = placement.cluster.nodes.iter().any(|n| n.is_pacemaker_remote());
     let is_connection =
-        |c: &Cluster<'_>, r: ResourceId| connections && c.resource(r).flags.remote_connection;
+        |c: &Placement<'_, '_>, r: ResourceId| connections && c.resource(r).flags.remote_connection;
     for r in &order {
-        if is_connection(cluster, *r) {
-            let preferred = cluster.resource(*r).partial_migration_target;
-            place(cluster, *r, Wish { preferred, last: true });
+        if is_connection(placement, *r) {
+            let preferred = placement.resource(*r).partial_migration.map(|m| m.target);
+            place(placement, *r, Wish { preferred, last: true });
         }
     }
     for r in &order {
-        if !is_connection(cluster, *r) {
-            place(cluster, *r, Wish::ANYWHERE);
+        if !is_connection(placement, *r) {
+            place(placement, *r, Wish::ANYWHERE);
         }
     }
-    report::capacities(cluster, "Remaining");
+    report::capacities(placement, "Remaining");
+    conclude(placement);
 }
 
-fn rank_names(cluster: &mut Cluster<'_>) {
-    let mut names: Vec<String> = cluster.nodes.iter().map(|n| n.name.to_string()).collect();
-    names.sort_unstable();
-    for node in &mut cluster.nodes {
-        node.name_rank = names.partition_point(|name| **name < *node.name) as u32;
+/// Gives each primitive a next role, and the instances of promotable clones, whose priorities have
+/// served to rank them, that of their clone.
+fn conclude(placement: &mut Placement<'_, '_>) {
+    for (i, resource) in placement.cluster.resources.iter().enumerate() {
+        let position = &mut placement.positions[i];
+        if resource.is_primitive() && position.next_role == Role::Unknown {
+            position.next_role =
+                if position.assigned.is_some() { Role::Started } else { Role::Stopped };
+        }
+        if resource.is_clone() && resource.flags.promotable {
+            let priority = position.priority;
+            for instance in &resource.children {
+                placement.of_mut(*instance).priority = priority;
+            }
+        }
     }
 }
 
@@ -55,11 +63,11 @@ struct SortKey {
 }
 
 impl SortKey {
-    fn of(cluster: &mut Cluster<'_>, r: ResourceId) -> SortKey {
-        let table = merge::extended_table(cluster, r);
-        let current = cluster.current_node(r);
+    fn of(placement: &mut Placement<'_, '_>, r: ResourceId) -> SortKey {
+        let table = merge::extended_table(placement, r);
+        let current = placement.current_node(r);
         let at_current = current.map_or(Score::MINUS_INFINITY, |n| score_at(&table, n));
-        SortKey { priority: cluster.resource(r).priority, at_current, table }
+        SortKey { priority: placement.of(r).priority, at_current, table }
     }
 }
 
@@ -67,14 +75,14 @@ fn score_at(table: &NodeTable, node: NodeId) -> Score {
     table.get(node).map_or(Score::MINUS_INFINITY, |e| e.score)
 }
 
-fn sort_resources(cluster: &mut Cluster<'_>) {
+fn sort_resources(placement: &mut Placement<'_, '_>) {
     let mut base = NodeTable::default();
-    for node in &cluster.node_order {
-        base.insert(*node, cluster.base_entry(*node));
+    for node in &placement.cluster.node_order {
+        base.insert(*node, placement.cluster.base_entry(*node));
     }
-    let nodes = node_preference(cluster, &base, None);
-    let order = cluster.order.clone();
-    let keys: Vec<SortKey> = order.iter().map(|r| SortKey::of(cluster, *r)).collect();
+    let nodes = node_preference(placement, &placement.loads, &base, None);
+    let order = placement.order.clone();
+    let keys: Vec<SortKey> = order.iter().map(|r| SortKey::of(placement, *r)).collect();
     let mut positions: Vec<usize> = (0..order.len()).collect();
     merge_sort(&mut positions, &mut |a, b| {
         let (a, b) = (&keys[*a], &keys[*b]);
@@ -83,5 +91,5 @@ fn sort_resources(cluster: &mut Cluster<'_>) {
             nodes.iter().map(by_node).find(|o| *o != Ordering::Equal).unwrap_or(Ordering::Equal)
         })
     });
-    cluster.order = positions.into_iter().map(|i| order[i]).collect();
+    placement.order = positions.into_iter().map(|i| order[i]).collect();
 }

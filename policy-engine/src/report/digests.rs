@@ -2,8 +2,10 @@
 
 use crate::cluster::history::digest::shown;
 use crate::cluster::history::entry::Entry;
+use crate::cluster::situation::Situation;
 use crate::cluster::{Cluster, Switches};
 use crate::model::ids::{NodeId, ResourceId};
+use crate::model::notes::Notes;
 use cib_model::{DateTime, Document, Element};
 
 /// A digest with the parameters it covers.
@@ -41,7 +43,7 @@ pub fn digests(
     changed: &[(String, String)],
 ) -> Option<OperationDigests> {
     let generated = crate::cluster::input::generate(document);
-    let mut cluster = crate::schedule::unpack(document, &generated, now, Switches::default());
+    let cluster = Cluster::read(document, &generated, now, Switches::default());
     let r = primitive(&cluster, resource)?;
     let on = cluster.find_node(None, Some(node))?;
     let entry = last_entry(document, &cluster, r, on);
@@ -53,7 +55,15 @@ pub fn digests(
         !name.starts_with("CRM_meta_") || interval_ms > 0 && name == "CRM_meta_timeout"
     };
     let changed: Vec<_> = changed.iter().filter(|(name, _)| counts(name)).cloned().collect();
-    let shown = shown(&mut cluster, r, on, (task, interval_ms), entry.as_ref(), &changed);
+    let shown = shown(
+        &cluster,
+        r,
+        on,
+        (task, interval_ms),
+        entry.as_ref(),
+        &changed,
+        &mut Notes::default(),
+    );
     let digest = |(hash, parameters)| Digest { hash, parameters };
     Some(OperationDigests {
         task: task.to_owned(),

@@ -1,9 +1,10 @@
 //! Reports: status listings, the transition summary, score lines.
 //!
-//! Everything here is a function of an unpacked (and for the summary, scheduled) cluster and of display
-//! options; the callers choose where it goes.
+//! Everything here reads the cluster (and for the summary, the settled graph) by shared reference and
+//! changes nothing; the callers choose where it goes.
 
 pub mod digests;
+pub(crate) mod modification;
 pub mod monitor;
 pub mod relations;
 pub mod scores;
@@ -11,6 +12,7 @@ pub mod selection;
 pub mod settings;
 pub mod snapshot;
 pub mod status;
+pub(crate) mod step;
 pub mod summary;
 pub mod tables;
 pub mod text;

@@ -23,7 +23,9 @@ use super::status::{self, Display};
 use super::text::Entry;
 use crate::cluster::node::NodeKind;
 use crate::cluster::options::NoQuorumPolicy;
-use crate::cluster::{Cluster, Message, Switches};
+use crate::cluster::situation::Situation;
+use crate::cluster::{Cluster, Switches};
+use crate::model::notes::Message;
 use crate::model::role::Role;
 use cib_model::{DateTime, Document, Score};
 use serde::Serialize;
@@ -247,15 +249,15 @@ pub fn monitor_some(
     filter: Filter<'_>,
 ) -> Monitored {
     let generated = crate::cluster::input::generate(document);
-    let mut cluster = crate::schedule::unpack(document, &generated, now, Switches::default());
-    crate::cluster::input::constraints(&mut cluster);
+    let cluster = Cluster::read(document, &generated, now, Switches::default()).with_constraints();
     let facts = facts(&cluster);
     let selection = Selection::of(&cluster, filter);
-    selection.narrow(&mut cluster);
+    let excerpt = selection.narrow(&cluster);
+    let cluster = cluster.limited_to(excerpt);
     let snapshot = Snapshot::of(&cluster, display.pending);
-    let sections = status::selected(&mut cluster, display, &selection);
-    let (details, lines) = (Details::of(&mut cluster, &selection), lines(&cluster, display));
-    Monitored { facts, sections, snapshot, details, lines, messages: cluster.messages }
+    let sections = status::selected(&cluster, display, &selection);
+    let (details, lines) = (Details::of(&cluster, &selection), lines(&cluster, display));
+    Monitored { facts, sections, snapshot, details, lines, messages: cluster.notes.messages }
 }
 
 fn lines(cluster: &Cluster<'_>, display: &Display) -> Vec<PrimitiveLine> {
@@ -312,7 +314,7 @@ fn facts(cluster: &Cluster<'_>) -> Facts {
 
 impl Details {
     /// Of an unpacked cluster, as far as it is selected.
-    pub(crate) fn of(cluster: &mut Cluster<'_>, selection: &Selection) -> Details {
+    pub(crate) fn of(cluster: &Cluster<'_>, selection: &Selection) -> Details {
         let histories = status::recorded_operations(cluster, selection);
         let node_attributes = node_attributes(cluster);
         Details {
@@ -336,7 +338,7 @@ impl Details {
     }
 }
 
-fn node_attributes(cluster: &mut Cluster<'_>) -> Vec<(String, Vec<NodeAttribute>)> {
+fn node_attributes(cluster: &Cluster<'_>) -> Vec<(String, Vec<NodeAttribute>)> {
     let mut out = Vec::new();
     for id in cluster.node_order.clone() {
         let n = cluster.node(id);

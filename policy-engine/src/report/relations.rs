@@ -1,14 +1,12 @@
 //! The constraints that concern a resource, and those of the resources that it is placed with.
 
-use std::collections::BTreeSet;
-
-use cib_model::{DateTime, Document, Score};
-
 use super::selection;
+use crate::cluster::constraint::Direction;
 use crate::cluster::{Cluster, Switches};
 use crate::model::ids::{ColocationId, ResourceId};
 use crate::model::role::Role;
-use crate::placement::colocation::lists::Direction;
+use cib_model::{DateTime, Document, Score};
+use std::collections::BTreeSet;
 
 /// A preference for or against a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -67,8 +65,7 @@ pub fn relations(
     all: bool,
 ) -> Option<Relations> {
     let generated = crate::cluster::input::generate(document);
-    let mut cluster = crate::schedule::unpack(document, &generated, now, Switches::default());
-    crate::cluster::input::constraints(&mut cluster);
+    let cluster = Cluster::read(document, &generated, now, Switches::default()).with_constraints();
     let found = selection::named(&cluster, resource)?;
     let start = if exactly { found } else { cluster.top(found) };
     let tell = |direction| {

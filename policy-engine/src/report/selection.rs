@@ -1,8 +1,10 @@
 //! Limits a status listing to some nodes or resources.
 
 use super::status::{bundle_parts, is_masked_probe};
+use crate::cluster::Cluster;
+use crate::cluster::excerpt::{Excerpt, Filtered};
 use crate::cluster::resource::Variant;
-use crate::cluster::{Cluster, Filtered};
+use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use std::collections::BTreeSet;
 
@@ -53,21 +55,24 @@ impl Selection {
         self.has_resource(if several { top } else { r })
     }
 
-    /// Removes all that is not selected from what listings show. The cluster cannot be used for
-    /// planning afterwards.
-    pub fn narrow(&self, cluster: &mut Cluster<'_>) {
+    /// What listings show of the cluster.
+    pub fn narrow<'d>(&self, cluster: &Cluster<'d>) -> Excerpt<'d> {
         let fails = |r: ResourceId| self.resources.is_none() || self.named.contains(&r);
         // Masked probes stay: they say why a resource is stopped, and are not listed as failures.
-        cluster
+        let failed = cluster
             .failed_operations
-            .retain(|f| is_masked_probe(f.element) || self.has_node(f.node) && fails(f.resource));
-        cluster.locations.retain(|location| self.has_resource(location.resource));
+            .iter()
+            .filter(|f| is_masked_probe(f.element) || self.has_node(f.node) && fails(f.resource));
+        let locations = cluster.locations.iter().filter(|l| self.has_resource(l.resource));
         let mut unlisted = BTreeSet::new();
-        let order = std::mem::take(&mut cluster.order);
-        cluster.order =
-            order.into_iter().filter(|r| self.lists(cluster, *r, &mut unlisted)).collect();
-        cluster.filtered = Filtered { unlisted, named: self.named.clone() };
-        cluster.keep_nodes(|node| self.has_node(node));
+        let resources = cluster.order.iter().filter(|r| self.lists(cluster, **r, &mut unlisted));
+        Excerpt {
+            nodes: cluster.node_order.iter().copied().filter(|node| self.has_node(*node)).collect(),
+            resources: resources.copied().collect(),
+            filtered: Filtered { unlisted, named: self.named.clone() },
+            failed_operations: failed.copied().collect(),
+            locations: locations.cloned().collect(),
+        }
     }
 
     /// Whether a resource, or a part of it, is listed; notes what is not.

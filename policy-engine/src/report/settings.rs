@@ -1,10 +1,10 @@
 //! Settings of a resource as they are in effect, wherever they are configured: in the resource, its template,
 //! what it is in, or the defaults.
 
-use cib_model::{DateTime, Document};
-
 use super::selection;
-use crate::cluster::Switches;
+use crate::cluster::{Cluster, Switches};
+use crate::model::notes::Notes;
+use cib_model::{DateTime, Document};
 
 /// What a setting is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,10 +26,12 @@ pub fn setting(
     name: &str,
 ) -> Option<String> {
     let generated = crate::cluster::input::generate(document);
-    let mut cluster = crate::schedule::unpack(document, &generated, now, Switches::default());
+    let cluster = Cluster::read(document, &generated, now, Switches::default());
     let r = selection::named(&cluster, resource)?;
     match purpose {
-        Purpose::Agent => cluster.parameters(r, None).get(name).map(str::to_owned),
+        Purpose::Agent => {
+            cluster.parameters(r, None, &mut Notes::default()).get(name).map(str::to_owned)
+        }
         Purpose::Cluster => cluster.resource(r).meta(name).map(str::to_owned),
         Purpose::Placement => {
             let all = &cluster.resource(r).utilization;

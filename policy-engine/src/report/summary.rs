@@ -1,8 +1,9 @@
 //! The transition summary: what changes for each node and resource.
 
 use super::text::Entry;
-use crate::cluster::Cluster;
+use crate::actions::Graph;
 use crate::cluster::resource::Variant;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::{Key, Task};
@@ -51,11 +52,11 @@ pub struct Summary {
 }
 
 impl Summary {
-    /// Summarises a scheduled cluster.
-    pub fn of(cluster: &Cluster<'_>) -> Summary {
-        let mut summary = Summary { nodes: node_lines(cluster), resources: Vec::new() };
-        for top in &cluster.order {
-            walk(cluster, *top, &mut summary.resources);
+    /// Summarises a settled graph.
+    pub fn of(graph: &Graph<'_, '_>) -> Summary {
+        let mut summary = Summary { nodes: node_lines(graph), resources: Vec::new() };
+        for top in graph.order() {
+            walk(graph, *top, &mut summary.resources);
         }
         summary
     }
@@ -160,12 +161,11 @@ impl ResourceLine {
     }
 }
 
-fn node_lines(cluster: &Cluster<'_>) -> Vec<NodeLine> {
+fn node_lines(graph: &Graph<'_, '_>) -> Vec<NodeLine> {
     let mut out = Vec::new();
-    for id in cluster.actions.ids().rev() {
-        let a = &cluster.actions[id];
-        let (None, false, Some(node), Some(reason)) =
-            (a.resource, a.flags.optional, a.node, &a.reason)
+    for id in graph.actions.ids().rev() {
+        let a = &graph.actions[id];
+        let (None, false, Some(node), Some(reason)) = (a.resource, a.optional(), a.node, &a.reason)
         else {
             continue;
         };
@@ -174,31 +174,30 @@ fn node_lines(cluster: &Cluster<'_>) -> Vec<NodeLine> {
             Task::DoShutdown => "Shutdown".to_owned(),
             _ => continue,
         };
-        let mut name = cluster.node(node).name.to_string();
-        if cluster.is_guest(node)
-            && let Some(l) =
-                cluster.node(node).connection.and_then(|c| cluster.resource(c).launcher)
+        let mut name = graph.node(node).name.to_string();
+        if graph.cluster.is_guest(node)
+            && let Some(l) = graph.cluster.launcher_of(node)
         {
-            name.push_str(&format!(" (resource: {})", cluster.resource(l).id));
+            name.push_str(&format!(" (resource: {})", graph.resource(l).id));
         }
         out.push(NodeLine { task, node: name, reason: reason.to_string() });
     }
     out
 }
 
-fn walk(cluster: &Cluster<'_>, r: ResourceId, out: &mut Vec<ResourceLine>) {
-    match &cluster.resource(r).variant {
-        Variant::Primitive => primitive(cluster, r, out),
+fn walk(graph: &Graph<'_, '_>, r: ResourceId, out: &mut Vec<ResourceLine>) {
+    match &graph.resource(r).variant {
+        Variant::Primitive => primitive(graph, r, out),
         Variant::Bundle(bundle) => {
             for p in &bundle.replicas {
                 for part in [p.ip, Some(p.container), p.connection, p.child].into_iter().flatten() {
-                    walk(cluster, part, out);
+                    walk(graph, part, out);
                 }
             }
         }
         _ => {
-            for child in &cluster.resource(r).children {
-                walk(cluster, *child, out);
+            for child in graph.children(r) {
+                walk(graph, *child, out);
             }
         }
     }
@@ -214,21 +213,21 @@ struct Candidates {
 
 impl Candidates {
     fn find(
-        cluster: &Cluster<'_>,
+        graph: &Graph<'_, '_>,
         r: ResourceId,
         current: Option<NodeId>,
         next: Option<NodeId>,
     ) -> Candidates {
         let find = |task: Task, node: Option<NodeId>| {
-            cluster.actions.besides_probes(r).iter().copied().find(|id| {
-                let a = &cluster.actions[*id];
+            graph.actions.besides_probes(r).iter().copied().find(|id| {
+                let a = &graph.actions[*id];
                 a.key == Key::op(task) && (node.is_none() || a.node.is_none() || a.node == node)
             })
         };
         let start = find(Task::Start, next);
-        let runnable = start.is_some_and(|s| cluster.actions[s].flags.runnable);
+        let runnable = start.is_some_and(|s| graph.actions[s].runnable());
         let mut stop = find(Task::Stop, if runnable { current } else { None });
-        if stop.is_none() && cluster.resource(r).flags.stop_unexpected {
+        if stop.is_none() && graph.stops_unexpected(r) {
             stop = find(Task::Stop, None);
         }
         Candidates {
@@ -241,7 +240,7 @@ impl Candidates {
 }
 
 struct Teller<'c, 'd> {
-    cluster: &'c Cluster<'d>,
+    graph: &'c Graph<'c, 'd>,
     resource: ResourceId,
     role: Role,
     next_role: Role,
@@ -256,7 +255,7 @@ impl Teller<'_, '_> {
         action: Option<ActionId>,
         source: Option<ActionId>,
     ) -> ResourceLine {
-        let c = self.cluster;
+        let c = self.graph;
         let name = |n: NodeId| c.node(n).name.to_string();
         let reason = source.or(action).and_then(|a| c.actions[a].reason.as_deref());
         ResourceLine {
@@ -267,35 +266,35 @@ impl Teller<'_, '_> {
             role: self.role.name(),
             next_role: self.next_role.name(),
             reason: reason.map(str::to_owned),
-            blocked: action.is_some_and(|a| !c.actions[a].flags.runnable),
+            blocked: action.is_some_and(|a| !c.actions[a].runnable()),
             need_role: self.role > Role::Started || self.next_role == Role::Promoted,
         }
     }
 
     /// The action whose reason is shown: the stop if it has a reason, else the start.
     fn stop_reason(&self, stop: Option<ActionId>, start: Option<ActionId>) -> Option<ActionId> {
-        stop.filter(|s| self.cluster.actions[*s].reason.is_some()).or(start)
+        stop.filter(|s| self.graph.actions[*s].reason.is_some()).or(start)
     }
 }
 
-fn primitive(cluster: &Cluster<'_>, r: ResourceId, out: &mut Vec<ResourceLine>) {
-    let res = cluster.resource(r);
-    let current = cluster.current_node(r);
-    let next = res.assigned.map(|a| a.node);
+fn primitive(graph: &Graph<'_, '_>, r: ResourceId, out: &mut Vec<ResourceLine>) {
+    let res = graph.resource(r);
+    let current = graph.current_node(r);
+    let next = graph.assigned(r);
     if (current.is_none() && res.flags.removed)
-        || !res.flags.managed
+        || !graph.is_managed(r)
         || (current.is_none() && next.is_none())
     {
         return;
     }
-    let role = if res.current_role == Role::Stopped && !res.active_on.is_empty() {
+    let role = if graph.current_role(r) == Role::Stopped && !res.active_on.is_empty() {
         Role::Started
     } else {
-        res.current_role
+        graph.current_role(r)
     };
-    let teller = Teller { cluster, resource: r, role, next_role: res.next_role };
-    let found = Candidates::find(cluster, r, current, next);
-    if role == res.next_role {
+    let teller = Teller { graph, resource: r, role, next_role: graph.next_role(r) };
+    let found = Candidates::find(graph, r, current, next);
+    if role == graph.next_role(r) {
         out.extend(staying(&teller, &found, current, next));
     } else {
         changing(&teller, &found, current, next, out);
@@ -308,8 +307,7 @@ fn staying(
     current: Option<NodeId>,
     next: Option<NodeId>,
 ) -> Option<ResourceLine> {
-    let c = t.cluster;
-    let res = c.resource(t.resource);
+    let c = t.graph;
     next?;
     let moving = current.is_some() && current != next;
     let required = |a: Option<ActionId>| a.is_some_and(|a| c.actions[a].required());
@@ -317,10 +315,10 @@ fn staying(
         let a = &c.actions[*id];
         a.key == Key::op(Task::MigrateFrom) && (a.node.is_none() || a.node == next)
     });
-    if current.is_some() && migrate_from.is_some_and(|m| c.actions[m].flags.runnable) {
+    if current.is_some() && migrate_from.is_some_and(|m| c.actions[m].runnable()) {
         return Some(t.line("Migrate", current, next, found.start, None));
     }
-    if res.flags.reload {
+    if c.is_reloading(t.resource) {
         return Some(t.line("Reload", current, next, found.start, None));
     }
     if !required(found.start) {
@@ -330,12 +328,12 @@ fn staying(
         }
         return None;
     }
-    let start_runnable = found.start.is_some_and(|s| c.actions[s].flags.runnable);
+    let start_runnable = found.start.is_some_and(|s| c.actions[s].runnable());
     if !start_runnable {
         let source = t.stop_reason(found.stop, found.start);
         return Some(t.line("Stop", current, None, found.stop, source));
     }
-    let verb = match (moving, res.flags.failed) {
+    let verb = match (moving, c.has_failed(t.resource)) {
         (_, true) => "Recover",
         (true, false) => "Move",
         (false, false) => return Some(t.line("Restart", current, next, found.start, None)),
@@ -351,10 +349,10 @@ fn changing(
     next: Option<NodeId>,
     out: &mut Vec<ResourceLine>,
 ) {
-    let c = t.cluster;
+    let c = t.graph;
     let res = c.resource(t.resource);
     let moving = current.is_some() && next.is_some() && current != next;
-    let start_blocked = found.start.is_some_and(|s| !c.actions[s].flags.runnable);
+    let start_blocked = found.start.is_some_and(|s| !c.actions[s].runnable());
     if found.stop.is_some() && (t.next_role == Role::Stopped || start_blocked) {
         for node in &res.active_on {
             let stop = c.actions.besides_probes(t.resource).iter().copied().find(|id| {
@@ -367,11 +365,11 @@ fn changing(
         return;
     }
     let stop_required = found.stop.is_some_and(|s| c.actions[s].required());
-    let line = if found.stop.is_some() && res.flags.failed && res.flags.stop_if_failed {
+    let line = if found.stop.is_some() && c.has_failed(t.resource) && c.must_stop(t.resource) {
         t.line("Recover", current, next, found.stop, found.start)
     } else if moving {
         t.line("Move", current, next, found.stop, None)
-    } else if res.flags.reload {
+    } else if c.is_reloading(t.resource) {
         t.line("Reload", current, next, found.start, None)
     } else if stop_required {
         t.line("Restart", current, next, found.start, None)

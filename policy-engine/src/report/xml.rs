@@ -1,9 +1,10 @@
 //! Status and simulation in Pacemaker's XML format.
 
+use super::modification::Modification;
 use super::snapshot::{NodeStatus, PrimitiveStatus, ResourceFacts, ResourceStatus, Snapshot};
+use super::step::Step;
 use super::summary::Summary;
 use crate::model::score_line::ScoreLine;
-use crate::simulate::{Modification, Step};
 use cib_model::{Document, ElementId};
 
 /// Adds an element with attributes and returns it.
@@ -292,7 +293,7 @@ fn add_step(out: &mut Document, list: ElementId, step: &Step) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::simulate::{NodeChange, TicketChange};
+    use crate::report::modification::{NodeChange, TicketChange};
 
     #[test]
     fn modifications_are_elements_of_their_own_kind() {

@@ -1,8 +1,8 @@
 //! Executes a transition on the simulated cluster's CIB.
 
-use super::step::Step;
 use super::working::{Agent, Recorded, Working};
 use crate::cluster::Cluster;
+use crate::report::step::Step;
 use crate::transition::executor::{Driver, Outcome, Progress, TransitionExecutor};
 use crate::transition::{ActionKind, GraphAction, Transition};
 

@@ -1,23 +1,10 @@
 //! Events that happen to the cluster before it is scheduled.
 
-use super::modification::{Modification, NodeChange};
 use super::opspec::OperationSpec;
-use super::step::Step;
 use super::working::{Agent, Recorded, Working, WorkingError};
 use crate::cluster::Cluster;
-
-/// A change of a ticket's state.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
-pub enum TicketChange {
-    /// Granted to this site.
-    Grant,
-    /// Withdrawn from this site.
-    Revoke,
-    /// Put in standby.
-    Standby,
-    /// Taken out of standby.
-    Activate,
-}
+use crate::report::modification::{Modification, NodeChange, TicketChange};
+use crate::report::step::Step;
 
 /// Events to inject. The lists are applied in the order of the fields, each in its own order.
 #[derive(Debug, Clone, Default)]

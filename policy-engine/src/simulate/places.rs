@@ -1,6 +1,7 @@
 //! What runs where.
 
 use crate::cluster::Cluster;
+use crate::cluster::situation::Situation;
 use crate::model::ids::NodeId;
 use crate::model::role::Role;
 use serde::Serialize;

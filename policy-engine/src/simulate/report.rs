@@ -2,21 +2,22 @@
 
 use super::execute::{self, Executed};
 use super::inject::{self, Injections};
-use super::modification::Modification;
-use super::step::Step;
 use super::working::{Working, WorkingError};
+use crate::actions::Graph;
 use crate::cluster::{Cluster, Switches};
 use crate::model::score_line::ScoreLine;
+use crate::report::modification::Modification;
 use crate::report::monitor::Details;
 use crate::report::scores;
 use crate::report::selection::Selection;
 use crate::report::snapshot::Snapshot;
 use crate::report::status::{self, Display};
+use crate::report::step::Step;
 use crate::report::summary::Summary;
 use crate::report::text::{Entry, Style, render};
-use crate::schedule::{settle, unpack};
 use crate::transition::Transition;
 use crate::transition::executor::Progress;
+use crate::{actions, ordering, placement, transition};
 use cib_model::{DateTime, Document};
 use std::sync::Arc;
 
@@ -81,12 +82,6 @@ impl Request {
     /// Does anything need the transition itself? Scores and the summary do not.
     fn wants_transition(&self) -> bool {
         self.transition || self.simulate || self.dot || self.data
-    }
-
-    /// Can the cluster be scheduled after it was listed, without reading it again? Events change
-    /// it, and so do listings with attributes or fail counts.
-    fn leaves_cluster_as_read(&self) -> bool {
-        !self.injections.any() && !self.show_attributes && !self.show_failcounts
     }
 }
 
@@ -229,7 +224,7 @@ fn stages(
         return Ok(true);
     }
     let (document, generated);
-    let mut cluster = match seen.filter(|_| request.leaves_cluster_as_read()) {
+    let cluster = match seen.filter(|_| !request.injections.any()) {
         Some(cluster) => cluster,
         None => {
             document = working.snapshot();
@@ -237,22 +232,8 @@ fn stages(
             read(&document, &generated, request)
         }
     };
-    settle(&mut cluster);
-    let transition = request.wants_transition().then(|| crate::graph::build(&mut cluster, 1));
-    list_scores(&cluster, request, out);
-    if !out.quiet || request.data {
-        let told = Summary::of(&cluster);
-        out.section("Transition Summary", told.items());
-        data.summary = request.data.then_some(told);
-    }
-    if request.data {
-        data.scores = cluster.score_lines.clone();
-        data.transition.clone_from(&transition);
-    }
-    if request.dot {
-        artifacts.dot =
-            Some(crate::graph::dot(&mut cluster, request.all_actions, request.dot_numbers));
-    }
+    let cluster = cluster.for_planning();
+    let transition = schedule(&cluster, request, out, artifacts, data);
     let mut completed = true;
     artifacts.transition = match transition {
         Some(transition) if request.simulate => {
@@ -266,6 +247,34 @@ fn stages(
     Ok(completed)
 }
 
+/// Plans, and writes scores and summary. Returns the transition if anything needs it.
+fn schedule(
+    cluster: &Cluster<'_>,
+    request: &Request,
+    out: &mut Output,
+    artifacts: &mut Artifacts,
+    data: &mut RunData,
+) -> Option<Transition> {
+    let placement = placement::assign(cluster);
+    let settled = ordering::settle(actions::create(&placement));
+    list_scores(settled.graph(), request, out);
+    if !out.quiet || request.data {
+        let told = Summary::of(settled.graph());
+        out.section("Transition Summary", told.items());
+        data.summary = request.data.then_some(told);
+    }
+    let selected = request.wants_transition().then(|| settled.select())?;
+    let (transition, _) = transition::build(&selected, 1);
+    if request.dot {
+        artifacts.dot = Some(transition::dot(&selected, request.all_actions, request.dot_numbers));
+    }
+    if request.data {
+        data.scores = placement.score_lines;
+        data.transition = Some(transition.clone());
+    }
+    Some(transition)
+}
+
 /// Reads the cluster and lists its status; none if no option needs it.
 fn look<'d>(
     document: &'d Document,
@@ -277,10 +286,10 @@ fn look<'d>(
     if !request.shows_status() && request.injections.operations.is_empty() {
         return None;
     }
-    let mut cluster = read(document, generated, request);
-    list_status(&mut cluster, request, out, "Current cluster status", true);
+    let cluster = read(document, generated, request);
+    list_status(&cluster, request, out, "Current cluster status", true);
     data.cluster_status = request.data.then(|| Snapshot::of(&cluster, true));
-    data.cluster_details = details(&mut cluster, request);
+    data.cluster_details = details(&cluster, request);
     Some(cluster)
 }
 
@@ -335,15 +344,15 @@ fn tell_executed(
         let document = working.document();
         effective_date(request, document, out);
         let generated = crate::cluster::input::generate(document);
-        let mut cluster = read(document, &generated, request);
-        list_status(&mut cluster, request, out, "Revised Cluster Status", false);
+        let cluster = read(document, &generated, request);
+        list_status(&cluster, request, out, "Revised Cluster Status", false);
         data.revised_cluster_status = request.data.then(|| Snapshot::of(&cluster, false));
-        data.revised_cluster_details = details(&mut cluster, request);
+        data.revised_cluster_details = details(&cluster, request);
     }
     executed.transition
 }
 
-fn details(cluster: &mut Cluster<'_>, request: &Request) -> Option<Details> {
+fn details(cluster: &Cluster<'_>, request: &Request) -> Option<Details> {
     let wanted = request.data && (request.show_attributes || request.show_failcounts);
     wanted.then(|| Details::of(cluster, &Selection::default()))
 }
@@ -357,7 +366,7 @@ fn read<'d>(document: &'d Document, generated: &'d Document, request: &Request) 
         trace: false,
         all_actions: request.dot,
     };
-    unpack(document, generated, now, switches)
+    Cluster::read(document, generated, now, switches)
 }
 
 fn execution_date(document: &Document) -> Option<i64> {
@@ -383,7 +392,7 @@ fn effective_date(request: &Request, document: &Document, out: &mut Output) {
 }
 
 fn list_status(
-    cluster: &mut Cluster<'_>,
+    cluster: &Cluster<'_>,
     request: &Request,
     out: &mut Output,
     title: &str,
@@ -430,16 +439,16 @@ fn announce(cluster: &Cluster<'_>, out: &mut Output) -> bool {
     printed
 }
 
-fn list_scores(cluster: &Cluster<'_>, request: &Request, out: &mut Output) {
+fn list_scores(graph: &Graph<'_, '_>, request: &Request, out: &mut Output) {
     let title = match (request.show_scores, request.show_utilization) {
         (true, true) => "Assignment Scores and Utilization Information",
         (true, false) => "Assignment Scores",
         (false, true) => "Utilization Information",
         (false, false) => return,
     };
-    let mut items = scores::items(&cluster.score_lines);
+    let mut items = scores::items(&graph.placement.score_lines);
     if !request.quiet {
-        items.splice(0..0, cluster.remarks.iter().cloned().map(Entry::Info));
+        items.splice(0..0, graph.all_notes().remarks.into_iter().map(Entry::Info));
         out.text.push('\n');
         render(&[Entry::list(title, items)], 0, Style::Fancy, &mut out.text);
     } else {

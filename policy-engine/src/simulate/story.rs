@@ -1,16 +1,15 @@
 //! From events to rest: plan, execute, and plan again until nothing is left to do.
 
-use super::execute;
-use super::inject::{self, Injections, TicketChange};
+use super::inject::{self, Injections};
 use super::places::Places;
-use super::signature;
-use super::step::Step;
 use super::working::{Working, WorkingError};
+use super::{TicketChange, execute, signature};
 use crate::cluster::{Cluster, Switches};
+use crate::report::step::Step;
 use crate::report::summary::Summary;
-use crate::schedule::{schedule, unpack};
 use crate::transition::executor::Progress;
 use crate::transition::{ActionKind, Transition};
+use crate::{actions, ordering, placement, transition};
 use cib_model::{DateTime, Document};
 use foldhash::{HashMap, HashMapExt};
 use serde::Serialize;
@@ -156,7 +155,7 @@ pub fn simulate(
 /// Unpacks a document. Simulations record digests of what they do as far as the graph tells parameters,
 /// private ones masked.
 fn read<'d>(document: &'d Document, generated: &'d Document, now: DateTime) -> Cluster<'d> {
-    unpack(document, generated, now, Switches { sanitized: true, ..Switches::default() })
+    Cluster::read(document, generated, now, Switches { sanitized: true, ..Switches::default() })
 }
 
 /// The same from a working copy of a document with these places.
@@ -247,10 +246,13 @@ impl Story<'_> {
     fn round(&mut self, bounds: &Bounds) -> Option<(Ending, Places)> {
         let snapshot = self.working.snapshot();
         let generated = crate::cluster::input::generate(&snapshot);
-        let mut cluster = read(&snapshot, &generated, self.now);
+        let cluster = read(&snapshot, &generated, self.now);
         let places = Places::of(&cluster);
         let number = self.rounds.len();
-        let transition = schedule(&mut cluster, number as u32 + 1);
+        let cluster = cluster.for_planning();
+        let placement = placement::assign(&cluster);
+        let selected = ordering::settle(actions::create(&placement)).select();
+        let (transition, _) = transition::build(&selected, number as u32 + 1);
         let actions = real_actions(&transition);
         if actions == 0 {
             return Some((Ending::Stable, places));
@@ -268,7 +270,7 @@ impl Story<'_> {
             return Some((Ending::ActionBound(self.actions), places));
         }
         self.actions += actions;
-        let summary = Summary::of(&cluster);
+        let summary = Summary::of(selected.graph());
         let executed = execute::execute(self.working, &cluster, transition, &self.fails);
         for unfencing in unfencings(&executed.transition) {
             self.remember_unfencing(&unfencing);

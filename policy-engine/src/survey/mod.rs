@@ -40,8 +40,7 @@ mod scenario;
 pub use outcome::{Fewer, Move, Outcome};
 pub use scenario::{Depth, Fault, QuorumRule, Scenario, Survey};
 
-use crate::cluster::Switches;
-use crate::schedule::unpack;
+use crate::cluster::{Cluster, Switches};
 use crate::simulate::{Ending, Places, Simulation, Working, run_story, simulate};
 use cib_model::{DateTime, Document};
 use serde::Serialize;
@@ -84,7 +83,7 @@ impl Surveyor {
         let baseline = simulate(document, &[], now, &survey.bounds);
         let scenarios = {
             let generated = crate::cluster::input::generate(&baseline.cib);
-            let cluster = unpack(&baseline.cib, &generated, now, Switches::default());
+            let cluster = Cluster::read(&baseline.cib, &generated, now, Switches::default());
             scenario::all(&cluster, survey)
         };
         let working = Working::new(Arc::clone(&baseline.cib), now.epoch());

@@ -2,6 +2,7 @@
 
 use crate::cluster::Cluster;
 use crate::cluster::node::NodeKind;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::simulate::{Bounds, Event};

@@ -1,22 +1,32 @@
 //! The transition: the actions that a controller executes, with the order between them.
+//!
+//! This is the last stage of planning.
+//!
+//! - In: the settled graph of actions, by shared reference.
+//! - Out: a [`Transition`]: numbered steps that no longer refer to the CIB.
+//! - Not here: no action is made, changed or left out.
 
 mod attributes;
+mod build;
+mod dot;
 pub mod executor;
 mod outline;
 pub mod read;
 mod write;
 
 pub use attributes::Attributes;
-pub(crate) use attributes::Values;
-pub(crate) use outline::{Awaited, Kind, Outline, Place, Rows, Run};
+pub(crate) use build::build;
+pub(crate) use dot::dot;
+
+use attributes::Values;
+use outline::{Awaited, Kind, Outline, Place, Rows, Run};
 
 use serde::ser::{Serialize, SerializeStruct, Serializer};
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// Pacemaker feature set whose behaviour this crate reproduces.
-pub const FEATURE_SET: &str = "3.20.5";
+pub use crate::cluster::input::FEATURE_SET;
 
 /// The steps to be executed, and options for the controller.
 ///

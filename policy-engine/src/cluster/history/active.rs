@@ -1,16 +1,18 @@
 //! Records on which nodes a resource is active.
 
+use crate::cluster::Cluster;
 use crate::cluster::resource::MultipleActive;
-use crate::cluster::{Cluster, Level};
+use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
+use crate::model::notes::Level;
 use crate::model::role::Role;
+use crate::model::score_trace::Cause;
 use crate::model::table::Entry;
-use crate::model::trace::Cause;
 use cib_model::Score;
 
 /// Adds a resource, and its ancestors, to what is active on the node. A failed resource does not
 /// count towards the node's priority.
-pub fn add(cluster: &mut Cluster<'_>, r: ResourceId, node: NodeId, failed: bool) {
+pub(super) fn add(cluster: &mut Cluster<'_>, r: ResourceId, node: NodeId, failed: bool) {
     if cluster.resource(r).active_on.contains(&node) {
         return;
     }

@@ -2,46 +2,82 @@
 
 use super::digest::{self, Verdict};
 use super::entry::Entry;
-use super::sort;
-use super::status;
 use super::window::Window;
-use crate::cluster::constraint::End;
-use crate::cluster::{Cluster, DeferredCheck, Level};
-use crate::model::action::Order;
+use super::{sort, status};
+use crate::cluster::situation::Situation;
+use crate::cluster::{Cluster, DeferredCheck};
+use crate::model::duration::duration_text;
 use crate::model::ids::{NodeId, ResourceId};
-use crate::model::task::{Key, Task};
-use crate::report::tables::duration_text;
+use crate::model::notes::{Level, Notes};
 use cib_model::document::Name;
 use cib_model::{Element, Score};
 use foldhash::{HashMap, HashMapExt};
+use std::collections::BTreeSet;
 
-const CHANGED: &str = "action definition changed";
-
-/// Schedules restarts, reloads, cancellations and clean-ups where the recorded operations differ
-/// from the configured ones.
-pub fn definition_changes(cluster: &mut Cluster<'_>) {
-    for (node, lrm_resource, r) in work_list(cluster) {
-        check_resource(cluster, node, lrm_resource, r);
-    }
+/// A difference between what history records of a resource on a node and its configuration.
+#[derive(Debug, Clone, Copy)]
+pub struct Redefinition<'d> {
+    pub resource: ResourceId,
+    pub node: NodeId,
+    /// The `lrm_resource` or `lrm_rsc_op` that shows it.
+    pub element: Element<'d>,
+    pub remedy: Remedy,
 }
 
-/// Repeats the checks of bundle connections once placement is done: their address may be that of
-/// the host, which was not known before.
-pub fn deferred_checks(cluster: &mut Cluster<'_>) {
-    for check in std::mem::take(&mut cluster.deferred_checks) {
-        let DeferredCheck { resource, node, element, active } = check;
+/// What a [`Redefinition`] calls for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Remedy {
+    /// The history is of a resource that was removed, or of another agent.
+    CleanUp,
+    /// The resource runs with another agent.
+    Replace,
+    /// The recurring operation has to end, for this reason.
+    Cancel(&'static str),
+    /// The recorded operation has to be done again.
+    Repeat,
+    /// The recurring operation has to be started anew.
+    Reschedule,
+    /// The agent can take over the parameters, unless it is only starting.
+    Reload { start_pending: bool },
+    /// Failures were those of another definition; with the reason for the summary.
+    ClearFailures(&'static str),
+}
+
+/// Lists the redefinitions that are known before placement.
+pub(in crate::cluster) fn find(cluster: &mut Cluster<'_>) {
+    let digests = std::mem::take(&mut cluster.history.digests);
+    let mut comparison = Comparison::new(&*cluster, digests);
+    for (node, lrm_resource, r) in work_list(cluster) {
+        comparison.resource(r, node, lrm_resource);
+    }
+    let Comparison { found, deferred, replaced, notes, .. } = comparison;
+    for r in replaced {
+        cluster.resource_mut(r).flags.start_pending = true;
+    }
+    cluster.redefinitions = found;
+    cluster.deferred_checks.extend(deferred);
+
+    cluster.notes.extend(&notes);
+}
+
+/// The redefinitions of bundle connections whose address is that of the host, which only placement
+/// tells.
+pub fn of_connections<'d>(placed: &impl Situation<'d>, notes: &mut Notes) -> Vec<Redefinition<'d>> {
+    let mut comparison = Comparison::new(placed, digest::Cache::default());
+    for &DeferredCheck { resource, node, element, active } in &placed.cluster().deferred_checks {
         let entry = Entry::read(element);
         if active {
-            if check_operation(cluster, resource, node, &entry) {
-                clear_if_failed(cluster, resource, node);
-            }
-        } else {
-            let verdict = digest::compare(cluster, resource, node, &entry);
-            if !matches!(verdict, Verdict::Match | Verdict::Unknown) {
-                cluster.clear_failcount(resource, node, "resource parameters have changed");
-            }
+            comparison.operation(resource, node, &entry);
+        } else if !matches!(
+            comparison.verdict(resource, node, &entry),
+            Verdict::Match | Verdict::Unknown
+        ) {
+            let remedy = Remedy::ClearFailures("resource parameters have changed");
+            comparison.add(resource, node, element, remedy);
         }
     }
+    notes.extend(&comparison.notes);
+    comparison.found
 }
 
 /// The recorded resources to compare, with their nodes and the resources in the configuration, in
@@ -56,7 +92,7 @@ fn work_list<'d>(cluster: &Cluster<'d>) -> Vec<(NodeId, Element<'d>, ResourceId)
     let mut recorded = Vec::new();
     for node in &cluster.node_order {
         let n = cluster.node(*node);
-        if !n.maintenance && !n.available() {
+        if !n.maintenance && !n.presence().available() {
             continue;
         }
         let Some(state) = states.get(&*n.name) else { continue };
@@ -85,34 +121,6 @@ fn work_list<'d>(cluster: &Cluster<'d>) -> Vec<(NodeId, Element<'d>, ResourceId)
     out
 }
 
-fn check_resource<'d>(
-    cluster: &mut Cluster<'d>,
-    node: NodeId,
-    lrm_resource: Element<'d>,
-    r: ResourceId,
-) {
-    let resource = cluster.resource(r);
-    if resource.flags.removed {
-        let top = cluster.resource(cluster.top(r));
-        if !top.is_clone() || top.flags.unique {
-            cluster.clean_up(r, node, false);
-        }
-        return;
-    }
-    let changed = agent_change(cluster, r, lrm_resource);
-    if !resource.active_on.contains(&node) {
-        if changed.is_some() {
-            cluster.clean_up(r, node, false);
-        }
-        return;
-    }
-    if let Some(text) = changed {
-        cluster.trace.redefines(r, lrm_resource.xml_id());
-        force_replacement(cluster, r, node, &text);
-    }
-    check_entries(cluster, node, lrm_resource, r);
-}
-
 /// How the agent differs from the recorded one, for the log.
 fn agent_change(cluster: &Cluster<'_>, r: ResourceId, lrm_resource: Element<'_>) -> Option<String> {
     let resource = cluster.resource(r);
@@ -130,149 +138,129 @@ fn agent_change(cluster: &Cluster<'_>, r: ResourceId, lrm_resource: Element<'_>)
     })
 }
 
-fn force_replacement(cluster: &mut Cluster<'_>, r: ResourceId, node: NodeId, change: &str) {
-    let text = format!(
-        "Forcing restart of {} on {} because {change}",
-        cluster.resource(r).id,
-        cluster.node(node).name
-    );
-    cluster.message(Level::Notice, text);
-    cluster.trigger_unfencing(Some(r), Some(node), "Device definition changed");
-    cluster.request(r, Task::Stop, 0, Some(node), false);
-    cluster.resource_mut(r).flags.start_pending = true;
-    cluster.clean_up(r, node, false);
+struct Comparison<'s, 'd, S> {
+    at: &'s S,
+    digests: digest::Cache<'d>,
+    found: Vec<Redefinition<'d>>,
+    deferred: Vec<DeferredCheck<'d>>,
+    /// Resources that are started anew with another agent.
+    replaced: BTreeSet<ResourceId>,
+    notes: Notes,
 }
 
-fn check_entries<'d>(
-    cluster: &mut Cluster<'d>,
-    node: NodeId,
-    lrm_resource: Element<'d>,
-    r: ResourceId,
-) {
-    let sorted = sort::sorted(Entry::all(lrm_resource));
-    let window = Window::of(&sorted);
-    if window.is_closed() {
-        return;
-    }
-    let maintenance = cluster.resource(r).flags.maintenance || cluster.node(node).maintenance;
-    let deferred = cluster.resource(r).address_from_host;
-    for (i, entry) in sorted.iter().enumerate() {
-        if Some(i) < window.start {
-            continue;
+impl<'s, 'd, S: Situation<'d>> Comparison<'s, 'd, S> {
+    fn new(at: &'s S, digests: digest::Cache<'d>) -> Self {
+        Comparison {
+            at,
+            digests,
+            found: Vec::new(),
+            deferred: Vec::new(),
+            replaced: BTreeSet::new(),
+            notes: Notes::default(),
         }
-        let recurring = entry.interval_ms > 0;
-        if recurring && maintenance {
-            cancel(cluster, r, node, entry, "maintenance mode");
-        } else if recurring
-            || matches!(entry.task, "monitor" | "start" | "promote" | "migrate_from")
-        {
-            if deferred {
-                let element = entry.element;
-                let check = DeferredCheck { resource: r, node, element, active: true };
-                cluster.deferred_checks.push(check);
-            } else if check_operation(cluster, r, node, entry) {
-                clear_if_failed(cluster, r, node);
+    }
+
+    fn add(&mut self, resource: ResourceId, node: NodeId, element: Element<'d>, remedy: Remedy) {
+        self.found.push(Redefinition { resource, node, element, remedy });
+    }
+
+    fn verdict(&mut self, r: ResourceId, node: NodeId, entry: &Entry<'d>) -> Verdict {
+        self.digests.compare(self.at, r, node, entry, &mut self.notes)
+    }
+
+    fn resource(&mut self, r: ResourceId, node: NodeId, lrm_resource: Element<'d>) {
+        let cluster = self.at.cluster();
+        let resource = cluster.resource(r);
+        if resource.flags.removed {
+            let top = cluster.resource(cluster.top(r));
+            if !top.is_clone() || top.flags.unique {
+                self.add(r, node, lrm_resource, Remedy::CleanUp);
+            }
+            return;
+        }
+        let active = resource.active_on.contains(&node);
+        if let Some(change) = agent_change(cluster, r, lrm_resource) {
+            if active {
+                let (id, name) = (&resource.id, &cluster.node(node).name);
+                let text = format!("Forcing restart of {id} on {name} because {change}");
+                self.notes.message(Level::Notice, text);
+                self.replaced.insert(r);
+                self.add(r, node, lrm_resource, Remedy::Replace);
+            }
+            self.add(r, node, lrm_resource, Remedy::CleanUp);
+        }
+        if active {
+            self.entries(r, node, lrm_resource);
+        }
+    }
+
+    /// Compares what was done since the last start.
+    fn entries(&mut self, r: ResourceId, node: NodeId, lrm_resource: Element<'d>) {
+        let sorted = sort::sorted(Entry::all(lrm_resource));
+        let window = Window::of(&sorted);
+        if window.is_closed() {
+            return;
+        }
+        let resource = self.at.resource(r);
+        let maintenance = resource.flags.maintenance || self.at.node(node).maintenance;
+        for entry in &sorted[window.start.unwrap_or(0)..] {
+            let (recurring, element) = (entry.interval_ms > 0, entry.element);
+            if recurring && maintenance {
+                self.add(r, node, element, Remedy::Cancel("maintenance mode"));
+            } else if recurring
+                || matches!(entry.task, "monitor" | "start" | "promote" | "migrate_from")
+            {
+                if resource.address_from_host {
+                    self.deferred.push(DeferredCheck { resource: r, node, element, active: true });
+                } else {
+                    self.operation(r, node, entry);
+                }
             }
         }
     }
-}
 
-fn clear_if_failed(cluster: &mut Cluster<'_>, r: ResourceId, node: NodeId) {
-    if cluster.fail_count(r, node, true, false, None).count != Score::ZERO {
-        cluster.clear_failcount(r, node, CHANGED);
-    }
-}
-
-/// Compares a recorded operation with its definition. Returns true if the definition has changed.
-fn check_operation<'d>(
-    cluster: &mut Cluster<'d>,
-    r: ResourceId,
-    node: NodeId,
-    entry: &Entry<'d>,
-) -> bool {
-    let recurring = entry.interval_ms > 0;
-    if recurring && cluster.operation(r, entry.task, entry.interval_ms, false).is_none() {
-        if cluster.options.cancel_removed_actions {
-            cancel(cluster, r, node, entry, "removed");
+    /// Compares a recorded operation with its definition.
+    fn operation(&mut self, r: ResourceId, node: NodeId, entry: &Entry<'d>) {
+        let cluster = self.at.cluster();
+        let recurring = entry.interval_ms > 0;
+        if recurring && cluster.operation(r, entry.task, entry.interval_ms, false).is_none() {
+            if cluster.options.cancel_removed_actions {
+                self.add(r, node, entry.element, Remedy::Cancel("removed"));
+            }
+        } else {
+            let start_pending =
+                cluster.resource(r).flags.start_pending || self.replaced.contains(&r);
+            let remedy = match self.verdict(r, node, entry) {
+                Verdict::Match => return,
+                _ if self.is_masked(r, node, entry) => return,
+                Verdict::Restart => Remedy::Repeat,
+                _ if recurring => Remedy::Reschedule,
+                _ if entry.restart_digest().is_some() => Remedy::Reload { start_pending },
+                _ => Remedy::Repeat,
+            };
+            self.add(r, node, entry.element, remedy);
         }
-        return true;
+        if cluster.fail_count(r, node, None).count != Score::ZERO {
+            self.add(r, node, entry.element, Remedy::ClearFailures("action definition changed"));
+        }
     }
-    let verdict = digest::compare(cluster, r, node, entry);
-    if verdict == Verdict::Match {
-        return false;
-    }
-    if cluster.switches.sanitized && digest::only_secrets_changed(cluster, r, node, entry) {
-        let text = format!(
-            "Only 'private' parameters to {}-interval {} for {} on {} changed: {}",
-            duration_text(entry.interval_ms),
-            entry.task,
-            cluster.resource(r).id,
-            cluster.node(node).name,
-            entry.magic().unwrap_or("")
-        );
-        cluster.message(Level::Info, text.clone());
-        cluster.remarks.push(text);
-        return false;
-    }
-    cluster.trace.redefines(r, entry.element.xml_id());
-    match verdict {
-        Verdict::Restart => force_restart(cluster, r, node, entry),
-        _ if recurring => reschedule(cluster, r, node, entry),
-        _ if entry.restart_digest().is_some() => reload(cluster, r, node),
-        _ => force_restart(cluster, r, node, entry),
-    }
-    true
-}
 
-fn cancel<'d>(
-    cluster: &mut Cluster<'d>,
-    r: ResourceId,
-    node: NodeId,
-    entry: &Entry<'d>,
-    reason: &'static str,
-) {
-    let task = cluster.actions.task(entry.task);
-    let id = cluster.cancel(r, task, entry.interval_ms, node, entry.call_id_text());
-    cluster.set_reason(id, reason, true);
-    cluster.defer(End::Key(r, Key::op(Task::Stop)), End::Action(id), Order::ORDER);
-}
-
-/// Requires the action that gave the recorded result. Orderings turn a required start into a
-/// restart.
-fn force_restart(cluster: &mut Cluster<'_>, r: ResourceId, node: NodeId, entry: &Entry<'_>) {
-    let (task, interval_ms) = match entry.task {
-        "monitor" if entry.interval_ms == 0 => (Task::Start, 0),
-        "migrate_from" | "promote" => (Task::Start, 0),
-        other => (cluster.actions.task(other), entry.interval_ms),
-    };
-    let id = cluster.request(r, task, interval_ms, None, false);
-    cluster.set_reason(id, "resource definition change", true);
-    cluster.trigger_unfencing(Some(r), Some(node), "Device parameters changed");
-}
-
-fn reschedule(cluster: &mut Cluster<'_>, r: ResourceId, node: NodeId, entry: &Entry<'_>) {
-    cluster.trigger_unfencing(Some(r), Some(node), "Device parameters changed (reschedule)");
-    let task = cluster.actions.task(entry.task);
-    let id = cluster.request(r, task, entry.interval_ms, Some(node), true);
-    cluster.actions[id].flags.reschedule = true;
-}
-
-fn reload(cluster: &mut Cluster<'_>, r: ResourceId, node: NodeId) {
-    let flags = cluster.resource(r).flags;
-    cluster.trigger_unfencing(Some(r), Some(node), "Device parameters changed (reload)");
-    if !flags.managed || flags.failed {
-        return;
-    }
-    if flags.start_pending {
-        cluster.request(r, Task::Stop, 0, Some(node), false);
-        return;
-    }
-    cluster.resource_mut(r).flags.reload = true;
-    let id = cluster.request(r, Task::ReloadAgent, 0, Some(node), false);
-    cluster.set_reason(id, "resource definition change", true);
-    let cancelled = Order::ORDER | Order::THEN_CANCELS_FIRST;
-    for task in [Task::Stop, Task::Demote] {
-        let then = End::Key(r, Key::op(task));
-        cluster.defer(End::Key(r, Key::op(Task::ReloadAgent)), then, cancelled);
+    /// Do only private parameters differ, in an input where they may be masked?
+    fn is_masked(&mut self, r: ResourceId, node: NodeId, entry: &Entry<'d>) -> bool {
+        let masked = self.at.cluster().switches.sanitized
+            && self.digests.only_secrets_changed(self.at, r, node, entry, &mut self.notes);
+        if masked {
+            let text = format!(
+                "Only 'private' parameters to {}-interval {} for {} on {} changed: {}",
+                duration_text(entry.interval_ms),
+                entry.task,
+                self.at.resource(r).id,
+                self.at.node(node).name,
+                entry.magic().unwrap_or("")
+            );
+            self.notes.message(Level::Info, text.clone());
+            self.notes.remarks.push(text);
+        }
+        masked
     }
 }

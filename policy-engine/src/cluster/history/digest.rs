@@ -2,8 +2,9 @@
 
 use super::entry::Entry;
 use crate::cluster::Cluster;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
-use crate::model::task::Task;
+use crate::model::notes::Notes;
 use cib_model::ElementId;
 use cib_model::digest::SECURE_DEFAULT;
 use cib_model::scalar::Version;
@@ -41,14 +42,82 @@ pub struct Digests {
 
 /// Digests already computed.
 #[derive(Debug, Default)]
-pub(crate) struct Cache {
+pub(super) struct Cache<'d> {
     /// By resource, node, task, interval.
-    operations: HashMap<(ResourceId, NodeId, Task, u64), Rc<Digests>>,
+    operations: HashMap<(ResourceId, NodeId, &'d str, u64), Rc<Digests>>,
     /// By the text they cover: many resources have the same parameters, or none.
     texts: HashMap<String, Rc<str>>,
 }
 
-impl Cache {
+impl<'d> Cache<'d> {
+    /// Computes the digests of the entry's operation, or takes them from the cache.
+    fn compute(
+        &mut self,
+        at: &impl Situation<'d>,
+        r: ResourceId,
+        node: NodeId,
+        entry: &Entry<'d>,
+        notes: &mut Notes,
+    ) -> Rc<Digests> {
+        let key = (r, node, entry.task, entry.interval_ms);
+        if let Some(known) = self.operations.get(&key) {
+            return Rc::clone(known);
+        }
+        let set = ParameterSet::of(at, r, entry.task, entry.interval_ms, node, notes);
+        let restart_digest = recorded_restart_digest(at.cluster(), entry);
+
+        let digests = Rc::new(Digests {
+            all: self.hash(&set.all),
+            restart: restart_digest.map(|_| self.hash(&set.restart(entry.force_restart()))),
+            first: entry.element.id(),
+            own_parameters: set.own_parameters,
+        });
+        self.operations.insert(key, Rc::clone(&digests));
+        digests
+    }
+
+    /// Compares a history entry with the present definition of its operation.
+    pub fn compare(
+        &mut self,
+        at: &impl Situation<'d>,
+        r: ResourceId,
+        node: NodeId,
+        entry: &Entry<'d>,
+        notes: &mut Notes,
+    ) -> Verdict {
+        let digests = self.compute(at, r, node, entry, notes);
+        let restart = recorded_restart_digest(at.cluster(), entry);
+        if let (Some(computed), Some(recorded)) = (&digests.restart, restart)
+            && **computed != *recorded
+        {
+            return Verdict::Restart;
+        }
+        match entry.digest() {
+            None => Verdict::Unknown,
+            Some(recorded) if recorded == &*digests.all => Verdict::Match,
+            Some(_) if entry.interval_ms == 0 && digests.own_parameters => Verdict::Restart,
+            Some(_) => Verdict::Mismatch,
+        }
+    }
+
+    /// Do the parameters differ only in secret ones?
+    pub fn only_secrets_changed(
+        &mut self,
+        at: &impl Situation<'d>,
+        r: ResourceId,
+        node: NodeId,
+        entry: &Entry<'d>,
+        notes: &mut Notes,
+    ) -> bool {
+        let Some(recorded) = entry.secure_digest() else { return false };
+        let first = self.compute(at, r, node, entry, notes).first;
+        let first = Entry::read(at.cluster().document.element(first));
+        let feature_set = first.feature_set().unwrap_or("");
+        let secrets = names(first.secure_params().unwrap_or(""));
+        let set = ParameterSet::of(at, r, entry.task, entry.interval_ms, node, notes);
+        hash(&set.secure(at.cluster(), r, feature_set, &secrets)) == recorded
+    }
+
     fn hash(&mut self, parameters: &Parameters<'_>) -> Rc<str> {
         let text = canonical(parameters);
         if let Some(known) = self.texts.get(&text) {
@@ -89,50 +158,32 @@ const EXPIRED: &str = "calculated-failure-timeout";
 /// Feature set from which secure digests cover operation parameters.
 const SECURE_WITH_OPERATION: &str = "3.16.0";
 
-/// Computes the digests of the entry's operation, or takes them from the cache.
-pub fn compute<'d>(
-    cluster: &mut Cluster<'d>,
-    r: ResourceId,
-    node: NodeId,
-    entry: &Entry<'d>,
-) -> Rc<Digests> {
-    let key = (r, node, cluster.actions.task(entry.task), entry.interval_ms);
-    if let Some(known) = cluster.history.digests.operations.get(&key) {
-        return Rc::clone(known);
-    }
-    let set = ParameterSet::of(cluster, r, entry.task, entry.interval_ms, node);
-    let restart_digest = recorded_restart_digest(cluster, entry);
-    let cache = &mut cluster.history.digests;
-    let digests = Rc::new(Digests {
-        all: cache.hash(&set.all),
-        restart: restart_digest.map(|_| cache.hash(&set.restart(entry.force_restart()))),
-        first: entry.element.id(),
-        own_parameters: set.own_parameters,
-    });
-    cluster.history.digests.operations.insert(key, Rc::clone(&digests));
-    digests
-}
-
 /// Digests of a fence device for unfencing a node.
-pub fn unfencing(cluster: &mut Cluster<'_>, device: ResourceId, node: NodeId) -> UnfencingDigests {
-    let feature_set = cluster.document.root().attribute("crm_feature_set").unwrap_or("");
-    let set = ParameterSet::of(cluster, device, "stonith-on", 0, node);
+pub fn unfencing<'d>(
+    at: &impl Situation<'d>,
+    device: ResourceId,
+    node: NodeId,
+    notes: &mut Notes,
+) -> UnfencingDigests {
+    let feature_set = at.cluster().document.root().attribute("crm_feature_set").unwrap_or("");
+    let set = ParameterSet::of(at, device, "stonith-on", 0, node, notes);
     UnfencingDigests {
         all: hash(&set.all),
-        secure: hash(&set.secure(cluster, device, feature_set, &names(SECURE_DEFAULT))),
+        secure: hash(&set.secure(at.cluster(), device, feature_set, &names(SECURE_DEFAULT))),
     }
 }
 
 /// Digests of any operation, with some parameters replaced.
 pub fn shown<'d>(
-    cluster: &mut Cluster<'d>,
+    at: &impl Situation<'d>,
     r: ResourceId,
     node: NodeId,
     (task, interval_ms): (&str, u64),
     entry: Option<&Entry<'d>>,
     changed: &[(String, String)],
+    notes: &mut Notes,
 ) -> Shown {
-    let mut set = ParameterSet::of(cluster, r, task, interval_ms, node);
+    let mut set = ParameterSet::of(at, r, task, interval_ms, node, notes);
     for (name, value) in changed {
         for parameters in [&mut set.all, &mut set.resource] {
             parameters.insert(name.clone().into(), value.clone().into());
@@ -146,49 +197,11 @@ pub fn shown<'d>(
     };
     Shown {
         all: covered(&set.all),
-        secure: covered(&set.secure(cluster, r, feature_set, &secrets)),
+        secure: covered(&set.secure(at.cluster(), r, feature_set, &secrets)),
         restart: entry
             .filter(|entry| entry.restart_digest().is_some())
             .map(|entry| covered(&set.restart(entry.force_restart()))),
     }
-}
-
-/// Compares a history entry with the present definition of its operation.
-pub fn compare<'d>(
-    cluster: &mut Cluster<'d>,
-    r: ResourceId,
-    node: NodeId,
-    entry: &Entry<'d>,
-) -> Verdict {
-    let digests = compute(cluster, r, node, entry);
-    let restart = recorded_restart_digest(cluster, entry);
-    if let (Some(computed), Some(recorded)) = (&digests.restart, restart)
-        && **computed != *recorded
-    {
-        return Verdict::Restart;
-    }
-    match entry.digest() {
-        None => Verdict::Unknown,
-        Some(recorded) if recorded == &*digests.all => Verdict::Match,
-        Some(_) if entry.interval_ms == 0 && digests.own_parameters => Verdict::Restart,
-        Some(_) => Verdict::Mismatch,
-    }
-}
-
-/// Do the parameters differ only in secret ones?
-pub fn only_secrets_changed<'d>(
-    cluster: &mut Cluster<'d>,
-    r: ResourceId,
-    node: NodeId,
-    entry: &Entry<'d>,
-) -> bool {
-    let Some(recorded) = entry.secure_digest() else { return false };
-    let first = compute(cluster, r, node, entry).first;
-    let first = Entry::read(cluster.document.element(first));
-    let feature_set = first.feature_set().unwrap_or("");
-    let secrets = names(first.secure_params().unwrap_or(""));
-    let set = ParameterSet::of(cluster, r, entry.task, entry.interval_ms, node);
-    hash(&set.secure(cluster, r, feature_set, &secrets)) == recorded
 }
 
 /// The recorded restart digest. A recurring operation whose failure expired has one that matches
@@ -211,20 +224,21 @@ impl<'d> ParameterSet<'d> {
     /// Collects the parameters of the resource, then those of the operation. The first value of a
     /// name wins.
     fn of(
-        cluster: &mut Cluster<'d>,
+        at: &impl Situation<'d>,
         r: ResourceId,
         task: &str,
         interval_ms: u64,
         node: NodeId,
+        notes: &mut Notes,
     ) -> ParameterSet<'d> {
         let mut resource = Parameters::new();
-        if let Some(host) = address_override(cluster, r) {
-            resource.insert("addr".into(), host);
+        if let Some(host) = at.address_host(r) {
+            resource.insert("addr".into(), at.node(host).name.clone());
         }
-        for (name, value) in cluster.parameters(r, Some(node)).iter() {
+        for (name, value) in at.cluster().parameters(r, Some(node), notes).iter() {
             resource.entry(name.into()).or_insert(value.into());
         }
-        let operation = cluster.operation_parameters(r, task, interval_ms, Some(node));
+        let operation = at.cluster().operation_parameters(r, task, interval_ms, Some(node), notes);
         let mut all = resource.clone();
         let mut own_parameters = false;
         for (name, value) in operation.iter() {
@@ -234,8 +248,8 @@ impl<'d> ParameterSet<'d> {
         let timeout = (interval_ms > 0)
             .then(|| {
                 all.remove(META_TIMEOUT).or_else(|| {
-                    cluster
-                        .operation_meta(r, task, interval_ms, Some(node), false)
+                    at.cluster()
+                        .operation_meta(r, task, interval_ms, Some(node), false, notes)
                         .remove("timeout")
                 })
             })
@@ -285,17 +299,6 @@ fn filter(parameters: &mut Parameters<'_>) {
 /// The names in a list of parameters, as history entries have them.
 fn names(list: &str) -> Vec<&str> {
     list.split_ascii_whitespace().collect()
-}
-
-/// The host's name, for a bundle connection that has it as address.
-fn address_override<'d>(cluster: &Cluster<'d>, r: ResourceId) -> Option<Cow<'d, str>> {
-    let resource = cluster.resource(r);
-    if !resource.address_from_host {
-        return None;
-    }
-    let container = resource.launcher?;
-    let host = cluster.assigned_node(container).or_else(|| cluster.current_node(container))?;
-    Some(cluster.node(host).name.clone())
 }
 
 /// Is it a parameter that the fencer uses itself and does not pass to the agent?

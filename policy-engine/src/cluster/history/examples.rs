@@ -1,8 +1,9 @@
 //! What history is read into, from small CIBs.
 
 use super::definition_changes;
-use crate::cluster::input;
-use crate::cluster::{Cluster, Switches};
+use crate::cluster::demand::Demand;
+use crate::cluster::history::definition_changes::Remedy;
+use crate::cluster::{Cluster, Switches, input};
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::Task;
@@ -32,7 +33,7 @@ impl Example<'_> {
         let document = Document::parse(&text).expect("a well-formed example");
         let generated = input::generate(&document);
         let now = DateTime::from_epoch(NOW, 0);
-        let mut cluster = input::build(&document, &generated, now, Switches::default());
+        let mut cluster = Cluster::read(&document, &generated, now, Switches::default());
         look(&mut cluster)
     }
 }
@@ -85,8 +86,12 @@ fn node(cluster: &Cluster<'_>, name: &str) -> NodeId {
 }
 
 fn required(cluster: &Cluster<'_>, r: ResourceId) -> Vec<Task> {
-    let actions = cluster.actions.of(r).iter().map(|a| &cluster.actions[*a]);
-    actions.filter(|a| a.required()).map(|a| a.task).collect()
+    let task = |demand: &Demand<'_>| match demand {
+        Demand::Operation { resource, task, .. } if *resource == r => Some(*task),
+        Demand::Clearing(clearing) if clearing.resource == r => Some(Task::ClearFailcount),
+        _ => None,
+    };
+    cluster.demands.iter().filter_map(task).collect()
 }
 
 #[test]
@@ -196,7 +201,7 @@ fn a_failure_expires_one_second_before_its_count() {
             let cleared = required(c, r).contains(&Task::ClearFailcount);
             assert_eq!(cleared, expired, "{timeout}");
             let recheck = (!expired && NOW >= last + timeout).then_some(last + timeout + 1);
-            assert_eq!(c.recheck_by.filter(|_| timeout == 9900), recheck, "{timeout}");
+            assert_eq!(c.notes.recheck_by.filter(|_| timeout == 9900), recheck, "{timeout}");
         });
     }
 }
@@ -252,7 +257,7 @@ fn a_migration_is_partial_dangling_or_failed() {
             names.sort_unstable();
             wanted.sort_unstable();
             assert_eq!(names, wanted, "{name}");
-            assert_eq!(r.partial_migration_target.is_some(), partial, "{name}");
+            assert_eq!(r.partial_migration.is_some(), partial, "{name}");
             assert_eq!(!r.dangling_sources.is_empty(), dangling, "{name}");
             assert_eq!(r.flags.failed, failed, "{name}");
         });
@@ -261,28 +266,26 @@ fn a_migration_is_partial_dangling_or_failed() {
 
 #[test]
 fn changed_parameters_restart_reload_or_reschedule() {
-    let cases: [(&str, &str, &str, &[Task], bool); 6] = [
-        ("same", "start 0 1 0 0", "op-digest='f2317cad3d54cec5d7d7aa7d0bf35cf8'", &[], false),
-        ("no digest", "start 0 1 0 0", "", &[Task::Start], false),
-        ("changed", "start 0 1 0 0", "op-digest='0'", &[Task::Start], false),
+    let cases: [(&str, &str, &str, &[Remedy]); 6] = [
+        ("same", "start 0 1 0 0", "op-digest='f2317cad3d54cec5d7d7aa7d0bf35cf8'", &[]),
+        ("no digest", "start 0 1 0 0", "", &[Remedy::Repeat]),
+        ("changed", "start 0 1 0 0", "op-digest='0'", &[Remedy::Repeat]),
         (
             "reloadable",
             "start 0 1 0 0",
             "op-digest='0' op-force-restart='x' \
              op-restart-digest='f2317cad3d54cec5d7d7aa7d0bf35cf8'",
-            &[Task::ReloadAgent],
-            false,
+            &[Remedy::Reload { start_pending: false }],
         ),
         (
             "not reloadable",
             "start 0 1 0 0",
             "op-digest='0' op-force-restart='x' op-restart-digest='0'",
-            &[Task::Start],
-            false,
+            &[Remedy::Repeat],
         ),
-        ("monitor", "monitor 10000 2 0 0", "op-digest='0'", &[], true),
+        ("monitor", "monitor 10000 2 0 0", "op-digest='0'", &[Remedy::Reschedule]),
     ];
-    for (name, words, more, wanted, rescheduled) in cases {
+    for (name, words, more, wanted) in cases {
         let example = Example {
             options: NO_FENCING,
             resources: "<primitive id='r' class='ocf' provider='pacemaker' type='Dummy'>\
@@ -291,11 +294,9 @@ fn changed_parameters_restart_reload_or_reschedule() {
             histories: [("n1", recorded("r", &[op("r", words, more)])), ("n2", String::new())],
         };
         example.read(|c| {
-            let r = resource(c, "r");
-            definition_changes(c);
-            assert_eq!(required(c, r), wanted, "{name}");
-            let marked = c.actions.of(r).iter().any(|a| c.actions[*a].flags.reschedule);
-            assert_eq!(marked, rescheduled, "{name}");
+            definition_changes::find(c);
+            let found: Vec<_> = c.redefinitions.iter().map(|found| found.remedy).collect();
+            assert_eq!(found, wanted, "{name}");
         });
     }
 }

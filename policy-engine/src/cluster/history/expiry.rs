@@ -1,13 +1,13 @@
 //! Decides whether a recorded failure is too old to count.
 
-use super::digest::{self, Verdict};
+use super::digest::Verdict;
 use super::entry::{Entry, rc, status};
 use super::state::Reading;
 use crate::cluster::{Cluster, DeferredCheck};
 use cib_model::Score;
 use cib_model::scalar::ms_to_seconds;
 
-/// Returns true if the entry has expired. May schedule the clearing of fail counts.
+/// Returns true if the entry has expired. May ask for the clearing of fail counts.
 pub(super) fn check<'d>(
     cluster: &mut Cluster<'d>,
     reading: &Reading<'d>,
@@ -21,7 +21,7 @@ pub(super) fn check<'d>(
     let mut expired = effective.is_some();
     let mut clear = None;
     if let Some(effective) = effective {
-        let recorded = cluster.fail_count(r, node, false, false, Some(entry.element)).count;
+        let recorded = cluster.recorded_failures(r, node).count;
         if recorded == Score::ZERO {
             if entry.is_last_failure() && cluster.resource(r).reconnect_interval_ms > 0 {
                 clear = Some("reconnect interval is set");
@@ -36,7 +36,7 @@ pub(super) fn check<'d>(
         clear = Some("resource parameters have changed");
     }
     if let Some(reason) = clear {
-        cluster.clear_failcount(r, node, reason);
+        cluster.demand_clearing(r, node, reason);
     }
     let says_state = matches!(
         entry.rc,
@@ -61,7 +61,8 @@ fn past_timeout<'d>(
     let now = cluster.now_epoch();
     let expired =
         now >= changed.saturating_add(timeout) && !waits_for_fencing(cluster, reading, entry);
-    let effective = cluster.fail_count(r, node, true, false, Some(entry.element));
+    cluster.check_failure_timeout(r, node, Some(entry.element));
+    let effective = cluster.fail_count(r, node, Some(entry.element));
     let until = effective.last_failure.saturating_add(timeout).saturating_add(1);
     if effective.count != Score::ZERO && now < until {
         cluster.recheck(until);
@@ -95,6 +96,8 @@ fn parameters_changed<'d>(
         cluster.deferred_checks.push(DeferredCheck { resource, node, element, active: false });
         return false;
     }
-    let verdict = digest::compare(cluster, resource, node, entry);
+    let mut digests = std::mem::take(&mut cluster.history.digests);
+    let verdict = cluster.noting(|c, notes| digests.compare(c, resource, node, entry, notes));
+    cluster.history.digests = digests;
     !matches!(verdict, Verdict::Match | Verdict::Unknown)
 }

@@ -3,8 +3,9 @@
 use super::entry::Entry;
 use super::matching::without_number;
 use super::status;
-use crate::cluster::{Cluster, Level};
+use crate::cluster::Cluster;
 use crate::model::ids::{NodeId, ResourceId};
+use crate::model::notes::Level;
 use cib_model::scalar::{ms_to_seconds, parse_integer};
 use cib_model::{Element, Score};
 use std::ops::Bound;
@@ -19,64 +20,67 @@ pub struct FailCount {
 }
 
 impl<'d> Cluster<'d> {
-    /// Failures of a resource on a node. With `effective`, failures older than the failure timeout
-    /// do not count. With `with_launched`, failures of the resources that it launches are added.
-    /// `entry` limits the check for `on-fail=block` to one history entry; if that applies, the
-    /// failure timeout of the resource is disabled for good, as blocked resources wait for a
-    /// person.
+    /// Failures of a resource on a node as they are recorded, however old.
+    pub fn recorded_failures(&self, resource: ResourceId, node: NodeId) -> FailCount {
+        let count = sum_attributes(self, resource, node, "fail-count-");
+        let last_failure =
+            if count > Score::ZERO { latest_attribute(self, resource, node).max(0) } else { 0 };
+        FailCount { count, last_failure }
+    }
+
+    /// The same, but none if the last is older than the failure timeout. That does not apply after
+    /// a failure with `on-fail=block`; `entry` limits the search for one to one history entry.
     pub fn fail_count(
+        &self,
+        resource: ResourceId,
+        node: NodeId,
+        entry: Option<Element<'d>>,
+    ) -> FailCount {
+        let recorded = self.recorded_failures(resource, node);
+        let timeout = ms_to_seconds(self.resource(resource).failure_timeout_ms) as i64;
+        let expired = recorded.last_failure > 0
+            && timeout > 0
+            && self.now_epoch() > recorded.last_failure.saturating_add(timeout)
+            && !blocks(self, resource, node, entry);
+        if expired { FailCount::default() } else { recorded }
+    }
+
+    /// Switches the failure timeout off on all nodes if an operation with `on-fail=block` has
+    /// failed on this one: a blocked resource waits for a person.
+    pub(in crate::cluster) fn check_failure_timeout(
         &mut self,
         resource: ResourceId,
         node: NodeId,
-        effective: bool,
-        with_launched: bool,
         entry: Option<Element<'d>>,
-    ) -> FailCount {
-        let mut out = FailCount {
-            count: sum_attributes(self, resource, node, "fail-count-"),
-            last_failure: 0,
-        };
-        let mut time = 0;
-        if out.count != Score::ZERO {
-            time = latest_attribute(self, resource, node);
+    ) {
+        let r = self.resource(resource);
+        if r.failure_timeout_ms > 0
+            && self.recorded_failures(resource, node).count > Score::ZERO
+            && blocks(self, resource, node, entry)
+        {
+            let text = format!(
+                "Ignoring failure timeout ({} ms) for {} because it conflicts with on-fail=block",
+                r.failure_timeout_ms, r.id
+            );
+            self.message(Level::Warning, text);
+            self.resource_mut(resource).failure_timeout_ms = 0;
         }
-        if out.count > Score::ZERO && self.resource(resource).failure_timeout_ms > 0 {
-            if blocks(self, resource, node, entry) {
-                let text = format!(
-                    "Ignoring failure timeout ({} ms) for {} because it conflicts with \
-                     on-fail=block",
-                    self.resource(resource).failure_timeout_ms,
-                    self.resource(resource).id
-                );
-                self.message(Level::Warning, text);
-                self.resource_mut(resource).failure_timeout_ms = 0;
-            }
-            let timeout = ms_to_seconds(self.resource(resource).failure_timeout_ms) as i64;
-            if effective && time > 0 && timeout > 0 && self.now_epoch() > time + timeout {
-                out.count = Score::ZERO;
-            }
-        }
-        if with_launched && !self.resource(resource).flags.in_bundle {
-            for i in 0..self.resource(resource).launched.len() {
-                let launched = self.resource(resource).launched[i];
-                out.count += self.fail_count(launched, node, effective, false, None).count;
-            }
-        }
-        if out.count > Score::ZERO && time > 0 {
-            out.last_failure = time;
-        }
-        out
     }
 
-    /// Has the resource failed on the node at least `migration-threshold` times?
-    pub fn reached_migration_threshold(&mut self, resource: ResourceId, node: NodeId) -> bool {
+    /// Can failures ban the resource from a node?
+    pub fn has_migration_threshold(&self, resource: ResourceId) -> bool {
         let r = self.resource(resource);
-        let threshold = r.migration_threshold;
-        if threshold == Score::ZERO || r.flags.ignoring_failures {
-            return false;
-        }
-        let count = self.fail_count(resource, node, true, true, None).count;
-        count > Score::ZERO && count >= threshold
+        r.migration_threshold != Score::ZERO && !r.flags.ignoring_failures
+    }
+
+    /// Has the resource failed on the node at least `migration-threshold` times? Outside bundles,
+    /// failures of what it launches count, too.
+    pub fn reached_migration_threshold(&self, resource: ResourceId, node: NodeId) -> bool {
+        let r = self.resource(resource);
+        let launched = r.launched.iter().filter(|_| !r.flags.in_bundle);
+        let count: Score =
+            [resource].iter().chain(launched).map(|r| self.fail_count(*r, node, None).count).sum();
+        self.has_migration_threshold(resource) && count >= r.migration_threshold
     }
 }
 

@@ -5,10 +5,11 @@ use super::entry::{Entry, rc};
 use super::interpret::{exit_text, record_failed, set_active};
 use super::migration;
 use super::state::Reading;
+use crate::cluster::Cluster;
 use crate::cluster::input::OnFail;
-use crate::cluster::{Cluster, Level};
+use crate::model::notes::Level;
 use crate::model::role::Role;
-use crate::model::trace::Cause;
+use crate::model::score_trace::Cause;
 use cib_model::Score;
 
 /// `handling` has the way in which the failure is handled and the role that the resource may have

@@ -6,11 +6,12 @@ use super::state::Reading;
 use super::{expiry, failure, success};
 use crate::cluster::input::OnFail;
 use crate::cluster::resource::PendingAction;
-use crate::cluster::{Cluster, FailedOperation, Level};
+use crate::cluster::{Cluster, FailedOperation};
 use crate::model::ids::{NodeId, ResourceId};
+use crate::model::notes::Level;
 use crate::model::role::Role;
+use crate::model::score_trace::Cause;
 use crate::model::task::Task;
-use crate::model::trace::Cause;
 use cib_model::Score;
 
 const TASKS: [&str; 8] =
@@ -201,7 +202,7 @@ fn note_pending<'d>(cluster: &mut Cluster<'d>, reading: &mut Reading<'d>, entry:
         "migrate_to" if cluster.node(node).unclean => {
             let target = entry.migrate_target().and_then(|t| cluster.find_node(None, Some(t)));
             if let Some(target) = target {
-                cluster.request(r, Task::Stop, 0, Some(target), false);
+                cluster.demand(r, Task::Stop, Some(target));
             }
         }
         _ => {}

@@ -1,8 +1,9 @@
 //! Finds the resource to which an `lrm_resource` belongs.
 
 use super::removed;
-use crate::cluster::{Cluster, Level};
+use crate::cluster::Cluster;
 use crate::model::ids::{NodeId, ResourceId};
+use crate::model::notes::Level;
 use cib_model::Element;
 
 /// The id without instance number.

@@ -7,8 +7,10 @@
 use super::entry::{Entry, rc, status};
 use super::state::Reading;
 use super::{active, sort, status as document};
-use crate::cluster::{Cluster, Level};
+use crate::cluster::Cluster;
+use crate::cluster::resource::Migration;
 use crate::model::ids::NodeId;
+use crate::model::notes::Level;
 use crate::model::role::Role;
 use std::cmp::Ordering;
 
@@ -171,9 +173,7 @@ pub(super) fn to_succeeded<'d>(
         active::add(cluster, r, target, false);
         let source_node = cluster.find_node(None, Some(ends.source));
         if let Some(source) = online(cluster, source_node) {
-            let resource = cluster.resource_mut(r);
-            resource.partial_migration_source = Some(source);
-            resource.partial_migration_target = Some(target);
+            cluster.resource_mut(r).partial_migration = Some(Migration { source, target });
         }
     } else if !source_newer {
         fail_for_good(cluster, reading);

@@ -5,8 +5,8 @@
 //! entries are sorted and interpreted one by one, and the outcome is applied. After the constraints,
 //! [`definition_changes`] compares what is active with the configuration.
 
-pub mod active;
-mod definition_changes;
+mod active;
+pub mod definition_changes;
 pub mod digest;
 pub mod entry;
 #[cfg(test)]
@@ -27,18 +27,22 @@ pub mod status;
 mod success;
 mod window;
 
-pub use definition_changes::{deferred_checks, definition_changes};
-pub use passes::unpack;
+pub(super) use passes::unpack;
 
+use crate::model::ids::{NodeId, ResourceId};
 use cib_model::ElementId;
 use foldhash::HashSet;
 
-/// What reading history leaves for later stages.
+/// What reading history leaves for later steps.
 #[derive(Debug, Default)]
-pub struct Memory {
+pub struct Memory<'d> {
     /// Digests that were computed once and are needed again.
-    pub(crate) digests: digest::Cache,
+    digests: digest::Cache<'d>,
+    /// Resources of which a stop was demanded.
+    pub(super) stopped: HashSet<ResourceId>,
+    /// Fail counts of which the clearing was demanded.
+    pub(super) cleared: HashSet<(ResourceId, NodeId)>,
     /// Entries of recurring operations whose failure expired. They are treated as changed, so that
     /// the operation is scheduled again.
-    pub(crate) expired_recurring: HashSet<ElementId>,
+    expired_recurring: HashSet<ElementId>,
 }

@@ -3,6 +3,7 @@
 
 use super::{matching, remote_state, state, status};
 use crate::cluster::Cluster;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::Task;
@@ -16,7 +17,7 @@ pub(super) struct Run {
 }
 
 /// Reads the history of all nodes, once the first pass over node states is done.
-pub fn unpack(cluster: &mut Cluster<'_>) {
+pub(in crate::cluster) fn unpack(cluster: &mut Cluster<'_>) {
     let states = status::node_states(cluster.document);
     let mut run = Run::default();
     while pass(cluster, &states, false, &mut run) {}
@@ -24,7 +25,7 @@ pub fn unpack(cluster: &mut Cluster<'_>) {
     pass(cluster, &states, everything, &mut run);
     for launcher in run.failed_launchers.into_iter().rev() {
         let node = cluster.current_node(launcher);
-        cluster.request(launcher, Task::Stop, 0, node, false);
+        cluster.demand(launcher, Task::Stop, node);
     }
     remote_state::finish(cluster);
 }

@@ -4,8 +4,10 @@
 use super::entry::{Entry, rc, status};
 use super::interpret::record_failed;
 use super::state::Reading;
+use crate::cluster::Cluster;
+use crate::cluster::fencing::can_fence;
 use crate::cluster::input::OnFail;
-use crate::cluster::{Cluster, Level};
+use crate::model::notes::Level;
 use crate::model::role::Role;
 
 /// Status and exit code after the correction.
@@ -126,7 +128,7 @@ fn judge_code<'d>(
 /// Blocks the resource after a failed stop on a node that cannot be fenced: there is no safe way to
 /// recover it.
 fn block_if_unrecoverable(cluster: &mut Cluster<'_>, reading: &Reading<'_>, entry: &Entry<'_>) {
-    if entry.task != "stop" || cluster.can_fence(Some(reading.node)) {
+    if entry.task != "stop" || can_fence(cluster, reading.node) {
         return;
     }
     let text = format!(

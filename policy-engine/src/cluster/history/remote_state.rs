@@ -1,7 +1,9 @@
 //! State of Pacemaker Remote nodes, which depends on the history of their connections.
 
-use crate::cluster::{Cluster, Level};
+use crate::cluster::Cluster;
+use crate::cluster::situation::Situation;
 use crate::model::ids::NodeId;
+use crate::model::notes::Level;
 use crate::model::role::Role;
 use cib_model::Element;
 use cib_model::scalar::{parse_boolean, parse_integer};

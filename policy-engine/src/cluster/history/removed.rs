@@ -1,9 +1,10 @@
 //! Resources that were removed from the configuration but still have history.
 
+use crate::cluster::Cluster;
 use crate::cluster::node::{Node, NodeKind};
-use crate::cluster::{Cluster, Level};
 use crate::model::ids::{NodeId, ResourceId};
-use crate::model::trace::Cause;
+use crate::model::notes::Level;
+use crate::model::score_trace::Cause;
 use cib_model::{Element, Score};
 
 /// Creates a removed resource from its `lrm_resource`. It is stopped on all nodes, or left alone

@@ -3,12 +3,14 @@
 use super::entry::Entry;
 use super::passes::Run;
 use super::{active, interpret, matching, sort, window};
+use crate::cluster::Cluster;
+use crate::cluster::demand::Demand;
 use crate::cluster::input::OnFail;
-use crate::cluster::{Cluster, Level};
 use crate::model::ids::{NodeId, ResourceId};
+use crate::model::notes::Level;
 use crate::model::role::Role;
+use crate::model::score_trace::Cause;
 use crate::model::task::Task;
-use crate::model::trace::Cause;
 use cib_model::scalar::{ms_to_seconds, parse_integer};
 use cib_model::{Element, Score};
 
@@ -66,7 +68,7 @@ fn read_shutdown_lock(
     }
     let limit = ms_to_seconds(cluster.options.shutdown_lock_limit_ms) as i64;
     if limit > 0 && cluster.now_epoch() > since.saturating_add(limit) {
-        cluster.lrm_delete(r, node);
+        cluster.demand(r, Task::LrmDelete, Some(node));
     } else {
         cluster.resource_mut(r).lock = Some((node, since));
     }
@@ -115,8 +117,7 @@ fn apply(cluster: &mut Cluster<'_>, reading: &Reading<'_>, run: &mut Run) {
         note_inactive(cluster, r, node);
     }
     let resource = cluster.resource_mut(r);
-    let migrating_from_here = resource.partial_migration_target.is_some()
-        && resource.partial_migration_source == Some(node);
+    let migrating_from_here = resource.partial_migration.is_some_and(|m| m.source == node);
     if resource.current_role == Role::Stopped
         && !resource.active_on.is_empty()
         && migrating_from_here
@@ -181,7 +182,7 @@ fn apply_level(
         OnFail::Ignore => {}
         OnFail::Demote => {
             cluster.resource_mut(r).flags.failed = true;
-            cluster.request(r, Task::Demote, 0, Some(node), false);
+            cluster.demand(r, Task::Demote, Some(node));
         }
         OnFail::Fence => {
             let reason = format!("{} failed there", cluster.resource(r).id);
@@ -199,7 +200,7 @@ fn apply_level(
         OnFail::Stop => cluster.resource_mut(r).next_role = Role::Stopped,
         OnFail::Restart if active => {
             set_failed(cluster, r);
-            cluster.request(r, Task::Stop, 0, Some(node), false);
+            cluster.demand(r, Task::Stop, Some(node));
         }
         OnFail::Restart => {}
         OnFail::RestartContainer => restart_container(cluster, r, node, active, run),
@@ -219,10 +220,10 @@ fn restart_container(
     match resource.launcher {
         Some(launcher) if resource.flags.in_bundle => run.failed_launchers.push(launcher),
         Some(launcher) => {
-            cluster.request(launcher, Task::Stop, 0, Some(node), false);
+            cluster.demand(launcher, Task::Stop, Some(node));
         }
         None if active => {
-            cluster.request(r, Task::Stop, 0, Some(node), false);
+            cluster.demand(r, Task::Stop, Some(node));
         }
         None => {}
     }
@@ -238,7 +239,7 @@ fn reset_remote(cluster: &mut Cluster<'_>, r: ResourceId, node: NodeId, active: 
         }
     }
     if active {
-        cluster.request(r, Task::Stop, 0, Some(node), false);
+        cluster.demand(r, Task::Stop, Some(node));
     }
     if cluster.resource(r).reconnect_interval_ms > 0 {
         cluster.resource_mut(r).next_role = Role::Stopped;
@@ -268,11 +269,7 @@ fn note_inactive(cluster: &mut Cluster<'_>, r: ResourceId, node: NodeId) {
         cluster.set_history_id(r, None);
         return;
     }
-    for i in 0..cluster.actions.besides_probes(r).len() {
-        let id = cluster.actions.besides_probes(r)[i];
-        let action = &mut cluster.actions[id];
-        if action.task == Task::Stop && action.node == Some(node) {
-            action.flags.optional = true;
-        }
+    if cluster.history.stopped.contains(&r) {
+        cluster.demands.push(Demand::NoStop { resource: r, node });
     }
 }

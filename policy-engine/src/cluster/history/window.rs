@@ -2,6 +2,7 @@
 
 use super::entry::Entry;
 use crate::cluster::Cluster;
+use crate::cluster::demand::{Demand, Site};
 use crate::model::ids::{NodeId, ResourceId};
 
 /// Positions in a list of entries, oldest first. `None` counts as before all entries.
@@ -47,9 +48,8 @@ impl Window {
     }
 }
 
-/// Creates optional actions for the recurring operations that are running, so that they are not
-/// started again.
-pub fn note_running_monitors(
+/// Lists the recurring operations that are running, so that they are not started again.
+pub(super) fn note_running_monitors(
     cluster: &mut Cluster<'_>,
     resource: ResourceId,
     node: NodeId,
@@ -61,8 +61,9 @@ pub fn note_running_monitors(
     let window = Window::of(sorted);
     for (i, entry) in sorted.iter().enumerate() {
         if window.contains(i) && entry.interval_ms > 0 && entry.status_text() != Some("-1") {
-            let task = cluster.actions.task(entry.task);
-            cluster.request(resource, task, entry.interval_ms, Some(node), true);
+            let task = cluster.names.task(entry.task);
+            let (site, interval_ms) = (Site::of(cluster, resource, node), entry.interval_ms);
+            cluster.demands.push(Demand::Recurs { resource, task, interval_ms, site });
         }
     }
 }

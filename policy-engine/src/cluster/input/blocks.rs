@@ -1,8 +1,9 @@
 //! Blocks of name/value pairs (`meta_attributes`, `instance_attributes`, ...) and what their rules
 //! may look at, which depends on where the block is.
 
-use crate::cluster::{Cluster, Level};
+use crate::cluster::Cluster;
 use crate::model::ids::NodeId;
+use crate::model::notes::{Level, Notes};
 use cib_model::Element;
 use cib_model::nvpair::{Blocks, NameValues};
 use cib_model::rule::{Lookup, NextChange, OperationInput, ResourceInput, RuleInput};
@@ -65,6 +66,32 @@ impl<'d> Cluster<'d> {
         context: Context<'_>,
         out: &mut NameValues<'d>,
     ) {
+        self.noting(|cluster, notes| cluster.evaluate(blocks, context, out, notes));
+    }
+
+    /// As [`Cluster::collect_blocks`], for blocks that were read with the definition of their owner.
+    pub(super) fn evaluate_blocks(
+        &self,
+        owner: Element<'d>,
+        block: &'static str,
+        context: Context<'_>,
+        out: &mut NameValues<'d>,
+        notes: &mut Notes,
+    ) {
+        let (generated, number) = self.lookups.element_key(owner);
+        match self.lookups.blocks.get(&(generated, number, block)) {
+            Some(blocks) => self.evaluate(blocks, context, out, notes),
+            None => debug_assert!(owner.child(block).is_none(), "{block} was not read"),
+        }
+    }
+
+    fn evaluate(
+        &self,
+        blocks: &Blocks<'d>,
+        context: Context<'_>,
+        out: &mut NameValues<'d>,
+        notes: &mut Notes,
+    ) {
         let mut input = RuleInput::at(self.now);
         input.node_attributes = context.node.map(|n| &self.node(n).attributes as &dyn Lookup);
         input.resource = context.resource;
@@ -72,7 +99,7 @@ impl<'d> Cluster<'d> {
         let mut next_change = NextChange::default();
         blocks.fill(&input, out, &mut next_change);
         if let Some(epoch) = next_change.epoch() {
-            self.recheck(epoch);
+            notes.recheck(epoch, self.now);
         }
     }
 

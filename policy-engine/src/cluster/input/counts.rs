@@ -1,9 +1,10 @@
 //! Instance counts for the header of the summary.
 
 use crate::cluster::Cluster;
+use crate::cluster::situation::Situation;
 use crate::model::role::Role;
 
-pub(super) fn count(cluster: &mut Cluster<'_>) {
+pub(in crate::cluster) fn count(cluster: &mut Cluster<'_>) {
     let mut counts = cluster.counts;
     for top in &cluster.order {
         for leaf in cluster.leaves(*top) {

@@ -4,9 +4,11 @@
 use super::generate::connection::{Guest, is_connection};
 use super::nodes;
 use super::sections::Sections;
+use crate::cluster::Cluster;
 use crate::cluster::node::NodeKind;
-use crate::cluster::{Cluster, Level};
+use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
+use crate::model::notes::Level;
 use cib_model::{Element, Score};
 
 /// Creates the nodes of connection resources and guests. This comes before any resource is read,
@@ -78,7 +80,7 @@ fn link_launcher(cluster: &mut Cluster<'_>, leaf: ResourceId) {
 
 impl<'d> Cluster<'d> {
     /// Makes `launcher` the launcher of `resource`.
-    pub fn set_launcher(&mut self, resource: ResourceId, launcher: ResourceId) {
+    pub(in crate::cluster) fn set_launcher(&mut self, resource: ResourceId, launcher: ResourceId) {
         self.resource_mut(resource).launcher = Some(launcher);
         let launched = &mut self.resource_mut(launcher).launched;
         if !launched.contains(&resource) {
@@ -87,7 +89,7 @@ impl<'d> Cluster<'d> {
     }
 
     /// Links a connection resource with the node of its name.
-    pub fn link_connection(&mut self, resource: ResourceId) {
+    pub(in crate::cluster) fn link_connection(&mut self, resource: ResourceId) {
         let Some(node) = self.find_node(None, Some(&self.resource(resource).id)) else { return };
         self.node_mut(node).connection = Some(resource);
         if self.resource(resource).launcher.is_none() {
@@ -101,6 +103,7 @@ impl<'d> Cluster<'d> {
 #[cfg(test)]
 mod tests {
     use crate::cluster::input::fixture::{self, cib};
+    use crate::cluster::situation::Situation;
 
     const GUEST: &str =
         "<primitive id='vm' class='ocf' provider='h' type='V'><meta_attributes id='m'>

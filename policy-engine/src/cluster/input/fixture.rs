@@ -1,11 +1,11 @@
 //! Small CIBs for tests.
 
-use super::{build, generate};
+use super::generate;
 use crate::cluster::{Cluster, Switches};
 use cib_model::{DateTime, Document};
 
 /// A CIB from the contents of its sections.
-pub(super) fn cib(
+pub(in crate::cluster) fn cib(
     root: &str,
     options: &str,
     nodes: &str,
@@ -21,10 +21,13 @@ pub(super) fn cib(
 }
 
 /// Builds the model of a CIB and looks at it.
-pub(super) fn with<T>(text: &str, look: impl for<'d> FnOnce(&mut Cluster<'d>) -> T) -> T {
+pub(in crate::cluster) fn with<T>(
+    text: &str,
+    look: impl for<'d> FnOnce(&mut Cluster<'d>) -> T,
+) -> T {
     let document = Document::parse(text).expect("a well-formed fixture");
     let generated = generate(&document);
     let now = DateTime::from_epoch(1_700_000_000, 0);
-    let mut cluster = build(&document, &generated, now, Switches::default());
+    let mut cluster = Cluster::read(&document, &generated, now, Switches::default());
     look(&mut cluster)
 }

@@ -1,9 +1,10 @@
 //! Node health (attributes `#health...`) as location constraints.
 
+use crate::cluster::Cluster;
 use crate::cluster::constraint::Location;
 use crate::cluster::options::HealthStrategy;
-use crate::cluster::{Cluster, Level};
 use crate::model::ids::{LocationId, NodeId};
+use crate::model::notes::Level;
 use crate::model::role::Role;
 use crate::model::table::ProbeMode;
 use cib_model::Score;
@@ -69,7 +70,7 @@ fn name(strategy: HealthStrategy) -> &'static str {
 
 impl<'d> Cluster<'d> {
     /// Adds a location constraint to the model and to its resource.
-    pub fn add_location(&mut self, location: Location<'d>) -> LocationId {
+    pub(in crate::cluster) fn add_location(&mut self, location: Location<'d>) -> LocationId {
         let id = LocationId::from(self.locations.len());
         self.resource_mut(location.resource).locations.insert(0, id);
         self.locations.push(location);

@@ -2,24 +2,15 @@
 
 use super::sections::Sections;
 use crate::cluster::Cluster;
-use crate::model::ids::{DefinitionId, NodeId, ResourceId};
+use crate::model::ids::{DefinitionId, ResourceId};
 use cib_model::document::References;
-use cib_model::nvpair::{Blocks, NameValues};
+use cib_model::nvpair::Blocks;
 use cib_model::{Document, Element};
 use foldhash::{HashMap, HashMapExt};
 use smallvec::SmallVec;
 use std::borrow::Cow;
 use std::fmt;
 use std::rc::Rc;
-
-/// Whose parameters an entry of the cache holds.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum ParameterOwner {
-    /// All resources of a definition: nothing depends on the node.
-    Definition(DefinitionId),
-    /// One resource on one node, or without node.
-    Resource(ResourceId, Option<NodeId>),
-}
 
 /// The resources that an id names: one, mostly.
 #[derive(Debug, Default)]
@@ -48,8 +39,6 @@ pub struct Lookups<'d> {
     pub(super) no_blocks: Rc<Blocks<'d>>,
     /// Blocks already read, by owner and name.
     pub(super) blocks: HashMap<(bool, usize, &'static str), Rc<Blocks<'d>>>,
-    /// Instance attributes are evaluated once for each resource and node.
-    pub(super) parameters: HashMap<ParameterOwner, Rc<NameValues<'d>>>,
 }
 
 impl fmt::Debug for Lookups<'_> {
@@ -77,7 +66,6 @@ impl<'d> Lookups<'d> {
             sections: Sections::default(),
             no_blocks: Rc::default(),
             blocks: HashMap::new(),
-            parameters: HashMap::new(),
         }
     }
 
@@ -121,7 +109,11 @@ impl<'d> Cluster<'d> {
 
     /// Sets the id under which history of this resource is recorded, where it differs from the
     /// resource's own (instances of anonymous clones).
-    pub fn set_history_id(&mut self, resource: ResourceId, id: Option<Cow<'d, str>>) {
+    pub(in crate::cluster) fn set_history_id(
+        &mut self,
+        resource: ResourceId,
+        id: Option<Cow<'d, str>>,
+    ) {
         let old = self.resource_mut(resource).history_id.take();
         if let Some(old) = old
             && let Some(named) = self.lookups.by_id.get_mut(old.as_ref())

@@ -1,12 +1,9 @@
-//! Reads the CIB into the working model.
-//!
-//! [`build`] reads options, nodes, resources and status, which is all that status displays need.
-//! [`constraints()`] and [`criteria()`] add what only scheduling needs.
+//! Readers for the sections of the CIB, all but the history of resources.
 
 mod blocks;
 mod constraints;
-mod counts;
-mod criteria;
+pub(super) mod counts;
+
 mod discovery;
 mod generate;
 mod health;
@@ -24,57 +21,24 @@ mod tags;
 mod tickets;
 
 #[cfg(test)]
-mod fixture;
+pub(super) mod fixture;
 
-pub use constraints::references::{Reference, ResourceSet, Side};
 pub use generate::generate;
 pub use lookups::Lookups;
-pub use nodes::HostKind;
+
 pub use on_fail::OnFail;
 pub use options::present_name;
 
-use crate::cluster::history;
-use crate::cluster::{Cluster, Level, Switches};
+use crate::cluster::Cluster;
+use crate::model::notes::Level;
 use cib_model::scalar::{Version, is_true};
-use cib_model::{DateTime, Document};
 use sections::Sections;
 
-/// The newest feature set understood.
+/// Pacemaker feature set whose behaviour this crate reproduces.
 pub const FEATURE_SET: &str = "3.20.5";
 
-/// Builds the model: options, nodes, resources, status with history.
-pub fn build<'d>(
-    document: &'d Document,
-    generated: &'d Document,
-    now: DateTime,
-    switches: Switches,
-) -> Cluster<'d> {
-    let mut cluster = Cluster::new(document, generated, now, switches);
-    if let Some(sections) = configuration(&mut cluster) {
-        status(&mut cluster, &sections);
-        counts::count(&mut cluster);
-    }
-    cluster
-}
-
-/// Builds the model without status and applies its location constraints: on which nodes a resource
-/// is allowed at all. The fencer uses it to find the devices of a node.
-pub fn locations<'d>(
-    document: &'d Document,
-    generated: &'d Document,
-    now: DateTime,
-) -> Cluster<'d> {
-    let mut cluster = Cluster::new(document, generated, now, Switches::default());
-    if configuration(&mut cluster).is_some() {
-        health::unpack(&mut cluster);
-        constraints::unpack_locations(&mut cluster);
-        criteria::apply(&mut cluster);
-    }
-    cluster
-}
-
-/// Options, nodes, resources and tags; nothing of a CIB of a later version than ours.
-fn configuration<'d>(cluster: &mut Cluster<'d>) -> Option<Sections<'d>> {
+/// Options, nodes, resources and tags. False, and nothing, for a CIB of a later version than ours.
+pub(super) fn configuration(cluster: &mut Cluster<'_>) -> bool {
     let document = cluster.document;
     let theirs = document.root().attribute("crm_feature_set").unwrap_or_default();
     if Version(theirs) > Version(FEATURE_SET) {
@@ -82,7 +46,7 @@ fn configuration<'d>(cluster: &mut Cluster<'d>) -> Option<Sections<'d>> {
             "Can't process CIB with feature set '{theirs}' greater than our own '{FEATURE_SET}'"
         );
         cluster.message(Level::Error, text);
-        return None;
+        return false;
     }
     let sections = Sections::find(document);
     cluster.lookups.sections = sections;
@@ -97,12 +61,12 @@ fn configuration<'d>(cluster: &mut Cluster<'d>) -> Option<Sections<'d>> {
     resources::unpack(cluster, &sections);
     nodes::check_topology(cluster, &sections);
     tags::unpack(cluster, &sections);
-    Some(sections)
+    true
 }
 
-/// Tickets and node states, then history.
-fn status<'d>(cluster: &mut Cluster<'d>, sections: &Sections<'d>) {
-    let Some(status) = sections.status else { return };
+/// Tickets and node states. False if the CIB has no status.
+pub(super) fn status(cluster: &mut Cluster<'_>) -> bool {
+    let Some(status) = cluster.lookups.sections.status else { return false };
     for element in status.children() {
         match element.name() {
             "tickets" => tickets::unpack(cluster, element),
@@ -110,16 +74,17 @@ fn status<'d>(cluster: &mut Cluster<'d>, sections: &Sections<'d>) {
             _ => {}
         }
     }
-    history::unpack(cluster);
+    true
 }
 
 /// Node health and the constraints section.
-pub fn constraints(cluster: &mut Cluster<'_>) {
+pub(super) fn constraints(cluster: &mut Cluster<'_>) {
     health::unpack(cluster);
     constraints::unpack(cluster);
 }
 
-/// Shutdown locks, locations, stickiness, failure threshold and exclusive discovery.
-pub fn criteria(cluster: &mut Cluster<'_>) {
-    criteria::apply(cluster);
+/// Node health and the location constraints alone.
+pub(super) fn locations(cluster: &mut Cluster<'_>) {
+    health::unpack(cluster);
+    constraints::unpack_locations(cluster);
 }

@@ -1,8 +1,10 @@
 //! First pass over the node states: which nodes are online, and which must be fenced.
 
+use crate::cluster::Cluster;
 use crate::cluster::options::NoQuorumPolicy;
-use crate::cluster::{Cluster, Level};
+use crate::cluster::situation::Situation;
 use crate::model::ids::NodeId;
+use crate::model::notes::Level;
 use cib_model::scalar::{ms_to_seconds, parse_boolean, parse_integer};
 use cib_model::{Element, Score};
 

@@ -2,22 +2,15 @@
 
 use super::blocks::Context;
 use super::sections::Sections;
+use crate::cluster::Cluster;
 use crate::cluster::node::{Node, NodeKind};
-use crate::cluster::{Cluster, Level};
-use crate::model::ids::{NodeId, ResourceId};
+use crate::cluster::situation::Situation;
+use crate::model::ids::NodeId;
+use crate::model::notes::Level;
 use cib_model::nvpair::NameValues;
 use cib_model::scalar::{integer_at_least, parse_integer};
 use cib_model::{Element, Score};
 use std::borrow::Cow;
-
-/// Which host of a guest's launcher is asked for an attribute.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum HostKind {
-    /// Where the launcher is active: its first active node.
-    Current,
-    /// Where it is assigned.
-    Assigned,
-}
 
 /// Reads the `nodes` section.
 pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, sections: &Sections<'d>) {
@@ -69,7 +62,7 @@ pub(super) fn startup_fencing(cluster: &mut Cluster<'_>, node: NodeId) {
     let in_effect = cluster.options.startup_fencing;
     cluster.node_mut(node).unclean = in_effect;
     let text = "Blind faith: not fencing unseen nodes";
-    if !in_effect && !cluster.messages.iter().any(|m| m.text == text) {
+    if !in_effect && !cluster.notes.messages.iter().any(|m| m.text == text) {
         // A notice, not a warning: the configuration asks for this and is valid.
         cluster.message(Level::Notice, text);
     }
@@ -133,39 +126,15 @@ fn add_utilization<'d>(cluster: &mut Cluster<'d>, node: NodeId, owner: Element<'
 
 impl<'d> Cluster<'d> {
     /// Applies a state entry's `transient_attributes`, replacing permanent values.
-    pub fn apply_transient_attributes(&mut self, node: NodeId, node_state: Element<'d>) {
+    pub(in crate::cluster) fn apply_transient_attributes(
+        &mut self,
+        node: NodeId,
+        node_state: Element<'d>,
+    ) {
         // Without such an element the node still gets its name and id.
         let owner = node_state.child("transient_attributes").unwrap_or(node_state);
         add_attributes(self, node, owner, true);
         add_utilization(self, node, owner);
-    }
-
-    /// A node attribute, for a resource that may want the host's instead of the guest's
-    /// (`container-attribute-target=host`).
-    pub fn node_attribute(
-        &self,
-        node: NodeId,
-        name: &str,
-        for_resource: Option<(ResourceId, HostKind)>,
-    ) -> Option<&str> {
-        let host_wanted = for_resource.filter(|(r, _)| {
-            let target = self.resource(*r).meta("container-attribute-target");
-            target.is_some_and(|t| t.eq_ignore_ascii_case("host"))
-        });
-        let from = match host_wanted {
-            Some((_, kind)) if self.is_guest(node) => self.host_of(node, kind)?,
-            _ => node,
-        };
-        self.node(from).attributes.get(name).map(|v| &**v)
-    }
-
-    /// The host of a guest node.
-    fn host_of(&self, guest: NodeId, kind: HostKind) -> Option<NodeId> {
-        let launcher = self.resource(self.node(guest).connection?).launcher?;
-        match kind {
-            HostKind::Current => self.resource(launcher).active_on.first().copied(),
-            HostKind::Assigned => self.resource(launcher).assigned.map(|a| a.node),
-        }
     }
 
     /// A node attribute that is true.
@@ -197,6 +166,7 @@ pub(super) fn check_topology(cluster: &mut Cluster<'_>, sections: &Sections<'_>)
 #[cfg(test)]
 mod tests {
     use crate::cluster::input::fixture::{self, cib};
+    use crate::cluster::situation::Situation;
 
     #[test]
     fn permanent_attributes_do_not_replace_built_in_ones_but_transient_do() {

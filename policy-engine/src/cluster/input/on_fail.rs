@@ -1,9 +1,10 @@
 //! `on-fail`: how a failed operation is handled, and the role that the resource may have
 //! afterwards.
 
+use crate::cluster::Cluster;
 use crate::cluster::resource::OperationDefinition;
-use crate::cluster::{Cluster, Level};
 use crate::model::ids::ResourceId;
+use crate::model::notes::{Level, Notes};
 use crate::model::role::Role;
 use crate::model::texts::Texts;
 use cib_model::Element;
@@ -51,11 +52,12 @@ fn may_demote(op: Element<'_>, interval_ms: u64) -> bool {
 impl<'d> Cluster<'d> {
     /// Corrects an `on-fail` that the operation does not support.
     pub(super) fn validate_on_fail(
-        &mut self,
+        &self,
         resource: ResourceId,
         task: &str,
         definition: Option<OperationDefinition<'d>>,
         meta: &mut Texts<'d>,
+        notes: &mut Notes,
     ) {
         let is =
             |value: Option<&str>, word: &str| value.is_some_and(|v| v.eq_ignore_ascii_case(word));
@@ -68,7 +70,7 @@ impl<'d> Cluster<'d> {
                 self.resource(resource).id,
                 value.unwrap_or_default()
             );
-            self.message(Level::Error, text);
+            notes.message(Level::Error, text);
             meta.remove("on-fail");
             return;
         }
@@ -89,7 +91,7 @@ impl<'d> Cluster<'d> {
                  allowed for it",
                 self.resource(resource).id
             );
-            self.message(Level::Error, text);
+            notes.message(Level::Error, text);
             meta.remove("on-fail");
         }
     }
@@ -107,13 +109,14 @@ impl<'d> Cluster<'d> {
 
     /// How a failure of an operation is handled, and the highest role that the resource may have
     /// after it.
-    pub fn on_fail(
+    pub(in crate::cluster) fn on_fail(
         &mut self,
         resource: ResourceId,
         task: &str,
         interval_ms: u64,
     ) -> (OnFail, Role) {
-        let meta = self.operation_meta(resource, task, interval_ms, None, false);
+        let meta = self
+            .noting(|c, notes| c.operation_meta(resource, task, interval_ms, None, false, notes));
         let value = meta.get("on-fail").map(|v| v.to_ascii_lowercase());
         let r = self.resource(resource);
         let (managed, launched) = (r.flags.managed, r.launcher.is_some());

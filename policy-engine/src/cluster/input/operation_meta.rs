@@ -1,9 +1,10 @@
 //! Meta-attributes of an action, from its operation's definition and the defaults.
 
 use super::blocks::Context;
+use crate::cluster::Cluster;
 use crate::cluster::resource::OperationDefinition;
-use crate::cluster::{Cluster, Level};
 use crate::model::ids::{NodeId, ResourceId};
+use crate::model::notes::{Level, Notes};
 use crate::model::texts::Texts;
 use cib_model::DateTime;
 use cib_model::nvpair::NameValues;
@@ -19,19 +20,20 @@ impl<'d> Cluster<'d> {
     /// All meta-attributes of an action. `notify` is set for the pseudo-actions around
     /// notifications, whose definition is that of the operation `notify`.
     pub fn operation_meta(
-        &mut self,
+        &self,
         resource: ResourceId,
         task: &str,
         interval_ms: u64,
         node: Option<NodeId>,
         notify: bool,
+        notes: &mut Notes,
     ) -> Texts<'d> {
         let definition = if notify {
             self.operation(resource, "notify", 0, true)
         } else {
             self.operation(resource, task, interval_ms, true)
         };
-        let values = self.operation_values(resource, task, interval_ms, definition);
+        let values = self.operation_values(resource, task, interval_ms, definition, notes);
         let mut meta: Texts<'d> = values.iter().filter(|(name, _)| *name != "id").collect();
         if interval_ms > 0 {
             meta.insert("interval".into(), interval_ms.to_string().into());
@@ -40,7 +42,7 @@ impl<'d> Cluster<'d> {
         }
         let is_probe = task == "monitor" && interval_ms == 0;
         if self.resource(resource).flags.fence_device && (task == "start" || is_probe) {
-            let timeout = self.parameters(resource, node).get("pcmk_monitor_timeout");
+            let timeout = self.parameters(resource, node, notes).get("pcmk_monitor_timeout");
             if let Some(timeout) = timeout {
                 meta.insert("timeout".into(), timeout.into());
             }
@@ -48,19 +50,20 @@ impl<'d> Cluster<'d> {
         let timeout = meta.get("timeout").and_then(|t| parse_timeout_ms(t).ok());
         let timeout = timeout.filter(|ms| *ms > 0).unwrap_or(DEFAULT_TIMEOUT_MS);
         meta.insert("timeout".into(), timeout.min(i64::from(i32::MAX)).to_string().into());
-        self.validate_on_fail(resource, task, definition, &mut meta);
-        self.set_start_delay(interval_ms, &mut meta);
+        self.validate_on_fail(resource, task, definition, &mut meta, notes);
+        self.set_start_delay(interval_ms, &mut meta, notes);
         meta
     }
 
     /// Merges the sources in order: `meta_attributes` blocks, XML attributes (which override the
     /// blocks), for a probe the timeout of the most frequent monitor, `op_defaults`.
     pub(super) fn operation_values(
-        &mut self,
+        &self,
         resource: ResourceId,
         task: &str,
         interval_ms: u64,
         definition: Option<OperationDefinition<'d>>,
+        notes: &mut Notes,
     ) -> NameValues<'d> {
         let r = self.resource(resource);
         let context = Context {
@@ -74,7 +77,7 @@ impl<'d> Cluster<'d> {
         };
         let mut values = NameValues::default();
         if let Some(definition) = definition {
-            self.collect_blocks(definition.element, BLOCK, context, &mut values);
+            self.evaluate_blocks(definition.element, BLOCK, context, &mut values, notes);
             for (name, value) in definition.element.attributes() {
                 values.insert(name, value);
             }
@@ -87,14 +90,14 @@ impl<'d> Cluster<'d> {
             values.insert("timeout", timeout);
         }
         if let Some(defaults) = self.operation_defaults {
-            self.collect_blocks(defaults, BLOCK, context, &mut values);
+            self.evaluate_blocks(defaults, BLOCK, context, &mut values, notes);
         }
         values
     }
 
     /// Timeout of the enabled recurring monitor with the smallest interval.
     pub fn most_frequent_monitor_timeout(&self, resource: ResourceId) -> Option<&'d str> {
-        let operations = &self.definitions[self.resource(resource).definition.index()].operations;
+        let operations = &self.definition(resource).operations;
         operations
             .iter()
             .filter(|o| o.name == "monitor" && o.interval_ms > 0 && o.enabled)
@@ -102,7 +105,7 @@ impl<'d> Cluster<'d> {
             .and_then(|o| o.element.attribute("timeout"))
     }
 
-    fn set_start_delay(&mut self, interval_ms: u64, meta: &mut Texts<'d>) {
+    fn set_start_delay(&self, interval_ms: u64, meta: &mut Texts<'d>, notes: &mut Notes) {
         let limit = |ms: i64| ms.clamp(0, i64::from(i32::MAX)).to_string();
         if let Some(delay) = meta.get("start-delay") {
             let delay = limit(parse_timeout_ms(delay).unwrap_or(0));
@@ -115,7 +118,7 @@ impl<'d> Cluster<'d> {
                 let ms = delay_to_next(self.now_epoch() - origin.epoch(), interval_ms);
                 meta.insert("start-delay".into(), limit(ms).into());
             }
-            Err(error) => self.message(Level::Error, format!("Ignoring interval-origin: {error}")),
+            Err(error) => notes.message(Level::Error, format!("Ignoring interval-origin: {error}")),
         }
     }
 }
@@ -170,7 +173,8 @@ mod tests {
         fixture::with(&text, |c| {
             let p = c.find_resource("p").unwrap();
             for (task, interval, expected) in cases {
-                let meta = c.operation_meta(p, task, interval, None, false);
+                let meta =
+                    c.operation_meta(p, task, interval, None, false, &mut Default::default());
                 let shown: Vec<_> = meta.iter().map(|(n, v)| format!("{n}={v}")).collect();
                 assert_eq!(shown.join(" "), expected, "{task} {interval}");
             }

@@ -3,7 +3,8 @@
 use super::blocks::Context;
 use crate::cluster::Cluster;
 use crate::cluster::resource::OperationDefinition;
-use crate::model::ids::{ActionId, NodeId, ResourceId};
+use crate::model::ids::{NodeId, ResourceId};
+use crate::model::notes::Notes;
 use crate::model::task::Key;
 use cib_model::nvpair::NameValues;
 
@@ -17,7 +18,7 @@ impl<'d> Cluster<'d> {
         interval_ms: u64,
         include_disabled: bool,
     ) -> Option<OperationDefinition<'d>> {
-        let operations = &self.definitions[self.resource(resource).definition.index()].operations;
+        let operations = &self.definition(resource).operations;
         let find = |name: &str, interval_ms: u64| {
             operations
                 .iter()
@@ -36,31 +37,41 @@ impl<'d> Cluster<'d> {
 
     /// Instance attributes of an operation's definition, evaluated for a node.
     pub fn operation_parameters(
-        &mut self,
+        &self,
         resource: ResourceId,
         name: &str,
         interval_ms: u64,
         node: Option<NodeId>,
+        notes: &mut Notes,
     ) -> NameValues<'d> {
         let mut values = NameValues::default();
         if let Some(definition) = self.operation(resource, name, interval_ms, true) {
             let context = Context { node, ..Context::default() };
-            self.collect_blocks(definition.element, "instance_attributes", context, &mut values);
+            self.evaluate_blocks(
+                definition.element,
+                "instance_attributes",
+                context,
+                &mut values,
+                notes,
+            );
         }
         values
     }
 
-    /// Has the cluster calculate again when a rule of the action's operation changes its result.
-    pub fn note_operation_recheck(&mut self, action: ActionId) {
-        let a = &self.actions[action];
-        let Some(resource) = a.resource.filter(|_| self.operation_rules) else { return };
-        let (node, interval_ms) = (a.node, a.key.interval_ms());
-        let task = self.actions.task_name(a.definition_task).to_owned();
-        let name = if matches!(a.key, Key::Notify { .. }) { "notify" } else { task.as_str() };
-        let definition = self.operation(resource, name, interval_ms, true);
-        self.operation_values(resource, &task, interval_ms, definition);
+    /// Notes when a rule of an operation changes its result.
+    pub fn note_operation_recheck(
+        &self,
+        resource: ResourceId,
+        task: &str,
+        key: Key,
+        node: Option<NodeId>,
+        notes: &mut Notes,
+    ) {
+        let name = if matches!(key, Key::Notify { .. }) { "notify" } else { task };
+        let definition = self.operation(resource, name, key.interval_ms(), true);
+        self.operation_values(resource, task, key.interval_ms(), definition, notes);
         if node.is_some() {
-            self.operation_parameters(resource, name, interval_ms, node);
+            self.operation_parameters(resource, name, key.interval_ms(), node, notes);
         }
     }
 }

@@ -2,8 +2,9 @@
 
 use super::blocks::Context;
 use super::sections::Sections;
+use crate::cluster::Cluster;
 use crate::cluster::options::{HealthStrategy, NoQuorumPolicy, Options, PlacementStrategy};
-use crate::cluster::{Cluster, Level};
+use crate::model::notes::Level;
 use cib_model::nvpair::{BOOTSTRAP_OPTIONS, Blocks, NameValues};
 use cib_model::scalar::{HealthScores, is_true, parse_boolean, parse_integer, parse_interval_ms};
 use cib_model::{Element, Score};

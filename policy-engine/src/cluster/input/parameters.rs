@@ -1,55 +1,59 @@
 //! Instance attributes (parameters) of resources.
 
 use super::blocks::Context;
-use super::lookups::ParameterOwner;
 use crate::cluster::Cluster;
 use crate::model::ids::{NodeId, ResourceId};
+use crate::model::notes::Notes;
 use cib_model::Element;
 use cib_model::nvpair::NameValues;
-use std::rc::Rc;
+use std::borrow::Cow;
 
 const BLOCK: &str = "instance_attributes";
 
 impl<'d> Cluster<'d> {
     /// Parameters of a resource on a node. Without a node, rules see no node attributes.
-    pub fn parameters(&mut self, resource: ResourceId, node: Option<NodeId>) -> Rc<NameValues<'d>> {
-        let definition = self.resource(resource).definition;
-        let owner = if self.has_plain_parameters(resource) {
-            ParameterOwner::Definition(definition)
-        } else {
-            ParameterOwner::Resource(resource, node)
-        };
-        if let Some(known) = self.lookups.parameters.get(&owner) {
-            return Rc::clone(known);
+    pub fn parameters(
+        &self,
+        resource: ResourceId,
+        node: Option<NodeId>,
+        notes: &mut Notes,
+    ) -> Cow<'_, NameValues<'d>> {
+        if let Some(plain) = &self.definition(resource).plain_parameters {
+            return Cow::Borrowed(plain);
         }
         let mut values = NameValues::default();
         let context = Context { node, ..Context::default() };
         let mut next = Some(resource);
         while let Some(r) = next {
-            let element = self.definitions[self.resource(r).definition.index()].element;
-            self.collect_blocks(element, BLOCK, context, &mut values);
+            let element = self.definition(r).element;
+            self.evaluate_blocks(element, BLOCK, context, &mut values, notes);
             next = self.resource(r).parent;
         }
-        let values = Rc::new(values);
-        self.lookups.parameters.insert(owner, Rc::clone(&values));
-        values
+        Cow::Owned(values)
     }
 
     /// Returns true if the parameters are the same on every node.
     pub fn has_plain_parameters(&self, resource: ResourceId) -> bool {
-        self.definitions[self.resource(resource).definition.index()].plain_parameters
+        self.definition(resource).plain_parameters.is_some()
     }
 
-    /// Returns true if neither the parameters of a resource nor those of its ancestors depend on a
-    /// rule.
-    pub(super) fn parameters_are_plain(
+    /// Reads the parameters of a definition. None if they, or those of an ancestor, depend on a rule.
+    pub(super) fn plain_parameters(
         &mut self,
         element: Element<'d>,
         parent: Option<ResourceId>,
-    ) -> bool {
-        let above = parent
-            .is_none_or(|p| self.definitions[self.resource(p).definition.index()].plain_parameters);
-        above && !self.has_rules(element, BLOCK)
+    ) -> Option<NameValues<'d>> {
+        if self.has_rules(element, BLOCK) || parent.is_some_and(|p| !self.has_plain_parameters(p)) {
+            return None;
+        }
+        let mut values = NameValues::default();
+        self.collect_blocks(element, BLOCK, Context::default(), &mut values);
+        let mut next = parent;
+        while let Some(r) = next {
+            self.collect_blocks(self.definition(r).element, BLOCK, Context::default(), &mut values);
+            next = self.resource(r).parent;
+        }
+        Some(values)
     }
 }
 
@@ -74,7 +78,7 @@ mod tests {
                     (c.find_node(None, Some("n1")), "2"),
                     (c.find_node(None, Some("n2")), "3"),
                 ] {
-                    let p = c.parameters(a, node);
+                    let p = c.parameters(a, node, &mut Default::default());
                     assert_eq!((p.get("x"), p.get("y")), (Some(x), Some("1")));
                 }
             },

@@ -1,7 +1,8 @@
 //! Tags: named lists of ids, to which constraints may refer.
 
 use super::sections::Sections;
-use crate::cluster::{Cluster, Level};
+use crate::cluster::Cluster;
+use crate::model::notes::Level;
 
 pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, sections: &Sections<'d>) {
     let Some(section) = sections.tags else { return };

@@ -1,16 +1,17 @@
 //! Resources that no node can run though all are up, and constraints without effect.
 
 use super::{Advice, Topic};
-use crate::explain::{Decision, Loss, Outcome, Placement, Source};
-use crate::{Options, plan};
+use crate::cluster::input::generate;
+use crate::cluster::{Cluster, Switches};
+use crate::explain::{Decision, Loss, Outcome, Placement, Record, Source};
+use crate::{actions, ordering, placement};
 use cib_model::{DateTime, Document, Score};
 
 /// What is a state of the cluster, or wanted: no mistake of the configuration.
 const WANTED: [&str; 4] = ["target-role", "ticket", "instances", "removed"];
 
 pub(super) fn advice(document: &Document, now: DateTime) -> Vec<Advice> {
-    let options = Options { explain: true, ..Options::default() };
-    let record = plan(&all_up(document), now, &options).record.unwrap_or_default();
+    let record = record(&all_up(document), now);
     let mut out: Vec<Advice> = Vec::new();
     let mut stranded: Vec<(&Placement, Vec<&Source>)> = Vec::new();
     for placement in &record.placements {
@@ -95,4 +96,12 @@ fn all_up(document: &Document) -> Document {
         }
     }
     out
+}
+
+fn record(document: &Document, now: DateTime) -> Record {
+    let generated = generate(document);
+    let switches = Switches { trace: true, ..Switches::default() };
+    let cluster = Cluster::read(document, &generated, now, switches).for_planning();
+    let placement = placement::assign(&cluster);
+    Record::of(ordering::settle(actions::create(&placement)).graph())
 }

@@ -3,8 +3,9 @@
 //! The values of each attribute are numbered, without regard to letter case, so that two nodes are
 //! compared by two small integers. These numbers are called classes; 0 is a missing value.
 
-use crate::cluster::Cluster;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
+use crate::placement::Placement;
 use foldhash::{HashMap, HashMapExt};
 use std::borrow::Cow;
 use std::rc::Rc;
@@ -16,15 +17,17 @@ pub struct AttributeClasses {
 }
 
 /// The class of an attribute's value on each node, by node id.
-pub(crate) fn classes(cluster: &mut Cluster<'_>, attribute: &str) -> Rc<[u32]> {
-    let count = cluster.nodes.len();
-    let known = &mut cluster.attribute_classes.by_name;
-    known.retain(|(_, classes)| classes.len() == count);
+pub(in crate::placement) fn classes(
+    placement: &mut Placement<'_, '_>,
+    attribute: &str,
+) -> Rc<[u32]> {
+    let known = &placement.attribute_classes.by_name;
     if let Some((_, classes)) = known.iter().find(|(name, _)| name == attribute) {
         return Rc::clone(classes);
     }
     let mut numbers: HashMap<String, u32> = HashMap::new();
-    let classes: Rc<[u32]> = cluster
+    let classes: Rc<[u32]> = placement
+        .cluster
         .nodes
         .iter()
         .map(|n| match n.attributes.get(attribute) {
@@ -35,7 +38,7 @@ pub(crate) fn classes(cluster: &mut Cluster<'_>, attribute: &str) -> Rc<[u32]> {
             }
         })
         .collect();
-    cluster.attribute_classes.by_name.push((attribute.to_owned(), Rc::clone(&classes)));
+    placement.attribute_classes.by_name.push((attribute.to_owned(), Rc::clone(&classes)));
     classes
 }
 
@@ -43,57 +46,57 @@ pub(crate) fn classes(cluster: &mut Cluster<'_>, attribute: &str) -> Rc<[u32]> {
 /// own.
 #[inline]
 pub(crate) fn class_of(
-    cluster: &Cluster<'_>,
+    placement: &Placement<'_, '_>,
     classes: &[u32],
     node: Option<NodeId>,
     seen_from: ResourceId,
 ) -> u32 {
     match node {
-        Some(node) if !cluster.has_remote_nodes() => classes[node.index()],
-        node => class_seen(cluster, classes, node, seen_from),
+        Some(node) if !placement.cluster.has_remote_nodes() => classes[node.index()],
+        node => class_seen(placement, classes, node, seen_from),
     }
 }
 
 /// The classes of all nodes' values, as seen from a resource.
 pub(crate) fn seen_from<'c>(
-    cluster: &Cluster<'_>,
+    placement: &Placement<'_, '_>,
     classes: &'c [u32],
     seen_from: ResourceId,
 ) -> Cow<'c, [u32]> {
-    if !cluster.has_remote_nodes() {
+    if !placement.cluster.has_remote_nodes() {
         return Cow::Borrowed(classes);
     }
     let ids = (0..classes.len()).map(NodeId::from);
-    ids.map(|node| class_seen(cluster, classes, Some(node), seen_from)).collect()
+    ids.map(|node| class_seen(placement, classes, Some(node), seen_from)).collect()
 }
 
 /// As [`seen_from`], for a cluster with guest or bundle nodes.
 fn class_seen(
-    cluster: &Cluster<'_>,
+    placement: &Placement<'_, '_>,
     classes: &[u32],
     node: Option<NodeId>,
     seen_from: ResourceId,
 ) -> u32 {
     let Some(node) = node else { return 0 };
-    if cluster.node(node).is_pacemaker_remote() && looks_at_host(cluster, node, seen_from) {
-        let launcher = cluster.node(node).connection.and_then(|c| cluster.resource(c).launcher);
-        let host = launcher.and_then(|l| cluster.assigned_node(l));
+    if placement.node(node).is_pacemaker_remote() && looks_at_host(placement, node, seen_from) {
+        let launcher = placement.cluster.launcher_of(node);
+        let host = launcher.and_then(|l| placement.assigned_node(l));
         return host.map_or(0, |h| classes[h.index()]);
     }
     classes[node.index()]
 }
 
-fn looks_at_host(cluster: &Cluster<'_>, node: NodeId, r: ResourceId) -> bool {
-    if !cluster.is_guest(node) {
+fn looks_at_host(placement: &Placement<'_, '_>, node: NodeId, r: ResourceId) -> bool {
+    if !placement.cluster.is_guest(node) {
         return false;
     }
-    let resource = cluster.resource(r);
+    let resource = placement.resource(r);
     let in_inner_clone = || {
-        let bundle = cluster.bundle_of(r)?;
-        let inner = cluster.resource(bundle).as_bundle()?.inner?;
-        Some(inner == r || cluster.is_ancestor(inner, r))
+        let bundle = placement.cluster.bundle_of(r)?;
+        let inner = placement.resource(bundle).as_bundle()?.inner?;
+        Some(inner == r || placement.cluster.is_ancestor(inner, r))
     };
-    (cluster.is_bundle_node(node) && in_inner_clone() == Some(true))
+    (placement.cluster.is_bundle_node(node) && in_inner_clone() == Some(true))
         || resource
             .meta("container-attribute-target")
             .is_some_and(|t| t.eq_ignore_ascii_case("host"))

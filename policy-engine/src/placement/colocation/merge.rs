@@ -1,17 +1,17 @@
 //! Adds the preferences of dependents to the node table of their primary, and in turn those of
 //! their own dependents.
 
-use super::attribute;
 use super::influence::has_influence;
-use super::lists::{self, Direction};
-use crate::cluster::{Cluster, Level};
+use super::{attribute, lists};
+use crate::cluster::constraint::Direction;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{ColocationId, NodeId, ResourceId};
+use crate::model::notes::Level;
 use crate::model::role::Role;
+use crate::model::score_trace::Cause;
 use crate::model::table::{Entry, NodeTable};
-use crate::model::trace::Cause;
-use crate::placement::with_stack;
+use crate::placement::{Placement, with_stack};
 use cib_model::Score;
-use std::cell::{Cell, RefCell};
 
 #[derive(Debug, Clone, Copy)]
 pub struct Mode {
@@ -44,8 +44,8 @@ impl Work {
         Work(table.by_id().map(|entry| entry.map_or(ABSENT, |e| e.score.value())).collect())
     }
 
-    fn any_available(&self, cluster: &Cluster<'_>) -> bool {
-        self.0.iter().zip(&cluster.nodes).any(|(score, node)| *score >= 0 && node.available())
+    fn any_available(&self, placement: &Placement<'_, '_>) -> bool {
+        self.0.iter().zip(&placement.presence).any(|(score, node)| *score >= 0 && node.available())
     }
 
     /// Writes the scores back to the table and reports each change.
@@ -67,163 +67,156 @@ pub fn factor(score: Score) -> f32 {
 }
 
 /// Merges the preferences of `source` into the target's own table.
-pub fn into_own_table(
-    cluster: &mut Cluster<'_>,
+pub(in crate::placement) fn into_own_table(
+    placement: &mut Placement<'_, '_>,
     source: ResourceId,
     target: ResourceId,
     c: ColocationId,
     factor: f32,
     mode: Mode,
 ) {
-    let mut work = Work::of(&cluster.resource(target).table);
-    Merge { target, mode, shared: &Shared::new() }.merge(cluster, source, &mut work, c, factor);
-    let Cluster { resources, trace, .. } = cluster;
-    work.write_to(&mut resources[target.index()].table, |node, before, after| {
-        trace.note(target, node, Some(before), after, Cause::DependentPreference(c));
+    let mut work = Work::of(placement.table(target));
+    Merge::new(target, mode).merge(placement, source, &mut work, c, factor);
+    let Placement { positions, trace, .. } = placement;
+    work.write_to(&mut positions[target.index()].table, |node, before, after| {
+        trace.scores.note(target, node, Some(before), after, Cause::DependentPreference(c));
     });
 }
 
 /// Merges preferences into a table with a single node. Returns the score of that node.
-pub fn into_single_node(
-    cluster: &mut Cluster<'_>,
+pub(in crate::placement) fn into_single_node(
+    placement: &mut Placement<'_, '_>,
     source: ResourceId,
     target: ResourceId,
     (node, score): (NodeId, Score),
     c: ColocationId,
     mode: Mode,
 ) -> Score {
-    let factor = factor(cluster.colocation(c).score);
+    let factor = factor(placement.colocation(c).score);
     let mut work = Work(vec![ABSENT; node.index()]);
     work.0.push(score.value());
-    Merge { target, mode, shared: &Shared::new() }.merge(cluster, source, &mut work, c, factor);
+    Merge::new(target, mode).merge(placement, source, &mut work, c, factor);
     Score::from(work.0[node.index()])
 }
 
 /// A resource's table with the preferences of the resources to which it is colocated. It decides
 /// which resource is placed first.
-pub fn extended_table(cluster: &mut Cluster<'_>, r: ResourceId) -> NodeTable {
+pub(in crate::placement) fn extended_table(
+    placement: &mut Placement<'_, '_>,
+    r: ResourceId,
+) -> NodeTable {
     let mut source = r;
     let mut marked = Vec::new();
-    while cluster.resource(source).is_group() {
+    while placement.resource(source).is_group() {
         marked.push(source);
-        match cluster.resource(source).children.last() {
+        match placement.children(source).last() {
             Some(last) => source = *last,
             None => return NodeTable::default(),
         }
     }
     for group in &marked {
-        cluster.resource_mut(*group).flags.merging = true;
+        placement.of_mut(*group).merging = true;
     }
-    let mut table = cluster.resource(source).table.clone();
+    let mut table = placement.of(source).table.clone();
     let mut work = Work::of(&table);
     let mode = Mode { rollback: false, positive_only: false, direction: Direction::ThisWith };
-    Merge { target: source, mode, shared: &Shared::new() }.merge_first(cluster, source, &mut work);
+    Merge::new(source, mode).merge_first(placement, source, &mut work);
     for group in marked {
-        cluster.resource_mut(group).flags.merging = false;
+        placement.of_mut(group).merging = false;
     }
     work.write_to(&mut table, |_, _, _| {});
     table
 }
 
-#[derive(Debug, Clone, Copy)]
-struct Merge<'b> {
+/// One merge into the table of a resource.
+#[derive(Debug)]
+struct Merge {
     target: ResourceId,
     mode: Mode,
-    shared: &'b Shared,
-}
-
-/// State that all visits of one merge share.
-#[derive(Debug)]
-struct Shared {
     /// Number of resources that may still be visited.
-    budget: Cell<u32>,
+    budget: u32,
     /// Buffers for copies of the scores.
-    spare: RefCell<Vec<Work>>,
+    spare: Vec<Work>,
     /// Buffer for the best score of each class of nodes.
-    best: RefCell<Vec<Score>>,
+    best: Vec<Score>,
 }
 
-impl Shared {
-    fn new() -> Shared {
-        Shared {
-            budget: Cell::new(MOST_SOURCES),
-            spare: RefCell::default(),
-            best: RefCell::default(),
-        }
+impl Merge {
+    fn new(target: ResourceId, mode: Mode) -> Merge {
+        Merge { target, mode, budget: MOST_SOURCES, spare: Vec::new(), best: Vec::new() }
     }
 
-    fn copy(&self, of: &Work) -> Work {
-        let mut copy = self.spare.borrow_mut().pop().unwrap_or_else(|| Work(Vec::new()));
+    fn copy(&mut self, of: &Work) -> Work {
+        let mut copy = self.spare.pop().unwrap_or(Work(Vec::new()));
         copy.0.clone_from(&of.0);
         copy
     }
 
-    fn done(&self, with: Work) {
-        self.spare.borrow_mut().push(with);
-    }
-}
-
-impl Merge<'_> {
     /// Merges one resource and those that its colocations lead to.
     fn merge(
-        self,
-        cluster: &mut Cluster<'_>,
+        &mut self,
+        placement: &mut Placement<'_, '_>,
         source: ResourceId,
         table: &mut Work,
         c: ColocationId,
         factor: f32,
     ) {
-        if cluster.resource(source).flags.merging || !self.may_visit(cluster) {
+        if placement.of(source).merging || !self.may_visit(placement) {
             return;
         }
-        cluster.resource_mut(source).flags.merging = true;
-        if cluster.resource(source).is_group() {
-            if let Some(first) = cluster.resource(source).children.first().copied() {
-                self.merge(cluster, first, table, c, factor);
+        placement.of_mut(source).merging = true;
+        if placement.resource(source).is_group() {
+            if let Some(first) = placement.children(source).first().copied() {
+                self.merge(placement, first, table, c, factor);
             }
         } else {
-            let mut work = self.shared.copy(table);
-            self.contribute(cluster, source, &mut work, c, factor);
-            self.finish(cluster, source, table, work, factor);
+            let mut work = self.copy(table);
+            self.contribute(placement, source, &mut work, c, factor);
+            self.finish(placement, source, table, work, factor);
         }
-        cluster.resource_mut(source).flags.merging = false;
+        placement.of_mut(source).merging = false;
     }
 
-    fn may_visit(self, cluster: &mut Cluster<'_>) -> bool {
-        let left = self.shared.budget.get();
+    fn may_visit(&mut self, placement: &mut Placement<'_, '_>) -> bool {
+        let left = self.budget;
         if left == 1 {
             let text = format!(
                 "Colocations of {} are too entangled: only {MOST_SOURCES} paths through them are \
                  considered",
-                cluster.resource(self.target).id
+                placement.resource(self.target).id
             );
-            cluster.message(Level::Error, text);
+            placement.notes.message(Level::Error, text);
         }
-        self.shared.budget.set(left.saturating_sub(1));
+        self.budget = left.saturating_sub(1);
         left > 0
     }
 
     /// Starts with `source` itself, whose own table is `table`.
-    fn merge_first(self, cluster: &mut Cluster<'_>, source: ResourceId, table: &mut Work) {
-        cluster.resource_mut(source).flags.merging = true;
-        let work = self.shared.copy(table);
-        self.finish(cluster, source, table, work, 1.0);
-        cluster.resource_mut(source).flags.merging = false;
+    fn merge_first(
+        &mut self,
+        placement: &mut Placement<'_, '_>,
+        source: ResourceId,
+        table: &mut Work,
+    ) {
+        placement.of_mut(source).merging = true;
+        let work = self.copy(table);
+        self.finish(placement, source, table, work, 1.0);
+        placement.of_mut(source).merging = false;
     }
 
     /// Follows the colocations of the source, then takes over the merged scores.
     fn finish(
-        self,
-        cluster: &mut Cluster<'_>,
+        &mut self,
+        placement: &mut Placement<'_, '_>,
         source: ResourceId,
         table: &mut Work,
         mut work: Work,
         factor: f32,
     ) {
-        if work.any_available(cluster) {
-            self.lead_on(cluster, source, &mut work, factor);
+        if work.any_available(placement) {
+            self.lead_on(placement, source, &mut work, factor);
         } else if self.mode.rollback {
-            self.shared.done(work);
+            self.spare.push(work);
             return;
         }
         if self.mode.positive_only {
@@ -233,39 +226,46 @@ impl Merge<'_> {
                 }
             }
         }
-        self.shared.done(std::mem::replace(table, work));
+        self.spare.push(std::mem::replace(table, work));
     }
 
-    fn lead_on(self, cluster: &mut Cluster<'_>, source: ResourceId, work: &mut Work, factor: f32) {
+    fn lead_on(
+        &mut self,
+        placement: &mut Placement<'_, '_>,
+        source: ResourceId,
+        work: &mut Work,
+        factor: f32,
+    ) {
         let direction = self.mode.direction;
-        let next = Merge { mode: Mode { rollback: true, ..self.mode }, ..self };
-        for c in lists::effective(cluster, source, direction) {
-            if direction == Direction::WithThis && !has_influence(cluster, c, None) {
+        let rollback = std::mem::replace(&mut self.mode.rollback, true);
+        for c in lists::effective(placement, source, direction) {
+            if direction == Direction::WithThis && !has_influence(placement, c, None) {
                 continue;
             }
-            let other = lists::other(cluster, c, direction);
-            let score = cluster.colocation(c).score.value() as f32;
+            let other = lists::other(placement, c, direction);
+            let score = placement.colocation(c).score.value() as f32;
             let factor = factor * score / Score::INFINITY.value() as f32;
-            with_stack(|| next.merge(cluster, other, work, c, factor));
+            with_stack(|| self.merge(placement, other, work, c, factor));
         }
+        self.mode.rollback = rollback;
     }
 
     /// Adds, for each node, the best score that the source has on nodes with the same attribute
     /// value.
     fn contribute(
-        self,
-        cluster: &mut Cluster<'_>,
+        &mut self,
+        placement: &mut Placement<'_, '_>,
         source: ResourceId,
         work: &mut Work,
         c: ColocationId,
         factor: f32,
     ) {
-        let attribute = cluster.colocation(c).node_attribute.clone();
-        let classes = attribute::classes(cluster, &attribute);
-        let mut best = self.shared.best.borrow_mut();
-        best_by_class(cluster, source, c, &classes, &mut best);
+        let attribute = placement.colocation(c).node_attribute.clone();
+        let classes = attribute::classes(placement, &attribute);
+        let best = &mut self.best;
+        best_by_class(placement, source, c, &classes, best);
         let mut only_choice = None;
-        let classes = attribute::seen_from(cluster, &classes, self.target);
+        let classes = attribute::seen_from(placement, &classes, self.target);
         for (score, class) in work.0.iter_mut().zip(&*classes) {
             let wish = best[*class as usize];
             if wish == Score::ZERO || *score == ABSENT || *score == UNUSABLE {
@@ -273,8 +273,8 @@ impl Merge<'_> {
             }
             if factor < 0.0
                 && wish < Score::ZERO
-                && !(*only_choice.get_or_insert_with(|| has_only_choice(cluster, c))
-                    && cluster.resource(cluster.colocation(c).primary).stickiness < -wish)
+                && !(*only_choice.get_or_insert_with(|| has_only_choice(placement, c))
+                    && placement.resource(placement.colocation(c).primary).stickiness < -wish)
             {
                 continue;
             }
@@ -308,18 +308,18 @@ fn scaled(factor: f32, wish: Score) -> i32 {
 
 /// The best score of the source among available nodes, by class of their attribute value.
 fn best_by_class(
-    cluster: &Cluster<'_>,
+    placement: &Placement<'_, '_>,
     source: ResourceId,
     c: ColocationId,
     classes: &[u32],
     best: &mut Vec<Score>,
 ) {
-    let with_group = with_group_locations(cluster, source, c);
-    let table = with_group.as_ref().unwrap_or(&cluster.resource(source).table);
+    let with_group = with_group_locations(placement, source, c);
+    let table = with_group.as_ref().unwrap_or(placement.table(source));
     best.clear();
     best.resize(classes.len() + 1, Score::MINUS_INFINITY);
-    let classes = attribute::seen_from(cluster, classes, source);
-    for ((entry, node), class) in table.by_id().zip(&cluster.nodes).zip(&*classes) {
+    let classes = attribute::seen_from(placement, classes, source);
+    for ((entry, node), class) in table.by_id().zip(&placement.presence).zip(&*classes) {
         if let Some(entry) = entry
             && node.available()
         {
@@ -332,28 +332,28 @@ fn best_by_class(
 /// The table of a group member with the scores of the group's location constraints, which only the
 /// first member has in its own table.
 fn with_group_locations(
-    cluster: &Cluster<'_>,
+    placement: &Placement<'_, '_>,
     source: ResourceId,
     c: ColocationId,
 ) -> Option<NodeTable> {
-    let colocation = cluster.colocation(c);
-    let resource = cluster.resource(source);
-    let group = resource.parent.map(|p| cluster.resource(p)).filter(|p| p.is_group())?;
+    let colocation = placement.colocation(c);
+    let resource = placement.resource(source);
+    let group = resource.parent.map(|p| placement.resource(p)).filter(|p| p.is_group())?;
     let later = group.children.first() != Some(&source);
     if source != colocation.dependent || !colocation.explicit || !later {
         return None;
     }
-    let mut table = resource.table.clone();
+    let mut table = placement.of(source).table.clone();
     for location in &group.locations {
-        let location = cluster.location(*location);
-        if location.role != Role::Unknown && location.role != resource.next_role {
+        let location = placement.cluster.location(*location);
+        if location.role != Role::Unknown && location.role != placement.of(source).next_role {
             continue;
         }
         for (node, score) in &location.nodes {
             match table.get_mut(*node) {
                 Some(entry) => entry.score += *score,
                 None => {
-                    let base = cluster.base_entry(*node);
+                    let base = placement.cluster.base_entry(*node);
                     table.insert(*node, Entry { score: *score, ..base });
                 }
             }
@@ -364,10 +364,14 @@ fn with_group_locations(
 
 /// A ban of the dependent counts in favour of a node for an anti-colocated primary only if the
 /// dependent is allowed on exactly one node.
-fn has_only_choice(cluster: &Cluster<'_>, c: ColocationId) -> bool {
-    let dependent = cluster.resource(cluster.colocation(c).dependent);
-    let allowed = dependent.table.iter().filter(|(_, e)| e.score >= Score::ZERO).count();
-    has_influence(cluster, c, None) && allowed == 1
+fn has_only_choice(placement: &Placement<'_, '_>, c: ColocationId) -> bool {
+    let allowed = placement
+        .of(placement.colocation(c).dependent)
+        .table
+        .iter()
+        .filter(|(_, e)| e.score >= Score::ZERO)
+        .count();
+    has_influence(placement, c, None) && allowed == 1
 }
 
 #[cfg(test)]

@@ -3,10 +3,10 @@
 mod collectives;
 mod primitives;
 
-use crate::cluster::input;
-use crate::cluster::{Cluster, Switches};
+use crate::cluster::situation::Situation;
+use crate::cluster::{Cluster, Switches, input};
 use crate::model::score_line::ScoreLine;
-use crate::ordering;
+use crate::placement::Placement;
 use cib_model::{DateTime, Document};
 
 /// A small cluster: fencing disabled, all nodes online.
@@ -130,24 +130,19 @@ impl Example<'_> {
     }
 
     /// Places everything and looks at the result.
-    fn placed<T>(&self, look: impl FnOnce(&Cluster<'_>) -> T) -> T {
+    fn placed<T>(&self, look: impl FnOnce(&Placement<'_, '_>) -> T) -> T {
         let document = Document::parse(&self.document()).expect("a well-formed example");
         let generated = input::generate(&document);
         let now = DateTime::from_epoch(1_700_000_000, 0);
         let switches = Switches { scores: true, utilization: true, ..Switches::default() };
-        let mut cluster = input::build(&document, &generated, now, switches);
-        input::constraints(&mut cluster);
-        input::criteria(&mut cluster);
-        ordering::implicit::create(&mut cluster);
-        super::assign(&mut cluster);
-        look(&cluster)
+        look(&super::assign(&Cluster::read(&document, &generated, now, switches).for_planning()))
     }
 
     /// Score lines, tables joined to one line each, then where things are.
     fn run(&self) -> Vec<String> {
-        self.placed(|cluster| {
-            let mut out = tables(cluster);
-            out.extend(places(cluster));
+        self.placed(|placement| {
+            let mut out = tables(placement);
+            out.extend(places(placement));
             out
         })
     }
@@ -161,7 +156,7 @@ impl Example<'_> {
             }
             _ => None,
         };
-        self.placed(|cluster| cluster.score_lines.iter().filter_map(of_kind).collect())
+        self.placed(|placement| placement.score_lines.iter().filter_map(of_kind).collect())
     }
 }
 
@@ -179,9 +174,9 @@ fn node(i: usize, words: &str) -> String {
 }
 
 /// `STAGE RSC: NODE SCORE, NODE SCORE` per table, and promotion lines.
-fn tables(cluster: &Cluster<'_>) -> Vec<String> {
+fn tables(placement: &Placement<'_, '_>) -> Vec<String> {
     let mut out: Vec<(String, Vec<(&str, String)>)> = Vec::new();
-    for line in &cluster.score_lines {
+    for line in &placement.score_lines {
         let (head, node, score) = match line {
             ScoreLine::Allocation { stage, resource, node, score } => {
                 (format!("{stage:?} {resource}"), &**node, *score)
@@ -206,14 +201,14 @@ fn tables(cluster: &Cluster<'_>) -> Vec<String> {
 }
 
 /// `RSC -> NODE` for what has a node, in list order; `(Promoted)` behind it where that is planned.
-fn places(cluster: &Cluster<'_>) -> Vec<String> {
+fn places(placement: &Placement<'_, '_>) -> Vec<String> {
     let mut out = Vec::new();
-    for r in cluster.order.iter().flat_map(|top| cluster.leaves(*top)) {
-        let resource = cluster.resource(r);
-        if let Some(assignment) = resource.assigned {
-            let promoted = resource.next_role == crate::model::role::Role::Promoted;
+    for r in placement.order.iter().flat_map(|top| placement.leaves(*top)) {
+        let resource = placement.resource(r);
+        if let Some(assignment) = placement.of(r).assigned {
+            let promoted = placement.of(r).next_role == crate::model::role::Role::Promoted;
             let role = if promoted { " (Promoted)" } else { "" };
-            let node = &cluster.node(assignment.node).name;
+            let node = &placement.node(assignment.node).name;
             out.push(format!("{} -> {node}{role}", resource.id));
         }
     }

@@ -3,12 +3,13 @@
 use super::Display;
 use crate::cluster::Cluster;
 use crate::model::ids::NodeId;
+use crate::model::notes::Notes;
 use crate::report::text::Entry;
 
 const HIDDEN: [&str; 6] = ["fail-count", "last-failure", "shutdown", "terminate", "standby", "#"];
 
 /// The section "Node Attributes".
-pub fn section(cluster: &mut Cluster<'_>, display: &Display) -> Option<Entry> {
+pub fn section(cluster: &Cluster<'_>, display: &Display) -> Option<Entry> {
     let mut lists = Vec::new();
     for i in 0..cluster.node_order.len() {
         let node = cluster.node_order[i];
@@ -29,7 +30,7 @@ pub fn is_shown(name: &str) -> bool {
     !HIDDEN.iter().any(|h| name.starts_with(h))
 }
 
-fn of_node(cluster: &mut Cluster<'_>, node: NodeId) -> Vec<Entry> {
+fn of_node(cluster: &Cluster<'_>, node: NodeId) -> Vec<Entry> {
     let mut out = Vec::new();
     for (name, value) in cluster.node(node).attributes.clone() {
         if !is_shown(&name) {
@@ -50,13 +51,13 @@ fn of_node(cluster: &mut Cluster<'_>, node: NodeId) -> Vec<Entry> {
 }
 
 /// The value that a `ping` resource active on the node writes if all hosts answer.
-pub fn expected(cluster: &mut Cluster<'_>, node: NodeId, attribute: &str) -> Option<i64> {
+pub fn expected(cluster: &Cluster<'_>, node: NodeId, attribute: &str) -> Option<i64> {
     for r in cluster.node(node).active.clone() {
         let res = cluster.resource(r);
         if !matches!(res.agent, "ping" | "pingd") {
             continue;
         }
-        let parameters = cluster.parameters(r, Some(node));
+        let parameters = cluster.parameters(r, Some(node), &mut Notes::default());
         if parameters.get("name").unwrap_or("pingd") != attribute {
             continue;
         }

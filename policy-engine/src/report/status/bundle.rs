@@ -4,6 +4,7 @@ use super::group::described;
 use super::{Display, primitive};
 use crate::cluster::Cluster;
 use crate::cluster::resource::Replica;
+use crate::cluster::situation::Situation;
 use crate::model::ids::ResourceId;
 use crate::report::text::Entry;
 

@@ -5,6 +5,7 @@ use super::group::described;
 use super::resources::{active_all, active_any, disabled, resource, suffix, target_role};
 use super::{Display, probe};
 use crate::cluster::Cluster;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::report::tables;

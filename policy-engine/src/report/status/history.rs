@@ -11,11 +11,7 @@ use crate::report::text::Entry;
 use cib_model::Element;
 
 /// The section "Migration Summary" or "Operations".
-pub fn section(
-    cluster: &mut Cluster<'_>,
-    display: &Display,
-    selection: &Selection,
-) -> Option<Entry> {
+pub fn section(cluster: &Cluster<'_>, display: &Display, selection: &Selection) -> Option<Entry> {
     let mut any = false;
     let mut lists = Vec::new();
     for state in node_states(cluster.document) {
@@ -41,7 +37,7 @@ pub fn section(
 }
 
 /// All recorded operations, as data.
-pub fn recorded(cluster: &mut Cluster<'_>, selection: &Selection) -> Vec<NodeHistory> {
+pub fn recorded(cluster: &Cluster<'_>, selection: &Selection) -> Vec<NodeHistory> {
     let mut out = Vec::new();
     for state in node_states(cluster.document) {
         let node = cluster.find_node(state.attribute("id"), state.attribute("uname"));
@@ -63,13 +59,13 @@ pub fn recorded(cluster: &mut Cluster<'_>, selection: &Selection) -> Vec<NodeHis
 }
 
 fn of_resource(
-    cluster: &mut Cluster<'_>,
+    cluster: &Cluster<'_>,
     node: NodeId,
     entry: Element<'_>,
     r: ResourceId,
 ) -> ResourceHistory {
     // Fail counts are shown as long as they are recorded, whether expired or not.
-    let counted = cluster.fail_count(r, node, false, false, None);
+    let counted = cluster.recorded_failures(r, node);
     let res = cluster.resource(r);
     let count = counted.count;
     let text = if count.value() >= 1_000_000 { "INFINITY".to_owned() } else { count.to_string() };
@@ -84,7 +80,7 @@ fn of_resource(
 }
 
 fn entry_of(
-    cluster: &mut Cluster<'_>,
+    cluster: &Cluster<'_>,
     display: &Display,
     node: NodeId,
     entry: Element<'_>,

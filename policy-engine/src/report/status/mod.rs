@@ -104,12 +104,12 @@ impl Display {
 }
 
 /// The sections of a status listing, separated by empty lines.
-pub fn listing(cluster: &mut Cluster<'_>, display: &Display) -> Vec<Entry> {
+pub fn listing(cluster: &Cluster<'_>, display: &Display) -> Vec<Entry> {
     selected(cluster, display, &Selection::default())
 }
 
 /// As [`listing`], for a cluster that was limited to a selection.
-pub fn selected(cluster: &mut Cluster<'_>, display: &Display, selection: &Selection) -> Vec<Entry> {
+pub fn selected(cluster: &Cluster<'_>, display: &Display, selection: &Selection) -> Vec<Entry> {
     let sections = [
         Some(nodes::section(cluster, display, selection)),
         Some(resources::section(cluster, display)),

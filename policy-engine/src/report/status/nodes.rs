@@ -1,10 +1,10 @@
 //! The node list.
 
-use super::Display;
-use super::resources;
+use super::{Display, resources};
 use crate::cluster::Cluster;
 use crate::cluster::node::{Node, NodeKind};
 use crate::cluster::options::HealthStrategy;
+use crate::cluster::situation::Situation;
 use crate::model::ids::NodeId;
 use crate::report::selection::Selection;
 use crate::report::text::{Entry, bracketed};

@@ -2,6 +2,7 @@
 
 use super::{Display, probe, resources};
 use crate::cluster::Cluster;
+use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::report::tables;

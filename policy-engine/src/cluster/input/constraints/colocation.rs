@@ -2,11 +2,11 @@
 
 use super::references::{Reference, ResourceSet, Side};
 use super::role_filter;
+use crate::cluster::Cluster;
 use crate::cluster::constraint::Colocation;
-use crate::cluster::{Cluster, Level};
 use crate::model::ids::ResourceId;
+use crate::model::notes::Level;
 use crate::model::role::Role;
-use crate::ordering;
 use cib_model::scalar::parse_boolean;
 use cib_model::{Element, Score};
 
@@ -114,7 +114,7 @@ impl<'d> Maker<'d> {
         }
         let influence =
             self.influence.unwrap_or_else(|| cluster.resource(influencing).flags.critical);
-        let id = cluster.add_colocation(Colocation {
+        cluster.add_colocation(Colocation {
             id: kind.id.into(),
             dependent,
             primary,
@@ -125,9 +125,6 @@ impl<'d> Maker<'d> {
             influence,
             explicit: true,
         });
-        if kind.score <= Score::MINUS_INFINITY {
-            ordering::anti_colocation(cluster, id);
-        }
     }
 
     /// Adds the colocations within each set, then those between it and the set before it.

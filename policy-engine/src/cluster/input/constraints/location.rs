@@ -2,10 +2,11 @@
 
 use super::references::{Reference, Side};
 use super::role_filter;
+use crate::cluster::Cluster;
 use crate::cluster::constraint::Location;
-use crate::cluster::input::HostKind;
-use crate::cluster::{Cluster, Level};
+use crate::cluster::situation::{HostKind, Situation};
 use crate::model::ids::{NodeId, ResourceId};
+use crate::model::notes::Level;
 use crate::model::role::Role;
 use crate::model::table::ProbeMode;
 use cib_model::rule::{Lookup, NextChange, Rule, RuleInput, Submatches, expand_submatches};
@@ -241,10 +242,11 @@ fn passes<'d>(
     with_parameters: bool,
     next_change: &mut NextChange,
 ) -> bool {
-    let parameters = with_parameters.then(|| cluster.parameters(resource, Some(node)));
+    let parameters = with_parameters
+        .then(|| cluster.noting(|c, notes| c.parameters(resource, Some(node), notes).into_owned()));
     let input = RuleInput {
         node_attributes: Some(&cluster.node(node).attributes),
-        parameters: parameters.as_deref().map(|p| p as &dyn Lookup),
+        parameters: parameters.as_ref().map(|p| p as &dyn Lookup),
         meta_attributes: Some(&cluster.resource(resource).meta),
         submatches: wish.submatches,
         ..RuleInput::at(cluster.now)

@@ -2,12 +2,14 @@
 
 mod colocation;
 mod location;
-pub(super) mod references;
+mod order;
+mod references;
 mod ticket;
 
-use crate::cluster::{Cluster, Level};
+use crate::cluster::Cluster;
+use crate::cluster::demand::Demand;
+use crate::model::notes::Level;
 use crate::model::role::Role;
-use crate::ordering;
 
 /// Reads all constraints in document order.
 pub(super) fn unpack(cluster: &mut Cluster<'_>) {
@@ -20,8 +22,12 @@ pub(super) fn unpack(cluster: &mut Cluster<'_>) {
         }
         match name {
             "rsc_location" => location::unpack(cluster, constraint),
-            "rsc_colocation" => colocation::unpack(cluster, constraint),
-            "rsc_order" => ordering::user::unpack(cluster, constraint),
+            "rsc_colocation" => {
+                let from = cluster.colocations.len();
+                colocation::unpack(cluster, constraint);
+                cluster.demands.push(Demand::Colocations(from..cluster.colocations.len()));
+            }
+            "rsc_order" => order::unpack(cluster, constraint),
             "rsc_ticket" => ticket::unpack(cluster, constraint),
             _ => cluster.message(Level::Error, format!("Unsupported constraint type: {name}")),
         }

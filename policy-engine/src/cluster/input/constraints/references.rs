@@ -1,7 +1,8 @@
 //! Resources, templates, tags and sets of them, as constraints refer to them.
 
-use crate::cluster::{Cluster, Level};
+use crate::cluster::Cluster;
 use crate::model::ids::ResourceId;
+use crate::model::notes::Level;
 use cib_model::Element;
 use cib_model::scalar::{is_true, parse_boolean};
 use std::borrow::Cow;
@@ -68,7 +69,7 @@ impl<'d> Cluster<'d> {
     }
 
     /// What an id in a constraint stands for: a resource, else a template, else a tag.
-    pub fn reference(&mut self, id: &str) -> Option<Reference<'d>> {
+    pub(in crate::cluster) fn reference(&mut self, id: &str) -> Option<Reference<'d>> {
         if let Some(resource) = self.constrained_resource(id) {
             return Some(Reference::Resource(resource));
         }
@@ -87,7 +88,10 @@ impl<'d> Cluster<'d> {
 
     /// The sets of a constraint, with `id-ref` resolved and templates and tags replaced by their
     /// members. If a reference is invalid, no set of the constraint is expanded.
-    pub fn resource_sets(&mut self, constraint: Element<'d>) -> Vec<ResourceSet<'d>> {
+    pub(in crate::cluster) fn resource_sets(
+        &mut self,
+        constraint: Element<'d>,
+    ) -> Vec<ResourceSet<'d>> {
         let mut sets = Vec::new();
         let mut direct = Vec::new();
         for child in constraint.children_named("resource_set") {

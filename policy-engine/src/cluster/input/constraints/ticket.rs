@@ -3,12 +3,14 @@
 
 use super::references::{Reference, Side};
 use super::role_filter;
+use crate::cluster::Cluster;
 use crate::cluster::input::tickets;
 use crate::cluster::resource::TicketDependency;
-use crate::cluster::{Cluster, Level};
+use crate::cluster::situation::Situation;
 use crate::model::ids::{ResourceId, TicketId};
+use crate::model::notes::Level;
 use crate::model::role::Role;
-use crate::model::trace::Cause;
+use crate::model::score_trace::Cause;
 use cib_model::{Element, Score};
 
 /// What happens to resources whose ticket is lost.

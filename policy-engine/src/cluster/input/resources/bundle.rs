@@ -2,13 +2,14 @@
 
 use super::bundle_description::BundleDescription;
 use super::{Place, unpack_one};
+use crate::cluster::Cluster;
 use crate::cluster::input::generate::connection::is_connection;
 use crate::cluster::node::{Node, NodeKind};
 use crate::cluster::resource::{BundleVariant, Replica, Variant};
-use crate::cluster::{Cluster, Level};
 use crate::model::ids::{NodeId, ResourceId};
+use crate::model::notes::Level;
+use crate::model::score_trace::Cause;
 use crate::model::table::{Entry, NodeTable, ProbeMode};
-use crate::model::trace::Cause;
 use cib_model::{Element, Score};
 
 /// Initial score of an inner instance on the node of its own replica.

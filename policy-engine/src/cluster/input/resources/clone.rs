@@ -1,9 +1,10 @@
 //! Clones and their instances.
 
 use super::{Place, definition, unpack_one};
+use crate::cluster::Cluster;
 use crate::cluster::resource::{CloneVariant, Resource, Variant};
-use crate::cluster::{Cluster, Level};
 use crate::model::ids::ResourceId;
+use crate::model::notes::Level;
 use cib_model::Element;
 use cib_model::scalar::{integer_at_least, is_true};
 
@@ -75,8 +76,6 @@ fn read(clone: &Resource<'_>, nodes: u32) -> CloneVariant {
         interleave: is_true(clone.meta("interleave")),
         child: clone.definition,
         next_instance: 0,
-        promotion_scores_added: false,
-        roles_begun: false,
     }
 }
 

@@ -3,8 +3,8 @@
 use crate::cluster::Cluster;
 use crate::cluster::node::Node;
 use crate::model::ids::ResourceId;
+use crate::model::score_trace::Cause;
 use crate::model::table::{Entry, ProbeMode};
-use crate::model::trace::Cause;
 
 /// In a symmetric cluster a resource is allowed on every node, with the node's base score; in an
 /// asymmetric one only connections of guests are. Descendants are created first and have their

@@ -23,11 +23,11 @@ pub(super) fn of<'d>(
         let operations = cluster.lookups.references.resolve(operations).unwrap_or(operations);
         operations.children_named("op").map(operation).collect()
     });
-    let plain_parameters = cluster.parameters_are_plain(element, parent);
+    let plain_parameters = cluster.plain_parameters(element, parent);
     let id = DefinitionId::from(cluster.definitions.len());
     for op in &operations {
-        cluster.operation_rules |= cluster.has_rules(op.element, "meta_attributes")
-            || cluster.has_rules(op.element, "instance_attributes");
+        cluster.operation_rules |= cluster.has_rules(op.element, "meta_attributes");
+        cluster.operation_rules |= cluster.has_rules(op.element, "instance_attributes");
     }
     cluster.definitions.push(Definition { element, template, operations, plain_parameters });
     cluster.lookups.definitions.insert(key, id);

@@ -1,10 +1,11 @@
 //! Facts and numbers of a resource that follow from its meta-attributes.
 
 use super::{requires, standard};
+use crate::cluster::Cluster;
 use crate::cluster::input::generate::connection::is_connection;
 use crate::cluster::resource::{MultipleActive, Resource};
-use crate::cluster::{Cluster, Level};
 use crate::model::ids::ResourceId;
+use crate::model::notes::Level;
 use cib_model::Score;
 use cib_model::scalar::{is_true, parse_boolean, parse_integer, parse_interval_ms};
 
@@ -142,7 +143,10 @@ fn set_timeouts(cluster: &mut Cluster<'_>, id: ResourceId) {
     let r = cluster.resource(id);
     let remote = r.flags.remote_connection && r.meta("container").is_none();
     let mut reconnect = 0;
-    if remote && let Some(text) = cluster.parameters(id, None).get("reconnect_interval") {
+    if remote
+        && let Some(text) =
+            cluster.noting(|c, notes| c.parameters(id, None, notes).get("reconnect_interval"))
+    {
         reconnect = parse_interval_ms(text).unwrap_or(0);
         failure_timeout = reconnect;
     }

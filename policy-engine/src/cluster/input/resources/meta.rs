@@ -1,8 +1,9 @@
 //! Meta-attributes and their sources.
 
+use crate::cluster::Cluster;
 use crate::cluster::input::blocks::Context;
-use crate::cluster::{Cluster, Level};
 use crate::model::ids::ResourceId;
+use crate::model::notes::Level;
 use crate::model::texts::Texts;
 use cib_model::nvpair::NameValues;
 use cib_model::rule::ResourceInput;

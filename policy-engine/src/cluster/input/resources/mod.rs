@@ -15,9 +15,10 @@ mod target_role;
 use super::blocks::Context;
 use super::discovery;
 use super::sections::Sections;
+use crate::cluster::Cluster;
 use crate::cluster::resource::{Flags, MultipleActive, NodeSet, Requires, Resource, Variant};
-use crate::cluster::{Cluster, Level};
 use crate::model::ids::{DefinitionId, ResourceId};
+use crate::model::notes::Level;
 use crate::model::role::Role;
 use crate::model::table::NodeTable;
 use cib_model::document::Name;
@@ -161,11 +162,7 @@ fn blank<'d>(cluster: &Cluster<'d>, definition: DefinitionId, place: Place<'d>) 
         provider: element.value(Name::PROVIDER),
         agent: element.value(Name::TYPE).unwrap_or_default(),
         meta: Default::default(),
-        flags: Flags {
-            unassigned: true,
-            in_bundle: place.parent.is_some_and(is_in_bundle),
-            ..Flags::default()
-        },
+        flags: Flags { in_bundle: place.parent.is_some_and(is_in_bundle), ..Flags::default() },
         priority: Score::ZERO,
         stickiness: Score::ZERO,
         migration_threshold: Score::INFINITY,
@@ -180,8 +177,7 @@ fn blank<'d>(cluster: &Cluster<'d>, definition: DefinitionId, place: Place<'d>) 
         known_on: NodeSet::default(),
         history_id: None,
         pending: None,
-        partial_migration_source: None,
-        partial_migration_target: None,
+        partial_migration: None,
         dangling_sources: Vec::new(),
         lock: None,
         table: NodeTable::default(),
@@ -189,8 +185,6 @@ fn blank<'d>(cluster: &Cluster<'d>, definition: DefinitionId, place: Place<'d>) 
         this_with: SmallVec::new(),
         with_this: SmallVec::new(),
         tickets: Vec::new(),
-        assigned: None,
-        promotion_priority: Score::ZERO,
         address_from_host: false,
     }
 }
@@ -205,7 +199,10 @@ fn fill_utilization(cluster: &mut Cluster<'_>, id: ResourceId) {
 
 impl<'d> Cluster<'d> {
     /// Creates a resource that only the history knows and appends it to the resource list.
-    pub fn unpack_removed_resource(&mut self, lrm_resource: Element<'d>) -> ResourceId {
+    pub(in crate::cluster) fn unpack_removed_resource(
+        &mut self,
+        lrm_resource: Element<'d>,
+    ) -> ResourceId {
         let place = Place { removed: true, ..Place::default() };
         let made = unpack_one(self, lrm_resource, place);
         // The errors below concern only collectives and resources in clones.
@@ -215,7 +212,7 @@ impl<'d> Cluster<'d> {
     }
 
     /// Creates an instance beyond `clone-max`, to hold history that fits no other.
-    pub fn create_clone_instance(&mut self, clone: ResourceId) -> ResourceId {
+    pub(in crate::cluster) fn create_clone_instance(&mut self, clone: ResourceId) -> ResourceId {
         let made = clone::create_instance(self, clone);
         made.expect("an instance like those that exist already")
     }

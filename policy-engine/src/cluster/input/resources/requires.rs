@@ -1,9 +1,10 @@
 //! `requires`: whether a start needs quorum, fencing of lost nodes, or an unfenced node.
 
+use crate::cluster::Cluster;
 use crate::cluster::options::NoQuorumPolicy;
 use crate::cluster::resource::Requires;
-use crate::cluster::{Cluster, Level};
 use crate::model::ids::ResourceId;
+use crate::model::notes::Level;
 
 const NOTHING: Requires = Requires { quorum: false, fencing: false, unfencing: false };
 const QUORUM: Requires = Requires { quorum: true, ..NOTHING };

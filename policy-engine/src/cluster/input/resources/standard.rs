@@ -1,8 +1,9 @@
 //! What each standard of resource agents supports.
 
 use super::flags::is_in_clone;
-use crate::cluster::{Cluster, Level};
+use crate::cluster::Cluster;
 use crate::model::ids::ResourceId;
+use crate::model::notes::Level;
 
 pub(super) fn is_fence_device(class: &str) -> bool {
     class.eq_ignore_ascii_case("stonith")

@@ -1,7 +1,8 @@
 //! `target-role`: the highest role that the administrator allows.
 
-use crate::cluster::{Cluster, Level};
+use crate::cluster::Cluster;
 use crate::model::ids::ResourceId;
+use crate::model::notes::Level;
 use crate::model::role::Role;
 
 /// Sets the resource's next role if `target-role` limits it.

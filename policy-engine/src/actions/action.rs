@@ -1,0 +1,422 @@
+//! Actions, the relations between them, and the store that owns both.
+
+use super::flags::Flags;
+use crate::actions::relations::Order;
+use crate::model::ids::{ActionId, NodeId, ResourceId};
+use crate::model::task::{Key, Task};
+use cib_model::Score;
+use foldhash::HashMap;
+use smallvec::SmallVec;
+use std::borrow::Cow;
+
+/// One entry of an action's list of earlier or of later actions.
+#[derive(Debug, Clone, Copy)]
+pub struct Relation {
+    /// The action at the other end.
+    pub other: ActionId,
+    /// Kinds of the relation. Propagation may clear them in `before` lists, never in `after` lists.
+    pub flags: Order,
+    /// The graph has the other action among what this one waits for.
+    pub in_graph: bool,
+    /// The other action does not belong to a collective.
+    pub other_is_plain: bool,
+}
+
+impl Relation {
+    /// Keeps the sequence and has no other effect, provided that the action with this entry does not
+    /// belong to a collective. Most relations of a new cluster are like this: a start waits for the
+    /// probes of its resource on all nodes.
+    pub fn is_mere_sequence(&self) -> bool {
+        self.flags.is_empty() || (self.flags == Order::ORDER && self.other_is_plain)
+    }
+}
+
+/// A before or after list. Most actions of a large cluster are probes, which have one relation or two.
+pub type Relations = SmallVec<[Relation; 2]>;
+
+/// What must be true before a start or a promotion may run; other actions need nothing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Needs {
+    #[default]
+    Nothing,
+    /// The partition has quorum.
+    Quorum,
+    /// Nodes that were lost have been fenced.
+    Fencing,
+}
+
+#[derive(Debug, Clone)]
+pub struct Action<'d> {
+    /// The number shown in the graph: order of creation from 1. Optional actions count, and so do
+    /// the probes kept in [`Sweeps`](super::sweeps::Sweeps).
+    pub number: u32,
+    /// Identity among the resource's actions.
+    pub key: Key,
+    /// What it does; differs from the key's task for cancel and notify.
+    pub task: Task,
+    /// The resource; none for actions of a node, such as fencing.
+    pub resource: Option<ResourceId>,
+    /// Where it is executed; none as long as that is not known.
+    pub node: Option<NodeId>,
+    pub(super) flags: Flags,
+    /// Stop on the source of a migration that succeeded there and was not completed on the target.
+    pub migration_abort: bool,
+    /// Recurring action that has to be started anew because its parameters changed.
+    pub reschedule: bool,
+    pub needs: Needs,
+    /// Why it is done or cannot be done, for summaries.
+    pub reason: Option<Cow<'d, str>>,
+    /// 0, or INFINITY for actions that mark the completion of a collective's actions.
+    pub priority: Score,
+    /// Earlier actions, oldest entry first (walk in reverse for "newest first").
+    pub before: Relations,
+    /// Later actions, oldest entry first.
+    pub after: Relations,
+    /// How many earlier actions must be able to run (`one-or-more` pseudo-actions); 0 for all
+    /// others.
+    pub min_inputs: u32,
+    /// The exit code that confirms a monitor, where that is not 0 (`op_target_rc`).
+    pub target_rc: Option<i32>,
+    /// Values that override the meta-attributes of the operation's definition. The others are taken
+    /// from the definition when the graph is written.
+    pub meta: Vec<(Cow<'static, str>, Cow<'d, str>)>,
+    /// The task under which the operation's definition is looked up (a cancel that took over a
+    /// monitor keeps `Monitor`).
+    pub definition_task: Task,
+    /// Is no action of a collective.
+    pub plain: bool,
+    /// Selected for the transition.
+    pub in_graph: bool,
+}
+
+impl Action<'_> {
+    pub fn flags(&self) -> Flags {
+        self.flags
+    }
+
+    pub fn required(&self) -> bool {
+        !self.optional()
+    }
+
+    pub fn optional(&self) -> bool {
+        self.flags.optional()
+    }
+
+    pub fn runnable(&self) -> bool {
+        self.flags.runnable()
+    }
+
+    pub fn pseudo(&self) -> bool {
+        self.flags.pseudo()
+    }
+
+    pub fn migratable(&self) -> bool {
+        self.flags.migratable()
+    }
+
+    pub fn forced(&self) -> bool {
+        self.flags.forced()
+    }
+
+    /// Executed by the designated controller itself, so the state of the node does not matter.
+    pub fn on_dc(&self) -> bool {
+        self.task == Task::LrmDelete
+    }
+
+    /// A value that was set explicitly.
+    pub fn meta(&self, name: &str) -> Option<&str> {
+        self.meta.iter().find(|(n, _)| n == name).map(|(_, v)| &**v)
+    }
+}
+
+impl<'d> Action<'d> {
+    /// An action in its initial state.
+    pub(super) fn new(key: Key, task: Task, node: Option<NodeId>, optional: bool) -> Action<'d> {
+        Action {
+            number: 0,
+            key,
+            task,
+            resource: None,
+            node,
+            flags: Flags::new(optional),
+            migration_abort: false,
+            reschedule: false,
+            needs: Needs::Nothing,
+            reason: None,
+            priority: Score::ZERO,
+            before: Relations::new(),
+            after: Relations::new(),
+            min_inputs: 0,
+            target_rc: None,
+            meta: Vec::new(),
+            definition_task: task,
+
+            plain: true,
+            in_graph: false,
+        }
+    }
+
+    pub fn set_meta(&mut self, name: impl Into<Cow<'static, str>>, value: impl Into<Cow<'d, str>>) {
+        let (name, value) = (name.into(), value.into());
+        match self.meta.iter_mut().find(|(n, _)| *n == name) {
+            Some(slot) => slot.1 = value,
+            None => self.meta.push((name, value)),
+        }
+    }
+}
+
+/// Most resources have no more than four actions.
+type Few = SmallVec<[ActionId; 4]>;
+
+/// The actions of one resource, in creation order: a large cluster has a probe per node, which must
+/// not be looked through for anything else.
+#[derive(Debug, Clone, Default)]
+struct OfResource {
+    all: Few,
+    probes: Few,
+    others: Few,
+    /// The oldest probe on each node.
+    probe_on: Vec<Option<ActionId>>,
+    /// Probes that have no node yet.
+    unplaced_probes: Vec<ActionId>,
+}
+
+impl OfResource {
+    fn push(&mut self, id: ActionId, action: &Action<'_>) {
+        self.all.push(id);
+        if !action.key.is_op(Task::Monitor) {
+            self.others.push(id);
+            return;
+        }
+        self.probes.push(id);
+        match action.node {
+            Some(node) => self.note_probe(id, node),
+            None => self.unplaced_probes.push(id),
+        }
+    }
+
+    fn note_probe(&mut self, id: ActionId, node: NodeId) {
+        if self.probe_on.len() <= node.index() {
+            self.probe_on.resize(node.index() + 1, None);
+        }
+        let slot = &mut self.probe_on[node.index()];
+        *slot = Some(slot.map_or(id, |oldest| oldest.min(id)));
+    }
+}
+
+/// All actions of a run, in creation order, with their relations and look-ups.
+#[derive(Debug, Clone, Default)]
+pub struct Actions<'d> {
+    /// The actions by their id.
+    pub list: Vec<Action<'d>>,
+    by_resource: Vec<OfResource>,
+    /// Actions without resource, by key.
+    pub global: HashMap<Key, ActionId>,
+    changes: u64,
+    /// By resource: the last of the changes that was one of its own actions.
+    changed: Vec<u64>,
+    arrangements: u64,
+    numbers: u32,
+}
+
+impl<'d> Actions<'d> {
+    /// Ids in creation order.
+    pub fn ids(&self) -> impl DoubleEndedIterator<Item = ActionId> + use<> {
+        (0..self.list.len()).map(ActionId::from)
+    }
+
+    /// How often actions were made or borrowed for changing them: what was derived from actions holds
+    /// as long as this stays the same.
+    pub fn changes(&self) -> u64 {
+        self.changes
+    }
+
+    /// What [`Actions::changes`] was after the last change of an action of this resource.
+    pub fn last_change(&self, resource: ResourceId) -> u64 {
+        self.changed.get(resource.index()).copied().unwrap_or(0)
+    }
+
+    fn note_change(&mut self, of: Option<ResourceId>) {
+        self.changes += 1;
+        if let Some(r) = of {
+            if self.changed.len() <= r.index() {
+                self.changed.resize(r.index() + 1, 0);
+            }
+            self.changed[r.index()] = self.changes;
+        }
+    }
+
+    /// How often it changed which actions there are, what they do, or where: what was found among them
+    /// holds as long as this stays the same.
+    pub fn arrangements(&self) -> u64 {
+        self.arrangements
+    }
+
+    /// Takes the next number, for an action or for something that counts as one.
+    pub fn take_number(&mut self) -> u32 {
+        self.numbers += 1;
+        self.numbers
+    }
+
+    fn of_mut(&mut self, r: ResourceId) -> &mut OfResource {
+        if self.by_resource.len() <= r.index() {
+            self.by_resource.resize_with(r.index() + 1, OfResource::default);
+        }
+        &mut self.by_resource[r.index()]
+    }
+
+    /// Appends an action with the next free number.
+    pub fn push(&mut self, mut action: Action<'d>) -> ActionId {
+        self.note_change(action.resource);
+        self.arrangements += 1;
+        action.number = self.take_number();
+        let id = ActionId::from(self.list.len());
+        match action.resource {
+            Some(r) => self.of_mut(r).push(id, &action),
+            None => {
+                self.global.insert(action.key, id);
+            }
+        }
+        self.list.push(action);
+        id
+    }
+
+    /// Actions of a resource in creation order ("oldest first").
+    pub fn of(&self, resource: ResourceId) -> &[ActionId] {
+        self.by_resource.get(resource.index()).map_or(&[], |of| &of.all)
+    }
+
+    /// Probes of a resource in creation order.
+    pub fn probes(&self, resource: ResourceId) -> &[ActionId] {
+        self.by_resource.get(resource.index()).map_or(&[], |of| &of.probes)
+    }
+
+    /// Actions of a resource that are no probes, in creation order.
+    pub fn besides_probes(&self, resource: ResourceId) -> &[ActionId] {
+        self.by_resource.get(resource.index()).map_or(&[], |of| &of.others)
+    }
+
+    /// Actions among which those of a key are, in creation order.
+    fn candidates(&self, resource: ResourceId, key: Key) -> &[ActionId] {
+        if key.is_op(Task::Monitor) { self.probes(resource) } else { self.besides_probes(resource) }
+    }
+
+    /// All actions of a resource with a key, in creation order.
+    pub fn with_key(&self, resource: ResourceId, key: Key) -> impl Iterator<Item = ActionId> {
+        self.candidates(resource, key).iter().copied().filter(move |id| self[*id].key == key)
+    }
+
+    /// The **newest** action of a resource with this task. With a node: only actions on that node,
+    /// not those that have none yet.
+    pub fn newest(
+        &self,
+        resource: ResourceId,
+        task: Task,
+        node: Option<NodeId>,
+    ) -> Option<ActionId> {
+        self.newest_first(resource, task).find(|id| node.is_none() || self[*id].node == node)
+    }
+
+    /// All actions of a resource with this task, the newest first.
+    pub fn newest_first(&self, resource: ResourceId, task: Task) -> impl Iterator<Item = ActionId> {
+        let ids = match task {
+            Task::Monitor => self.of(resource),
+            _ => self.besides_probes(resource),
+        };
+        ids.iter().rev().copied().filter(move |id| self[*id].task == task)
+    }
+
+    /// The **oldest** action of a resource with this key; with a node, exactly on it.
+    pub fn oldest(&self, resource: ResourceId, key: Key, node: Option<NodeId>) -> Option<ActionId> {
+        self.with_key(resource, key).find(|id| node.is_none() || self[*id].node == node)
+    }
+
+    /// The oldest action of the key that is on the node, or on none yet.
+    pub fn oldest_adoptable(
+        &self,
+        resource: ResourceId,
+        key: Key,
+        node: Option<NodeId>,
+    ) -> Option<ActionId> {
+        let of = self.by_resource.get(resource.index())?;
+        if let Some(node) = node
+            && key.is_op(Task::Monitor)
+        {
+            let there = of.probe_on.get(node.index()).copied().flatten();
+            let nowhere = of.unplaced_probes.first().copied();
+            return there.into_iter().chain(nowhere).min();
+        }
+        self.with_key(resource, key).find(|id| {
+            let on = self[*id].node;
+            node.is_none() || on.is_none() || on == node
+        })
+    }
+
+    /// Gives an action without node a node.
+    pub fn place(&mut self, id: ActionId, node: NodeId) {
+        self.note_change(self.list[id.index()].resource);
+        self.arrangements += 1;
+        let action = &mut self.list[id.index()];
+        action.node = Some(node);
+        if let Some(r) = action.resource.filter(|_| action.key.is_op(Task::Monitor)) {
+            let of = &mut self.by_resource[r.index()];
+            of.unplaced_probes.retain(|probe| *probe != id);
+            of.note_probe(id, node);
+        }
+    }
+
+    /// Has an action do something else.
+    pub fn assign_task(&mut self, id: ActionId, task: Task) {
+        self.arrangements += 1;
+        self[id].task = task;
+    }
+
+    /// Relates `first` before `then`. Returns false if nothing was added: `flags` is empty, both
+    /// are the same action, or they have a relation that shares a bit.
+    pub fn relate(&mut self, first: ActionId, then: ActionId, flags: Order) -> bool {
+        if flags.is_empty() || first == then {
+            return false;
+        }
+        let after = &self.list[first.index()].after;
+        let before = &self.list[then.index()].before;
+        // The after copies keep their flags for good, so they decide; the shorter list tells whether
+        // the pair is related at all.
+        let related = if after.len() <= before.len() {
+            after.iter().any(|r| r.other == then && r.flags.intersects(flags))
+        } else {
+            before.iter().any(|r| r.other == first)
+                && after.iter().any(|r| r.other == then && r.flags.intersects(flags))
+        };
+        if related {
+            return false;
+        }
+        let relation =
+            |other, other_is_plain| Relation { other, flags, in_graph: false, other_is_plain };
+        let plain = (self.list[first.index()].plain, self.list[then.index()].plain);
+        append(&mut self.list[first.index()].after, relation(then, plain.1));
+        append(&mut self.list[then.index()].before, relation(first, plain.0));
+        true
+    }
+}
+
+/// Appends to a list that stays as short as it is, or else becomes as long as there are nodes.
+fn append(relations: &mut Relations, relation: Relation) {
+    if relations.len() == relations.capacity() {
+        relations.reserve(4 * relations.len());
+    }
+    relations.push(relation);
+}
+
+impl<'d> std::ops::Index<ActionId> for Actions<'d> {
+    type Output = Action<'d>;
+    fn index(&self, id: ActionId) -> &Action<'d> {
+        &self.list[id.index()]
+    }
+}
+
+impl<'d> std::ops::IndexMut<ActionId> for Actions<'d> {
+    fn index_mut(&mut self, id: ActionId) -> &mut Action<'d> {
+        self.note_change(self.list[id.index()].resource);
+        &mut self.list[id.index()]
+    }
+}

@@ -1,0 +1,77 @@
+//! The five flags of an action, and the only function that changes them.
+//!
+//! Other code tells [`Graph::update`] what has happened to an action: an [`Event`]. What that does to
+//! a flag is decided by the function `rule` in the file of the flag's name, and nowhere else. A rule
+//! sees the action as it was before the event, and returns the new value or `None` for no change.
+
+mod conditions;
+mod event;
+mod forced;
+mod migratable;
+mod optional;
+mod pseudo;
+mod reason;
+mod runnable;
+
+pub use event::{Event, Link};
+pub use runnable::Admission;
+
+use crate::actions::Graph;
+use crate::model::ids::ActionId;
+
+/// State of an action.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Flags {
+    optional: bool,
+    runnable: bool,
+    pseudo: bool,
+    migratable: bool,
+    forced: bool,
+}
+
+impl Flags {
+    pub(super) fn new(optional: bool) -> Flags {
+        Flags { optional, runnable: true, pseudo: false, migratable: false, forced: false }
+    }
+
+    pub fn optional(self) -> bool {
+        self.optional
+    }
+
+    pub fn runnable(self) -> bool {
+        self.runnable
+    }
+
+    pub fn pseudo(self) -> bool {
+        self.pseudo
+    }
+
+    pub fn migratable(self) -> bool {
+        self.migratable
+    }
+
+    pub fn forced(self) -> bool {
+        self.forced
+    }
+}
+
+impl Graph<'_, '_> {
+    /// Applies the rule of each flag to an action. Returns true if one has changed.
+    #[inline(always)]
+    pub fn update(&mut self, id: ActionId, event: Event) -> bool {
+        let action = &self.actions[id];
+        let before = action.flags;
+        let after = Flags {
+            optional: optional::rule(self, action, event).unwrap_or(before.optional),
+            runnable: runnable::rule(self, action, event).unwrap_or(before.runnable),
+            pseudo: pseudo::rule(self, action, event).unwrap_or(before.pseudo),
+            migratable: migratable::rule(self, action, event).unwrap_or(before.migratable),
+            forced: forced::rule(self, event).unwrap_or(before.forced),
+        };
+        if after != before {
+            self.actions[id].flags = after;
+            reason::record(self, id, event, before);
+        }
+        after != before
+    }
+}

@@ -1,0 +1,113 @@
+//! Probes of what no node has seen yet: too many, and too much alike, to be actions of their own.
+//!
+//! Nearly all actions of a new cluster are probes, one of each resource on each node. Such a probe can be
+//! executed, waits for nothing, and only precedes others; all that tells it from the next one is its node
+//! and its number. So they are kept as a table of numbers, with a row for each node and a column for each
+//! resource.
+
+use crate::actions::action::Action;
+use crate::actions::relations::Order;
+use crate::cluster::history::entry::rc;
+use crate::model::ids::{ActionId, NodeId, ResourceId};
+use crate::model::task::{Key, Task};
+use foldhash::HashMap;
+use smallvec::SmallVec;
+
+/// Probes that are kept together.
+#[derive(Debug, Clone, Default)]
+pub struct Sweeps {
+    /// The column of each resource, if it has one.
+    columns: Vec<Option<u32>>,
+    /// By column: actions that each of these probes precedes, oldest entry first.
+    after: Vec<SmallVec<[(ActionId, Order); 2]>>,
+    /// The node of each row.
+    nodes: Vec<NodeId>,
+    /// The numbers of the probes, row by row.
+    numbers: Vec<u32>,
+    /// Whose probes precede an action.
+    before: HashMap<ActionId, SmallVec<[(ResourceId, Order); 1]>>,
+}
+
+impl Sweeps {
+    /// Adds a column; all have to be there before the first row.
+    pub fn add_resource(&mut self, resource: ResourceId) {
+        if self.columns.len() <= resource.index() {
+            self.columns.resize(resource.index() + 1, None);
+        }
+        self.columns[resource.index()] = Some(self.after.len() as u32);
+        self.after.push(SmallVec::new());
+    }
+
+    /// Begins a row; a number for each column has to follow.
+    pub fn add_node(&mut self, node: NodeId) {
+        self.nodes.push(node);
+        self.numbers.reserve(self.after.len());
+    }
+
+    /// Adds the number of the next probe of the row.
+    pub fn add_number(&mut self, number: u32) {
+        self.numbers.push(number);
+    }
+
+    /// The column of a resource whose probes are kept together.
+    pub fn column(&self, resource: ResourceId) -> Option<usize> {
+        self.columns.get(resource.index()).copied().flatten().map(|column| column as usize)
+    }
+
+    /// Nodes by row, in order of numbers.
+    pub fn nodes(&self) -> &[NodeId] {
+        &self.nodes
+    }
+
+    /// The number of a probe in the graph.
+    pub fn number(&self, column: usize, row: usize) -> u32 {
+        self.numbers[row * self.after.len() + column]
+    }
+
+    /// How many resources there are.
+    pub fn columns(&self) -> usize {
+        self.after.len()
+    }
+
+    /// The numbers, row by row.
+    pub fn numbers(&self) -> &[u32] {
+        &self.numbers
+    }
+
+    /// One of the probes, as an action.
+    pub fn probe<'d>(&self, resource: ResourceId, column: usize, row: usize) -> Action<'d> {
+        let probe =
+            Action::new(Key::op(Task::Monitor), Task::Monitor, Some(self.nodes[row]), false);
+        Action {
+            number: self.number(column, row),
+            resource: Some(resource),
+            target_rc: Some(rc::NOT_RUNNING),
+            ..probe
+        }
+    }
+
+    /// What each of a resource's probes precedes, oldest entry first.
+    pub fn after(&self, resource: ResourceId) -> &[(ActionId, Order)] {
+        self.column(resource).map_or(&[], |column| &self.after[column])
+    }
+
+    /// Whose probes, as far as they are kept together, precede an action.
+    pub fn before(&self, then: ActionId) -> &[(ResourceId, Order)] {
+        self.before.get(&then).map_or(&[], |before| before)
+    }
+
+    /// Relates the probes of a resource, if they are kept together, to a later action, as
+    /// [`Actions::relate`](super::action::Actions::relate) would relate each.
+    pub fn relate(&mut self, resource: ResourceId, then: ActionId, flags: Order) {
+        let Some(column) = self.column(resource) else {
+            return;
+        };
+        let after = &mut self.after[column];
+        let related =
+            |(other, known): &(ActionId, Order)| *other == then && known.intersects(flags);
+        if !flags.is_empty() && !after.iter().any(related) {
+            after.push((then, flags));
+            self.before.entry(then).or_default().push((resource, flags));
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! Scores that are known before any resource is placed. The order of the steps is part of the
+//! result.
+
+mod discovery;
+mod locations;
+mod locks;
+pub(super) mod nesting;
+mod stickiness;
+
+use crate::cluster::Cluster;
+use crate::cluster::situation::Situation;
+use crate::model::ids::{NodeId, ResourceId};
+use crate::model::score_trace::Cause;
+use cib_model::Score;
+use std::ops::Bound;
+
+pub(super) fn apply(cluster: &mut Cluster<'_>) {
+    if cluster.options.shutdown_lock {
+        locks::apply(cluster);
+    }
+    locations::apply_all(cluster);
+    stickiness::apply(cluster);
+    let is_exclusive = |top: &ResourceId| cluster.resource(*top).flags.exclusive_discovery;
+    let exclusive: Vec<ResourceId> = cluster.order.iter().copied().filter(is_exclusive).collect();
+    for i in 0..cluster.node_order.len() {
+        let node = cluster.node_order[i];
+        if has_fail_counts(cluster, node) {
+            for j in 0..cluster.order.len() {
+                ban_failed(cluster, cluster.order[j], node);
+            }
+        }
+        for top in &exclusive {
+            discovery::ban_outside(cluster, *top, node);
+        }
+    }
+}
+
+fn has_fail_counts(cluster: &Cluster<'_>, node: NodeId) -> bool {
+    let prefix = "fail-count-";
+    let attributes = &cluster.node(node).attributes;
+    let from = (Bound::Included(prefix), Bound::Unbounded);
+    attributes.range::<str, _>(from).next().is_some_and(|(name, _)| name.starts_with(prefix))
+}
+
+/// Bans resources from a node on which their fail count has reached `migration-threshold`.
+fn ban_failed(cluster: &mut Cluster<'_>, top: ResourceId, node: NodeId) {
+    for leaf in cluster.leaves(top) {
+        let cleared = cluster.history.cleared.contains(&(leaf, node));
+        if cleared || !cluster.has_migration_threshold(leaf) {
+            continue;
+        }
+        cluster.check_failure_timeout(leaf, node, None);
+        if cluster.reached_migration_threshold(leaf, node) {
+            let unique = cluster.resource(leaf).flags.unique;
+            let banned = if unique { leaf } else { cluster.top(leaf) };
+            cluster.add_score(banned, node, Score::MINUS_INFINITY, Cause::FailLimit);
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! The steps in which a cluster is read. Each caller takes as many as it needs.
+
+use super::history::{self, definition_changes};
+use super::{criteria, input};
+use crate::cluster::{Cluster, Switches};
+use cib_model::{DateTime, Document};
+
+impl<'d> Cluster<'d> {
+    /// Reads options, nodes, resources and the status with its history: all that listings need.
+    pub fn read(
+        document: &'d Document,
+        generated: &'d Document,
+        now: DateTime,
+        switches: Switches,
+    ) -> Cluster<'d> {
+        let mut cluster = Cluster::new(document, generated, now, switches);
+        if input::configuration(&mut cluster) {
+            if input::status(&mut cluster) {
+                history::unpack(&mut cluster);
+            }
+            input::counts::count(&mut cluster);
+        }
+        cluster
+    }
+
+    /// Reads no status, and of the constraints only locations: on which nodes a resource is allowed
+    /// at all. The fencer uses it to find the devices of a node.
+    pub fn read_locations(
+        document: &'d Document,
+        generated: &'d Document,
+        now: DateTime,
+    ) -> Cluster<'d> {
+        let mut cluster = Cluster::new(document, generated, now, Switches::default());
+        if input::configuration(&mut cluster) {
+            input::locations(&mut cluster);
+            criteria::apply(&mut cluster);
+        }
+        cluster
+    }
+
+    /// Goes on from [`Cluster::read`] with the configured constraints, for listings of them.
+    pub fn with_constraints(mut self) -> Cluster<'d> {
+        input::constraints(&mut self);
+        self.list_colocations();
+        self
+    }
+
+    /// Goes on from [`Cluster::read`] with all that planning needs: configured and implicit
+    /// constraints, the scores that they give, and what has changed in definitions.
+    pub fn for_planning(mut self) -> Cluster<'d> {
+        input::constraints(&mut self);
+        criteria::apply(&mut self);
+        criteria::nesting::apply(&mut self);
+        self.list_colocations();
+        definition_changes::find(&mut self);
+        self
+    }
+}

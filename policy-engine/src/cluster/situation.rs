@@ -1,0 +1,234 @@
+//! The questions about nodes and resources to which each stage has its own answer.
+//!
+//! A remote node is offline as it was found, online once its connection is placed, and unclean if
+//! an action shows that nobody can reach it. No stage writes that into an earlier result: it
+//! answers from what it has decided itself, and otherwise as the stage before it does.
+
+use crate::cluster::node::{Node, Presence};
+use crate::cluster::resource::{Migration, Resource, Variant};
+use crate::cluster::{Cluster, Leaves};
+use crate::model::ids::{NodeId, ResourceId};
+use crate::model::role::Role;
+use crate::model::table::NodeTable;
+use cib_model::Score;
+
+/// Which host of a guest's launcher is asked for an attribute.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HostKind {
+    /// Where the launcher is active: its first active node.
+    Current,
+    /// Where it is assigned.
+    Assigned,
+}
+
+/// The cluster as one stage sees it. Rules that several stages need are written against this.
+pub trait Situation<'d> {
+    /// The cluster as it was found.
+    fn cluster(&self) -> &Cluster<'d>;
+    fn presence(&self, node: NodeId) -> Presence;
+    /// Top-level resources in scheduling order.
+    fn order(&self) -> &[ResourceId];
+    /// Members, instances or parts in order.
+    fn children(&self, id: ResourceId) -> &[ResourceId];
+    fn table(&self, id: ResourceId) -> &NodeTable;
+    fn priority(&self, id: ResourceId) -> Score;
+    fn is_managed(&self, id: ResourceId) -> bool;
+    /// Has it a failure that needs recovery?
+    fn has_failed(&self, id: ResourceId) -> bool;
+    fn current_role(&self, id: ResourceId) -> Role;
+    fn next_role(&self, id: ResourceId) -> Role;
+    /// The node on which a primitive is to run.
+    fn assigned(&self, id: ResourceId) -> Option<NodeId>;
+    fn partial_migration(&self, id: ResourceId) -> Option<Migration>;
+
+    /// A node as it was found.
+    fn node(&self, id: NodeId) -> &Node<'d> {
+        self.cluster().node(id)
+    }
+
+    /// A resource as it was found.
+    fn resource(&self, id: ResourceId) -> &Resource<'d> {
+        self.cluster().resource(id)
+    }
+
+    /// Primitives at or below a resource, depth first in child order.
+    fn leaves(&self, id: ResourceId) -> Leaves {
+        let mut out = Leaves::new();
+        collect_leaves(self, id, &mut out);
+        out
+    }
+
+    /// The one active node that stands for the resource's location: the source of a partial
+    /// migration; else, if the resource does not require fencing, the first that is online and
+    /// clean; else the first.
+    fn current_node(&self, id: ResourceId) -> Option<NodeId> {
+        self.current_node_and_counts(id).0
+    }
+
+    /// [`Situation::current_node`], the number of active nodes, and the number of those online and
+    /// clean.
+    fn current_node_and_counts(&self, id: ResourceId) -> (Option<NodeId>, usize, usize) {
+        let r = self.resource(id);
+        let mut union = Vec::new();
+        let (active, fencing): (&[NodeId], bool) = match &r.variant {
+            Variant::Bundle(b) => {
+                if let [only] = b.replicas.as_slice() {
+                    return self.current_node_and_counts(only.container);
+                }
+                let mut fencing = false;
+                for replica in &b.replicas {
+                    let c = self.resource(replica.container);
+                    fencing |= c.requires.fencing && !c.active_on.is_empty();
+                    for n in &c.active_on {
+                        if !union.contains(n) {
+                            union.push(*n);
+                        }
+                    }
+                }
+                (&union, fencing)
+            }
+            _ => (&r.active_on, r.requires.fencing),
+        };
+        let clean = |n: NodeId| self.presence(n).is_sound();
+        let clean_count = active.iter().filter(|n| clean(**n)).count();
+        let chosen = match self.partial_migration(id).map(|migration| migration.source) {
+            Some(source) if active.contains(&source) => Some(source),
+            _ if fencing => active.first().copied(),
+            _ => active.iter().copied().find(|n| clean(*n)).or_else(|| active.first().copied()),
+        };
+        (chosen, active.len(), clean_count)
+    }
+
+    /// Highest current role of a collective's parts, or a primitive's own; a group's is its
+    /// members' highest.
+    fn current_role_of(&self, id: ResourceId) -> Role {
+        let r = self.resource(id);
+        if r.is_primitive() {
+            return self.current_role(id);
+        }
+        r.children.iter().map(|c| self.current_role_of(*c)).max().unwrap_or(Role::Unknown)
+    }
+
+    /// Highest next role of a collective's parts, or a primitive's own.
+    fn next_role_of(&self, id: ResourceId) -> Role {
+        let r = self.resource(id);
+        if r.is_primitive() {
+            return self.next_role(id);
+        }
+        r.children.iter().map(|c| self.next_role_of(*c)).max().unwrap_or(Role::Unknown)
+    }
+
+    /// The single node to which the parts of a resource are assigned; none if they have several.
+    fn assigned_node(&self, id: ResourceId) -> Option<NodeId> {
+        let r = self.resource(id);
+        if r.children.is_empty() {
+            return self.assigned(id);
+        }
+        let mut found = None;
+        for leaf in self.leaves(id) {
+            if let Some(assigned) = self.assigned(leaf) {
+                match found {
+                    None => found = Some(assigned),
+                    Some(node) if node == assigned => {}
+                    Some(_) => return None,
+                }
+            }
+        }
+        found
+    }
+
+    /// A node attribute, for a resource that may want the host's instead of the guest's
+    /// (`container-attribute-target=host`).
+    fn node_attribute<'s>(
+        &'s self,
+        node: NodeId,
+        name: &str,
+        for_resource: Option<(ResourceId, HostKind)>,
+    ) -> Option<&'s str>
+    where
+        'd: 's,
+    {
+        let host_wanted = for_resource.filter(|(r, _)| {
+            let target = self.resource(*r).meta("container-attribute-target");
+            target.is_some_and(|t| t.eq_ignore_ascii_case("host"))
+        });
+        let from = match host_wanted {
+            Some((_, kind)) if self.cluster().is_guest(node) => {
+                let launcher = self.cluster().launcher_of(node)?;
+                match kind {
+                    HostKind::Current => *self.resource(launcher).active_on.first()?,
+                    HostKind::Assigned => self.assigned(launcher)?,
+                }
+            }
+            _ => node,
+        };
+        self.node(from).attributes.get(name).map(|v| &**v)
+    }
+
+    /// For the connection of a bundle whose address is that of its container's host: that host.
+    fn address_host(&self, id: ResourceId) -> Option<NodeId> {
+        let r = self.resource(id);
+        let container = r.launcher.filter(|_| r.address_from_host)?;
+        self.assigned_node(container).or_else(|| self.current_node(container))
+    }
+}
+
+fn collect_leaves<'d>(at: &(impl Situation<'d> + ?Sized), id: ResourceId, out: &mut Leaves) {
+    if at.resource(id).is_primitive() {
+        out.push(id);
+        return;
+    }
+    for child in at.children(id) {
+        collect_leaves(at, *child, out);
+    }
+}
+
+impl<'d> Situation<'d> for Cluster<'d> {
+    fn cluster(&self) -> &Cluster<'d> {
+        self
+    }
+
+    fn presence(&self, node: NodeId) -> Presence {
+        self.node(node).presence()
+    }
+
+    fn order(&self) -> &[ResourceId] {
+        &self.order
+    }
+
+    fn children(&self, id: ResourceId) -> &[ResourceId] {
+        &self.resource(id).children
+    }
+
+    fn table(&self, id: ResourceId) -> &NodeTable {
+        &self.resource(id).table
+    }
+
+    fn priority(&self, id: ResourceId) -> Score {
+        self.resource(id).priority
+    }
+
+    fn is_managed(&self, id: ResourceId) -> bool {
+        self.resource(id).flags.managed
+    }
+
+    fn has_failed(&self, id: ResourceId) -> bool {
+        self.resource(id).flags.failed
+    }
+
+    fn current_role(&self, id: ResourceId) -> Role {
+        self.resource(id).current_role
+    }
+
+    fn next_role(&self, id: ResourceId) -> Role {
+        self.resource(id).next_role
+    }
+
+    fn assigned(&self, _: ResourceId) -> Option<NodeId> {
+        None
+    }
+
+    fn partial_migration(&self, id: ResourceId) -> Option<Migration> {
+        self.resource(id).partial_migration
+    }
+}

@@ -1,0 +1,52 @@
+//! Whether the devices that unfence a node are still those that unfenced it last.
+
+use super::history::digest;
+use crate::cluster::situation::Situation;
+use crate::model::ids::{NodeId, ResourceId};
+use crate::model::notes::Notes;
+
+/// Digests of all devices that unfence a node, each as `ID:AGENT:DIGEST,`.
+#[derive(Debug, Clone, Default)]
+pub struct DeviceDigests {
+    pub all: String,
+    /// Without secret parameters.
+    pub secure: String,
+    /// Devices whose digests the node's attributes do not have.
+    pub changed: Vec<ResourceId>,
+}
+
+impl DeviceDigests {
+    /// None if the cluster does not use unfencing.
+    pub fn of<'d>(
+        at: &impl Situation<'d>,
+        node: NodeId,
+        notes: &mut Notes,
+    ) -> Option<DeviceDigests> {
+        if !at.cluster().unfencing {
+            return None;
+        }
+        let has = |name: &str, digest: &str| {
+            at.node(node).attributes.get(name).map(|stored| stored.contains(digest))
+        };
+        let mut out = DeviceDigests::default();
+        for device in at.order().iter().flat_map(|top| at.leaves(*top)).rev() {
+            let r = at.resource(device);
+            if !r.flags.fence_device
+                || !(r.requires.unfencing || r.meta("provides") == Some("unfencing"))
+            {
+                continue;
+            }
+            let digests = digest::unfencing(at, device, node, notes);
+            let [all, secure] = [digests.all, digests.secure]
+                .map(|digest| format!("{}:{}:{digest}", r.id, r.agent));
+            if has("#digests-all", &all) == Some(false)
+                && has("#digests-secure", &secure) != Some(true)
+            {
+                out.changed.push(device);
+            }
+            out.all.extend([&all, ","]);
+            out.secure.extend([&secure, ","]);
+        }
+        Some(out)
+    }
+}

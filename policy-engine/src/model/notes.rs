@@ -1,0 +1,57 @@
+//! What a stage has to say besides its result.
+
+use cib_model::DateTime;
+
+/// Severity of a message. The scheduler of a live cluster keeps inputs with errors, with warnings
+/// and without either in separate series of files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Level {
+    /// Detail that helps to follow a decision.
+    Info,
+    /// Unusual but harmless.
+    Notice,
+    /// Warning about the configuration or the status.
+    Warning,
+    /// Error in the configuration or the status.
+    Error,
+}
+
+/// A message for the log, or for the output of a check.
+#[derive(Debug, Clone)]
+pub struct Message {
+    /// How serious it is.
+    pub level: Level,
+    /// Text without level or time.
+    pub text: String,
+}
+
+/// Messages of one stage, and when its result is out of date.
+#[derive(Debug, Clone, Default)]
+pub struct Notes {
+    pub messages: Vec<Message>,
+    /// What the simulator tells before the scores.
+    pub remarks: Vec<String>,
+    /// Epoch seconds at which the result may change by itself.
+    pub recheck_by: Option<i64>,
+}
+
+impl Notes {
+    /// Keeps a message for the caller, who may log it.
+    pub fn message(&mut self, level: Level, text: impl Into<String>) {
+        self.messages.push(Message { level, text: text.into() });
+    }
+
+    /// Asks for a new calculation at this time (epoch seconds). The earliest after `now` counts.
+    pub fn recheck(&mut self, epoch: i64, now: DateTime) {
+        if epoch > now.epoch() && self.recheck_by.is_none_or(|by| epoch < by) {
+            self.recheck_by = Some(epoch);
+        }
+    }
+
+    /// Appends the notes of a later stage.
+    pub fn extend(&mut self, later: &Notes) {
+        self.messages.extend_from_slice(&later.messages);
+        self.remarks.extend_from_slice(&later.remarks);
+        self.recheck_by = self.recheck_by.into_iter().chain(later.recheck_by).min();
+    }
+}

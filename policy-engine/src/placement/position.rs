@@ -1,0 +1,178 @@
+//! What placement decides about each resource, and how others read it.
+
+use crate::cluster::Cluster;
+use crate::cluster::constraint::Colocation;
+use crate::cluster::node::Presence;
+use crate::cluster::resource::{Migration, Resource};
+use crate::cluster::situation::Situation;
+use crate::model::ids::{ColocationId, NodeId, ResourceId};
+use crate::model::role::Role;
+use crate::model::score_trace::Cause;
+use crate::model::table::NodeTable;
+use crate::placement::Placement;
+use crate::placement::utilization::Load;
+use cib_model::Score;
+use std::borrow::Cow;
+
+/// Where one resource stands in placement.
+#[derive(Debug)]
+pub(super) struct Position<'c> {
+    pub table: NodeTable,
+    pub assigned: Option<Assignment>,
+    pub next_role: Role,
+    /// As found, but `Unpromoted` for a promotable instance that is started, and for a group that of
+    /// its first member.
+    pub current_role: Role,
+    /// As found, but false if fencing is enabled and there is no fence device.
+    pub managed: bool,
+    /// Promotion scores and colocations of roles change it for clone instances.
+    pub priority: Score,
+    /// Rank for promotion: the instances with the highest are promoted. Negative: never.
+    pub promotion_priority: Score,
+    /// Instances are in the order in which they were placed, or considered for promotion.
+    pub children: Cow<'c, [ResourceId]>,
+    pub this_with: Cow<'c, [ColocationId]>,
+    pub with_this: Cow<'c, [ColocationId]>,
+    /// Placement is not final yet.
+    pub unassigned: bool,
+    /// A node is being looked for; a circle of colocations ends here.
+    pub assigning: bool,
+    /// Its preferences are being merged for a colocation; a circle of colocations ends here.
+    pub merging: bool,
+    /// No node was found for it, and that was more than an attempt.
+    pub left_out: bool,
+    /// Of a clone: promotion scores were added to the instances' tables, which is done only once.
+    pub promotion_scores_added: bool,
+    /// Of a clone: the instances to be promoted are being chosen, or have been.
+    pub roles_begun: bool,
+}
+
+/// A node chosen for a resource, with its score at that moment (colocations with clones add it
+/// later).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Assignment {
+    pub node: NodeId,
+    /// Its score in the resource's table when it was chosen.
+    pub score: Score,
+}
+
+impl<'c> Position<'c> {
+    /// Before anything is decided.
+    pub fn open(found: &'c Resource<'_>) -> Position<'c> {
+        Position {
+            table: found.table.clone(),
+            assigned: None,
+            next_role: found.next_role,
+            current_role: found.current_role,
+            managed: found.flags.managed,
+            priority: found.priority,
+            promotion_priority: Score::ZERO,
+            children: Cow::Borrowed(&found.children),
+            this_with: Cow::Borrowed(&found.this_with),
+            with_this: Cow::Borrowed(&found.with_this),
+            unassigned: true,
+            assigning: false,
+            merging: false,
+            left_out: false,
+            promotion_scores_added: false,
+            roles_begun: false,
+        }
+    }
+}
+
+impl<'c, 'd> Placement<'c, 'd> {
+    pub(super) fn of(&self, id: ResourceId) -> &Position<'c> {
+        &self.positions[id.index()]
+    }
+
+    pub(super) fn of_mut(&mut self, id: ResourceId) -> &mut Position<'c> {
+        &mut self.positions[id.index()]
+    }
+
+    pub(super) fn load(&self, node: NodeId) -> &Load<'d> {
+        &self.loads[node.index()]
+    }
+
+    /// Adds a score in a resource's table, children first.
+    pub(super) fn add_score(&mut self, id: ResourceId, node: NodeId, score: Score, cause: Cause) {
+        for child in &self.cluster.resource(id).children {
+            self.add_score(*child, node, score, cause);
+        }
+        let base = self.cluster.base_entry(node);
+        let (before, after) = self.of_mut(id).table.add(node, score, base);
+        self.trace.scores.note(id, node, before, after, cause);
+    }
+
+    /// Bans a resource from all nodes. It loses an assignment that it has; its descendants keep theirs.
+    pub(super) fn ban_everywhere(&mut self, id: ResourceId, cause: Cause) {
+        for node in &self.cluster.node_order {
+            self.add_score(id, *node, Score::MINUS_INFINITY, cause);
+        }
+        self.of_mut(id).assigned = None;
+    }
+
+    pub fn colocation(&self, id: ColocationId) -> &Colocation<'d> {
+        let found = &self.cluster.colocations;
+        found.get(id.index()).unwrap_or_else(|| &self.colocations[id.index() - found.len()])
+    }
+
+    /// All colocations, by id.
+    pub fn colocations(&self) -> impl Iterator<Item = &Colocation<'d>> {
+        self.cluster.colocations.iter().chain(&self.colocations)
+    }
+
+    /// Resources for which no node was found.
+    pub fn left_out(&self) -> impl Iterator<Item = ResourceId> {
+        (0..self.positions.len()).map(ResourceId::from).filter(|r| self.of(*r).left_out)
+    }
+}
+
+impl<'d> Situation<'d> for Placement<'_, 'd> {
+    fn cluster(&self) -> &Cluster<'d> {
+        self.cluster
+    }
+
+    fn presence(&self, node: NodeId) -> Presence {
+        self.presence[node.index()]
+    }
+
+    fn order(&self) -> &[ResourceId] {
+        &self.order
+    }
+
+    fn children(&self, id: ResourceId) -> &[ResourceId] {
+        &self.of(id).children
+    }
+
+    fn table(&self, id: ResourceId) -> &NodeTable {
+        &self.of(id).table
+    }
+
+    fn priority(&self, id: ResourceId) -> Score {
+        self.of(id).priority
+    }
+
+    fn is_managed(&self, id: ResourceId) -> bool {
+        self.of(id).managed
+    }
+
+    fn has_failed(&self, id: ResourceId) -> bool {
+        self.cluster.has_failed(id)
+    }
+
+    fn current_role(&self, id: ResourceId) -> Role {
+        self.of(id).current_role
+    }
+
+    fn next_role(&self, id: ResourceId) -> Role {
+        self.of(id).next_role
+    }
+
+    fn assigned(&self, id: ResourceId) -> Option<NodeId> {
+        self.of(id).assigned.map(|a| a.node)
+    }
+
+    fn partial_migration(&self, id: ResourceId) -> Option<Migration> {
+        self.cluster.partial_migration(id)
+    }
+}

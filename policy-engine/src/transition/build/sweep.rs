@@ -1,0 +1,104 @@
+//! Probes that are kept together (see [`crate::actions::sweeps`]) go into the outline of the transition.
+
+use super::element::Elements;
+use crate::actions::Graph;
+use crate::actions::action::Action;
+use crate::actions::relations::Order;
+use crate::cluster::situation::Situation;
+use crate::model::ids::{ActionId, ResourceId};
+use crate::ordering::is_trigger;
+use crate::transition::{Awaited, Kind, Outline, Place, Rows, Run};
+use std::ops::Range;
+use std::sync::Arc;
+
+/// Adds probes to an outline.
+pub struct Sweeper {
+    /// How many steps there are of such probes.
+    pub steps: usize,
+}
+
+impl Sweeper {
+    /// Nothing added yet.
+    pub fn new(graph: &Graph<'_, '_>, outline: &mut Outline) -> Sweeper {
+        outline.kinds = vec![None; graph.sweeps.columns()];
+        Sweeper { steps: 0 }
+    }
+
+    /// Adds what a resource's probes look like, and with the first one what the nodes look like.
+    fn describe<'d>(
+        &self,
+        graph: &Graph<'_, 'd>,
+        elements: &mut Elements<'d>,
+        outline: &mut Outline,
+        r: ResourceId,
+        column: usize,
+    ) {
+        let rows = if outline.places.is_empty() { graph.sweeps.nodes().len() } else { 1 };
+        for row in 0..rows {
+            let probe = graph.sweeps.probe(r, column, row);
+            let head = Arc::new(elements.new_head(graph, &probe));
+            let action = elements.full(graph, &probe, head);
+            if outline.places.len() < rows {
+                outline.places.push(Place {
+                    node: action.head.node.clone(),
+                    attributes: action.attributes.own(),
+                    open: graph.presence(graph.sweeps.nodes()[row]).is_sound(),
+                });
+            }
+            let priority = graph.priority(r).value().max(0);
+            outline.kinds[column] = Some(Kind { action, priority });
+        }
+    }
+
+    /// Adds a resource's probes on some nodes behind the steps that are there.
+    pub fn add<'d>(
+        &mut self,
+        graph: &Graph<'_, 'd>,
+        elements: &mut Elements<'d>,
+        outline: &mut Outline,
+        r: ResourceId,
+        rows: Range<usize>,
+    ) {
+        let Some(column) = graph.sweeps.column(r) else { return };
+        if outline.kinds[column].is_none() {
+            self.describe(graph, elements, outline, r, column);
+        }
+        self.steps += outline.places[rows.clone()].iter().filter(|place| place.open).count();
+        outline.runs.push(Run { after: outline.steps.len(), column, rows });
+    }
+
+    /// Notes for which such probes the step of `then` waits, which is about to be added.
+    pub fn await_probes(&self, graph: &Graph<'_, '_>, outline: &mut Outline, then: ActionId) {
+        let step = outline.steps.len();
+        let relations = graph.sweeps.before(then);
+        let then = &graph.actions[then];
+        for (at, (r, _)) in relations.iter().enumerate() {
+            if relations[..at].iter().any(|(earlier, _)| earlier == r) {
+                continue;
+            }
+            let Some(column) = graph.sweeps.column(*r) else { continue };
+            let kinds = relations.iter().filter(|(other, _)| other == r);
+            let kinds: Vec<Order> = kinds.map(|(_, flags)| *flags).collect();
+            let local = Order::SAME_NODE | Order::REQ_SAME_NODE | Order::LOAD;
+            let alike = !kinds.iter().any(|flags| flags.intersects(local));
+            let nodes = graph.sweeps.nodes().len();
+            let mut rows: Vec<usize> = (0..if alike { nodes.min(1) } else { nodes }).collect();
+            rows.retain(|row| {
+                let probe = graph.sweeps.probe(*r, column, *row);
+                is_trigger(graph, &probe, holding(&kinds, &probe, then), then)
+            });
+            if !rows.is_empty() {
+                let rows = if alike { Rows::All } else { Rows::These(rows) };
+                outline.awaited.push(Awaited { step, column, rows });
+            }
+        }
+    }
+}
+
+/// The kinds of relation between a probe and a later action that hold between their nodes.
+fn holding(kinds: &[Order], probe: &Action<'_>, then: &Action<'_>) -> Order {
+    let nodes = (probe.node, then.node);
+    let apart = matches!(nodes, (Some(first), Some(then)) if first != then);
+    let holding = kinds.iter().filter(|flags| !apart || !flags.contains(Order::SAME_NODE));
+    holding.fold(Order::empty(), |all, flags| all | *flags)
+}
