@@ -4,7 +4,7 @@ use crate::identity::{Incarnation, NodeId};
 use crate::link::{LinkConfiguration, LinkEvent, LinkState, LinkStatistics, Links, Peer, Refused};
 use crate::node::{Node, NodeEvent};
 use crate::protocol::{Boot, Output, Road};
-use crate::ring::{Reconfiguration, RingConfiguration};
+use crate::ring::{Reconfiguration, RingConfiguration, Timing};
 use crate::security::{Key, KeyError, KeyId, Keyring};
 use crate::time::{Time, earliest};
 use bytes::{Bytes, BytesMut};
@@ -12,6 +12,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::collections::VecDeque;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 /// Everything a node is configured with.
 #[derive(Debug, Clone)]
@@ -22,6 +23,15 @@ pub struct EndpointConfiguration {
     pub links: LinkConfiguration,
     /// The keys; `None` switches encryption off.
     pub keyring: Option<Keyring>,
+}
+
+impl EndpointConfiguration {
+    /// Defaults for `node` among `peers`, which include it. All time-outs follow from that of the token.
+    pub fn new(node: NodeId, peers: Vec<Peer>, token: Duration, keyring: Option<Keyring>) -> Self {
+        let mut ring = RingConfiguration::new(node, peers.iter().map(|peer| peer.node).collect());
+        ring.timing = Timing::from_token(token);
+        EndpointConfiguration { ring, links: LinkConfiguration::new(node, peers, token), keyring }
+    }
 }
 
 /// What the endpoint wants done, in order.
@@ -258,7 +268,6 @@ mod tests {
     use crate::link::LinkAddress;
     use crate::protocol::PhaseName;
     use crate::security::Cipher;
-    use std::time::Duration;
 
     fn address(node: usize) -> SocketAddr {
         SocketAddr::from(([10, 0, 0, node as u8], 5405))

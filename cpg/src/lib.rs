@@ -144,3 +144,8 @@ pub use memory::Group;
 pub use time::Time;
 pub use usable::UnusableValue;
 pub use wire::Guarantee;
+
+// Crates whose types appear in public signatures.
+pub use bytes;
+#[cfg(feature = "driver")]
+pub use mio;

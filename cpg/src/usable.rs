@@ -1,6 +1,7 @@
 //! Values of a configuration with which nothing would move. They are told by name, with what would be accepted, and
 //! replaced by the nearest that works where a caller cannot be given an error.
 
+use crate::endpoint::EndpointConfiguration;
 use crate::link::{LinkConfiguration, Probing};
 use crate::ring::{FlowLimits, LARGEST_ROTATION, Reconfiguration, RingConfiguration, Timing};
 use std::fmt::Debug;
@@ -84,6 +85,20 @@ impl Fitting {
         for unusable in self.0 {
             log::error!("{unusable}: the nearest of these is used");
         }
+    }
+}
+
+impl EndpointConfiguration {
+    /// Checks the ranges of ring and links, and that both are configured for the same node.
+    pub fn check(&self) -> Result<(), UnusableValue> {
+        if self.links.node != self.ring.node {
+            return Err(UnusableValue {
+                name: "links.node".to_owned(),
+                value: self.links.node.to_string(),
+                accepted: format!("{}, as ring.node", self.ring.node),
+            });
+        }
+        self.ring.validate().and(self.links.validate())
     }
 }
 

@@ -1,11 +1,11 @@
 //! The driver: a [`Fencer`] on real time, with real agents, inside a program's own `mio` loop.
 
 use std::io;
-use std::os::fd::{AsRawFd, RawFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use mio::event::Event;
-use mio::{Events, Poll, Registry, Token};
+use mio::{Events, Poll, Registry};
 
 use crate::agent::Action;
 use crate::clock::Moment;
@@ -134,13 +134,78 @@ impl Driver {
     }
 }
 
-/// A fencer that stands alone: no peers, its own loop. For tools, tests and demonstrations.
-pub struct Standalone {
+/// A [`Driver`] behind one descriptor, for any event loop. Wait for the descriptor, at most for
+/// [`Embedded::timeout`], then call [`Embedded::turn`] with a time of zero.
+pub struct Embedded<H> {
     driver: Driver,
     poll: Poll,
     events: Events,
-    host: Alone,
+    host: H,
 }
+
+impl<H: Host> Embedded<H> {
+    /// A fencer whose messages and answers go to `host`. `processes` may use any tokens.
+    pub fn new(fencer: Fencer, processes: ProcessDriver, host: H) -> io::Result<Self> {
+        let (poll, events) = (Poll::new()?, Events::with_capacity(256));
+        Ok(Self { driver: Driver::new(fencer, processes), poll, events, host })
+    }
+
+    /// See [`Driver::handle`].
+    pub fn handle(&mut self, input: Input) {
+        self.driver.handle(self.poll.registry(), &mut self.host, input);
+    }
+
+    /// See [`Driver::handle_message`].
+    pub fn handle_message(&mut self, from: NodeName, bytes: &[u8]) {
+        self.driver.handle_message(self.poll.registry(), &mut self.host, from, bytes);
+    }
+
+    /// For how long to wait at most for the descriptor before the next [`Embedded::turn`].
+    pub fn timeout(&self) -> Option<Duration> {
+        // An edge-triggered loop is not told again of what did not fit into the last turn.
+        let was_full = self.events.iter().count() == self.events.capacity();
+        if was_full { Some(Duration::ZERO) } else { self.driver.poll_timeout() }
+    }
+
+    /// Waits until something happens or `longest` has passed, and handles it.
+    pub fn turn(&mut self, longest: Option<Duration>) -> io::Result<()> {
+        let wait = self.timeout().into_iter().chain(longest).min();
+        match self.poll.poll(&mut self.events, wait) {
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            other => other?,
+        }
+        for event in &self.events {
+            self.driver.handle_event(self.poll.registry(), &mut self.host, event);
+        }
+        self.driver.tick(self.poll.registry(), &mut self.host);
+        Ok(())
+    }
+
+    /// The host, to take what it has collected.
+    pub fn host_mut(&mut self) -> &mut H {
+        &mut self.host
+    }
+
+    /// The fencer, to be looked at.
+    pub fn fencer(&self) -> &Fencer {
+        self.driver.fencer()
+    }
+}
+
+impl<H> AsFd for Embedded<H> {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.poll.registry().as_fd()
+    }
+}
+
+impl<H> AsRawFd for Embedded<H> {
+    fn as_raw_fd(&self) -> RawFd {
+        self.poll.as_raw_fd()
+    }
+}
+
+/// A fencer that stands alone: no peers, its own loop. For tools, tests and demonstrations.
+pub struct Standalone(Embedded<Alone>);
 
 /// Takes what a lone fencer says: messages go back to it, answers are kept.
 #[derive(Default)]
@@ -176,19 +241,20 @@ impl Host for Alone {
 /// [`Standalone::timeout`], then call [`Standalone::turn`] with a time of zero.
 impl AsRawFd for Standalone {
     fn as_raw_fd(&self) -> RawFd {
-        self.poll.as_raw_fd()
+        self.0.as_raw_fd()
+    }
+}
+
+impl AsFd for Standalone {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.0.as_fd()
     }
 }
 
 impl Standalone {
     /// A lone fencer; `processes` must use tokens from [`Standalone::FIRST_TOKEN`].
     pub fn new(fencer: Fencer, processes: ProcessDriver) -> io::Result<Self> {
-        Ok(Self {
-            driver: Driver::new(fencer, processes),
-            poll: Poll::new()?,
-            events: Events::with_capacity(256),
-            host: Alone::default(),
-        })
+        Embedded::new(fencer, processes, Alone::default()).map(Self)
     }
 
     /// The first token for agents.
@@ -196,61 +262,48 @@ impl Standalone {
 
     /// Hands one input to the fencer, and does what the fencer wants done.
     pub fn handle(&mut self, input: Input) {
-        self.driver.handle(self.poll.registry(), &mut self.host, input);
+        self.0.handle(input);
         self.hear_itself();
     }
 
     fn hear_itself(&mut self) {
-        while !self.host.to_self.is_empty() {
-            let local = self.driver.fencer().local().clone();
-            for bytes in std::mem::take(&mut self.host.to_self) {
-                let registry = self.poll.registry();
-                self.driver.handle_message(registry, &mut self.host, local.clone(), &bytes);
+        while !self.0.host.to_self.is_empty() {
+            let local = self.0.fencer().local().clone();
+            for bytes in std::mem::take(&mut self.0.host.to_self) {
+                self.0.handle_message(local.clone(), &bytes);
             }
         }
     }
 
     /// For how long to wait at most for the descriptor before the next [`Standalone::turn`].
     pub fn timeout(&self) -> Option<Duration> {
-        self.driver.poll_timeout()
+        self.0.timeout()
     }
 
     /// Waits for whatever comes next, at most so long.
     pub fn turn(&mut self, longest: Duration) -> io::Result<()> {
-        let wait = self.driver.poll_timeout().map_or(longest, |wait| wait.min(longest));
-        // mio waits whole milliseconds; rounding up keeps it from waking just before a timer.
-        let wait = wait + Duration::from_micros(999);
-        match self.poll.poll(&mut self.events, Some(wait)) {
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            other => other?,
-        }
-        for event in &self.events {
-            if event.token() >= Token(Self::FIRST_TOKEN) {
-                self.driver.handle_event(self.poll.registry(), &mut self.host, event);
-            }
-        }
-        self.driver.tick(self.poll.registry(), &mut self.host);
+        self.0.turn(Some(longest))?;
         self.hear_itself();
         Ok(())
     }
 
     /// Answers since the last call.
     pub fn take_replies(&mut self) -> Vec<(CallId, Response)> {
-        std::mem::take(&mut self.host.replies)
+        std::mem::take(&mut self.0.host.replies)
     }
 
     /// News since the last call.
     pub fn take_news(&mut self) -> Vec<Notification> {
-        std::mem::take(&mut self.host.news)
+        std::mem::take(&mut self.0.host.news)
     }
 
     /// Whether the fencer wants this host taken down.
     pub fn wants_self_fence(&self) -> Option<Action> {
-        self.host.self_fence
+        self.0.host.self_fence
     }
 
     /// The fencer, to be looked at.
     pub fn fencer(&self) -> &Fencer {
-        self.driver.fencer()
+        self.0.fencer()
     }
 }

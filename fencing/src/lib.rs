@@ -142,5 +142,10 @@ pub mod fault;
 mod fault;
 
 #[cfg(feature = "driver")]
-pub use driver::{Driver, Standalone};
+pub use driver::{Driver, Embedded, Standalone};
 pub use fencer::{Fencer, Input, Output, Request, Response};
+
+// Crates whose types appear in public signatures.
+#[cfg(feature = "driver")]
+pub use mio;
+pub use {fastrand, log, roxmltree};

@@ -85,3 +85,9 @@ pub mod service;
 pub mod driver;
 #[cfg(feature = "remote")]
 pub mod remote;
+
+// Crates whose types appear in public signatures.
+#[cfg(any(feature = "driver", feature = "remote"))]
+pub use mio;
+#[cfg(feature = "dbus")]
+pub use zbus;

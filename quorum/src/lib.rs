@@ -94,3 +94,7 @@ pub mod mutation;
 pub use id::{NodeId, RingId};
 pub use options::{Section, Settings};
 pub use votes::{Input, Output, Refusal, Request, View, Votes};
+
+// Crates whose types appear in public signatures.
+#[cfg(feature = "net")]
+pub use mio;

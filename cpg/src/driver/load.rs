@@ -99,6 +99,18 @@ pub fn read_key(cluster: &ClusterConfiguration) -> Result<Option<Key>, LoadError
 }
 
 impl DriverConfiguration {
+    /// Listens at the addresses that the list of peers has for this node.
+    pub fn new(endpoint: EndpointConfiguration, state_directory: &Path) -> DriverConfiguration {
+        let own = endpoint.links.peers.iter().filter(|peer| peer.node == endpoint.links.node);
+        let ends = own.flat_map(|peer| &peer.addresses);
+        DriverConfiguration {
+            binds: ends.map(|end| LinkBind::unicast(end.link, end.address)).collect(),
+            endpoint,
+            state_directory: state_directory.to_owned(),
+            socket_buffer: SOCKET_BUFFER,
+        }
+    }
+
     /// Where this node listens.
     pub fn binds_of(cluster: &ClusterConfiguration) -> Vec<LinkBind> {
         let bind = |end: LinkAddress| {

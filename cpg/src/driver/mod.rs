@@ -30,6 +30,7 @@
 //! ```
 #![allow(clippy::disallowed_methods)] // here, and only here, the clock, sockets and files are real
 
+mod check;
 mod clock;
 mod key_file;
 mod load;
@@ -61,7 +62,7 @@ use outbound::Outbound;
 use rand::TryRngCore;
 use socket::LinkSocket;
 use std::io;
-use std::os::fd::{AsRawFd, RawFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
 use std::path::PathBuf;
 use std::time::Duration;
 use watch::Watch;
@@ -124,7 +125,7 @@ impl Driver {
     /// Opens sockets and the store, and starts the node. A configuration that cannot work is refused with
     /// [`DriverError::System`], which names the value and what would be accepted.
     pub fn start(mut configuration: DriverConfiguration) -> Result<Driver, DriverError> {
-        check_binds(&configuration.binds)?;
+        configuration.check_addresses().map_err(refused)?;
         let poll = Poll::new()?;
         let socket_buffer = configuration.socket_buffer;
         let mut sockets = Vec::new();
@@ -133,7 +134,8 @@ impl Driver {
         }
         let EndpointConfiguration { ring, links, .. } = &mut configuration.endpoint;
         fit_to_sockets(&sockets, &mut ring.limits, links)?;
-        ring.validate().and(links.validate()).map_err(refused)?;
+        // Ranges are checked after the socket buffers have lowered the windows.
+        configuration.endpoint.check().map_err(refused)?;
         let node = configuration.endpoint.ring.node;
         let store = RingStore::open(&configuration.state_directory, node)?;
         let mut seed = [0; 32];
@@ -377,23 +379,14 @@ impl AsRawFd for Driver {
     }
 }
 
-fn refused(unusable: UnusableValue) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidInput, unusable)
+impl AsFd for Driver {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.poll.registry().as_fd()
+    }
 }
 
-/// A link that has no number of its own would not be read.
-fn check_binds(binds: &[LinkBind]) -> io::Result<()> {
-    for (at, bind) in binds.iter().enumerate() {
-        let twin = binds[..at].iter().any(|other| other.link == bind.link);
-        if twin || usize::from(bind.link) >= MAX_LINKS {
-            return Err(refused(UnusableValue {
-                name: format!("binds[{at}].link"),
-                value: bind.link.to_string(),
-                accepted: format!("0 to {}, each once", MAX_LINKS - 1),
-            }));
-        }
-    }
-    Ok(())
+fn refused(unusable: UnusableValue) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidInput, unusable)
 }
 
 fn open(bind: &LinkBind, buffer: usize, registry: &Registry) -> Result<LinkSocket, DriverError> {

@@ -70,7 +70,13 @@ fn a_node_that_cannot_send_or_does_not_run_says_so() {
 #[test]
 fn a_configuration_that_cannot_work_is_refused_by_name() {
     type Change = fn(&mut DriverConfiguration);
-    let cases: [(&str, Change); 5] = [
+    let cases: [(&str, Change); 8] = [
+        (
+            "binds is empty; it may be a list with link 0, on which node 2 is at 192.0.2.1:5405",
+            |c| c.binds.clear(),
+        ),
+        ("binds is for links [1];", |c| c.binds[0].link = 1),
+        ("links.node is 2; it may be 1,", |c| c.endpoint.links.node = c.endpoint.ring.peers[1]),
         ("ring.payload is 0; it may be 64 to 60000", |c| c.endpoint.ring.payload = 0),
         ("ring.limits.rotation is 0;", |c| c.endpoint.ring.limits.rotation = 0),
         ("ring.limits.visit is 0;", |c| c.endpoint.ring.limits.visit = 0),
@@ -80,6 +86,7 @@ fn a_configuration_that_cannot_work_is_refused_by_name() {
     for (text, change) in cases {
         let mut configuration = lonely_configuration(&std::env::temp_dir());
         change(&mut configuration);
+        assert!(configuration.check().unwrap_err().to_string().starts_with(text));
         let error = Driver::start(configuration).map(drop).unwrap_err().to_string();
         assert!(error.starts_with(text), "{error}");
     }

@@ -1,5 +1,7 @@
 //! Turns the configuration into the device table and the topology.
 
+use std::collections::BTreeSet;
+
 use log::Level;
 
 use crate::clock::Moment;
@@ -7,11 +9,45 @@ use crate::device::{DeviceDefinition, Source};
 use crate::fencer::{Configuration, Fencer};
 use crate::name::{AgentName, DeviceId};
 use crate::secret::Parameters;
+use crate::topology::Topology;
+
+/// A part of a [`Configuration`] that cannot work.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ConfigurationError {
+    /// Two devices have the same id.
+    #[error("fence device {0} is configured twice")]
+    SameDevice(DeviceId),
+    /// A topology level is refused, for this reason.
+    #[error("{0}")]
+    Level(String),
+}
+
+impl Configuration {
+    /// Checks the ids of devices and the topology. A fencer that is given such a configuration logs the same
+    /// faults and works with the rest.
+    pub fn check(&self) -> Result<(), ConfigurationError> {
+        self.check_devices()?;
+        let refused = Topology::default().replace(&self.levels).into_iter().next();
+        refused.map_or(Ok(()), |level| {
+            Err(ConfigurationError::Level(level.reason.unwrap_or_default()))
+        })
+    }
+
+    fn check_devices(&self) -> Result<(), ConfigurationError> {
+        let mut ids = BTreeSet::new();
+        let twin = self.devices.iter().find(|device| !ids.insert(&device.id));
+        twin.map_or(Ok(()), |device| Err(ConfigurationError::SameDevice(device.id.clone())))
+    }
+}
 
 impl Fencer {
     /// Takes a whole configuration. Devices that are as before keep their state and their work;
     /// those no longer configured lose this source.
     pub(super) fn configure(&mut self, now: Moment, configuration: Configuration) {
+        if let Err(error) = configuration.check_devices() {
+            self.log(Level::Error, error.to_string());
+        }
         let Configuration { devices, levels, attributes, node_ids, watchdog_timeout } =
             configuration;
         self.attributes = attributes;

@@ -7,6 +7,7 @@ mod owner;
 mod peer;
 mod result;
 
+pub use configuration::ConfigurationError;
 pub use interface::{Configuration, FenceOrder, Input, Notification, Output, Request, Response};
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -2,7 +2,7 @@
 //!
 //! A program without a loop of its own calls [`Driver::turn`] again and again and takes events with
 //! [`Driver::poll_event`]. A program that has one watches the descriptor of [`Driver`] (it is an
-//! epoll descriptor) together with [`Driver::wait_time`], and calls `turn` with no wait when either
+//! epoll descriptor) together with [`Driver::timeout`], and calls `turn` with no wait when either
 //! says so. Nothing here blocks but `turn`, for as long as it is told to.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use std::collections::VecDeque;
 use std::ffi::OsString;
 use std::io;
-use std::os::fd::{AsRawFd, RawFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -73,6 +73,28 @@ pub struct DriverConfig {
     pub secrets: Option<PathBuf>,
 }
 
+impl DriverConfig {
+    /// Checks that agents can be run with these settings, as [`Driver::new`] does.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::InvalidInput`], with the name of the first value that cannot work.
+    pub fn check(&self) -> io::Result<()> {
+        let refuse = |text: String| Err(io::Error::new(io::ErrorKind::InvalidInput, text));
+        if self.executor.max_queue == 0 {
+            return refuse("executor.max_queue is 0; it may be 1 or more".to_owned());
+        }
+        for (at, (name, value)) in self.environment.iter().enumerate() {
+            if name.is_empty() || name.contains(['=', '\0']) {
+                return refuse(format!("environment[{at}]: the name is empty, or has '=' or NUL"));
+            }
+            if value.as_ref().is_some_and(|value| value.as_encoded_bytes().contains(&0)) {
+                return refuse(format!("environment[{at}]: the value of {name} has a NUL"));
+            }
+        }
+        Ok(())
+    }
+}
+
 /// Executes fence devices. The executor itself runs no fence agent.
 pub trait Fencer: Send {
     /// Begins what is asked. An outcome answers at once; without one, the answer is given later to
@@ -112,8 +134,10 @@ impl Driver {
     /// Makes a driver, and ends what an earlier one left running if there is a journal.
     ///
     /// # Errors
-    /// When the kernel gives no epoll descriptor, or the journal cannot be opened or is in use.
+    /// When [`DriverConfig::check`] fails, the kernel gives no epoll descriptor, or the journal
+    /// cannot be opened or is in use.
     pub fn new(config: DriverConfig) -> io::Result<Self> {
+        config.check()?;
         let poll = Poll::new()?;
         let waker = Arc::new(Waker::new(poll.registry(), WAKE)?);
         let (journal, orphans) = match &config.journal {
@@ -272,8 +296,10 @@ impl Driver {
 
     /// How long a loop may wait before it calls [`turn`](Self::turn); `None` is for ever.
     #[must_use]
-    pub fn wait_time(&self) -> Option<Duration> {
-        if self.processes.has_unread() || !self.events.is_empty() {
+    pub fn timeout(&self) -> Option<Duration> {
+        // An edge-triggered loop is not told again of what did not fit into the last turn.
+        let was_full = self.ready.iter().count() == self.ready.capacity();
+        if was_full || self.processes.has_unread() || !self.events.is_empty() {
             return Some(Duration::ZERO);
         }
         let wakes = [self.executor.poll_timeout(), self.processes.poll_timeout()];
@@ -281,12 +307,18 @@ impl Driver {
         Some(at.saturating_sub(self.began.elapsed()))
     }
 
+    /// Another name of [`timeout`](Self::timeout).
+    #[must_use]
+    pub fn wait_time(&self) -> Option<Duration> {
+        self.timeout()
+    }
+
     /// Waits for something to happen, at most `longest`, and does what there is to do.
     ///
     /// # Errors
     /// When waiting fails.
     pub fn turn(&mut self, longest: Option<Duration>) -> io::Result<()> {
-        let wait = match (self.wait_time(), longest) {
+        let wait = match (self.timeout(), longest) {
             (Some(own), Some(longest)) => Some(own.min(longest)),
             (own, longest) => own.or(longest),
         };
@@ -501,5 +533,11 @@ impl AsRawFd for Driver {
     /// The epoll descriptor, readable when [`turn`](Driver::turn) has something to do.
     fn as_raw_fd(&self) -> RawFd {
         self.poll.as_raw_fd()
+    }
+}
+
+impl AsFd for Driver {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.poll.registry().as_fd()
     }
 }

@@ -30,7 +30,7 @@ pub type Wake = Arc<dyn Fn() + Send + Sync>;
 /// Why there can be no device.
 #[derive(Debug, thiserror::Error)]
 pub enum NetDeviceError {
-    /// The registry cannot be shared.
+    /// The registry cannot be shared, or [`NetSettings::check`] fails.
     #[error(transparent)]
     System(#[from] io::Error),
     /// TLS is wanted and its file cannot be used.
@@ -72,7 +72,7 @@ impl NetDevice {
     /// A device that will connect with the first ring.
     ///
     /// # Errors
-    /// When the registry cannot be shared, or TLS is wanted and its file cannot be used.
+    /// When the settings cannot work, the registry cannot be shared, or TLS is wanted and its file cannot be used.
     pub fn new(
         settings: NetSettings,
         registry: &Registry,
@@ -80,6 +80,7 @@ impl NetDevice {
         wake: Wake,
         tell: impl FnMut(NetNotice) + Send + 'static,
     ) -> Result<NetDevice, NetDeviceError> {
+        settings.check().map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
         let credentials = match settings.tls {
             TlsMode::Off => None,
             TlsMode::On | TlsMode::Required => {

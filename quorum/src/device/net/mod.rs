@@ -19,6 +19,7 @@
 mod client;
 mod commands;
 mod driver;
+mod embedded;
 mod heuristics;
 mod message;
 mod settings;
@@ -26,6 +27,7 @@ mod tls;
 
 pub use client::{Client, DEVICE_NAME, Input, NetNotice, Output, Problem};
 pub use driver::{NetDevice, NetDeviceError, Wake};
+pub use embedded::EmbeddedDevice;
 pub use heuristics::{CheckCommand, Checks};
 pub use message::{
     Complaint, HEADER, ListKind, MAX_LENGTH, Malformed, Message, Stream, Tls, Verdict,

@@ -223,6 +223,35 @@ impl NetSettings {
         Ok(Some(new))
     }
 
+    /// Checks settings that were not [read](NetSettings::read) from a configuration, as
+    /// [`NetDevice::new`](super::NetDevice::new) does.
+    ///
+    /// # Errors
+    /// The first value with which no arbiter would accept this node.
+    pub fn check(&self) -> Result<(), NetError> {
+        if self.host.is_empty() {
+            return Err(NetError::NoHost);
+        }
+        if self.cluster.is_empty() {
+            return Err(NetError::NoCluster);
+        }
+        if !self.nodes.contains(&self.me) {
+            let accepted = "the id of a node in the nodelist";
+            return Err(NetError::value("me", &self.me.to_string(), accepted));
+        }
+        if self.port == 0 {
+            return Err(NetError::value("net.port", "0", "a port from 1 to 65535"));
+        }
+        for (key, time) in
+            [("timeout", self.timeout), ("net.connect_timeout", self.connect_timeout)]
+        {
+            if time.is_zero() {
+                return Err(NetError::value(key, "0", "a time above zero"));
+            }
+        }
+        Ok(())
+    }
+
     fn set(&mut self, key: &str, value: &str) -> Result<(), NetError> {
         let refuse = |key, accepted| NetError::value(key, value, accepted);
         match key {

@@ -1,0 +1,84 @@
+//! The quorum device behind one descriptor, for any event loop.
+
+use std::io;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use mio::{Events, Poll, Token, Waker};
+
+use super::{NetDevice, NetDeviceError, NetNotice, NetSettings};
+use crate::device::QuorumDevice;
+
+const CONNECTION: Token = Token(0);
+const WAKE: Token = Token(1);
+
+/// A [`NetDevice`] with a descriptor and a clock. Wait for the descriptor, at most for
+/// [`timeout`](Self::timeout), call [`turn`](Self::turn) with a time of zero, then take all of
+/// [`QuorumDevice::poll`] through [`act`](Self::act).
+pub struct EmbeddedDevice {
+    device: NetDevice,
+    poll: Poll,
+    ready: Events,
+    started: Instant,
+}
+
+impl EmbeddedDevice {
+    /// A device that will connect with the first ring.
+    ///
+    /// # Errors
+    /// As [`NetDevice::new`].
+    pub fn new(
+        settings: NetSettings,
+        tell: impl FnMut(NetNotice) + Send + 'static,
+    ) -> Result<EmbeddedDevice, NetDeviceError> {
+        let poll = Poll::new()?;
+        let waker = Waker::new(poll.registry(), WAKE)?;
+        // If a wake fails, the next time-out finds the result.
+        let wake = Arc::new(move || drop(waker.wake()));
+        let device = NetDevice::new(settings, poll.registry(), CONNECTION, wake, tell)?;
+        Ok(EmbeddedDevice {
+            device,
+            poll,
+            ready: Events::with_capacity(2),
+            started: Instant::now(),
+        })
+    }
+
+    /// Calls the device with the present time of its clock.
+    pub fn act<R>(&mut self, act: impl FnOnce(&mut NetDevice, Duration) -> R) -> R {
+        act(&mut self.device, self.started.elapsed())
+    }
+
+    /// For how long to wait at most for the descriptor before the next [`turn`](Self::turn).
+    #[must_use]
+    pub fn timeout(&self) -> Option<Duration> {
+        self.device.poll_timeout().map(|at| at.saturating_sub(self.started.elapsed()))
+    }
+
+    /// Waits until something happens or `longest` has passed, and handles it.
+    ///
+    /// # Errors
+    /// When waiting fails.
+    pub fn turn(&mut self, longest: Option<Duration>) -> io::Result<()> {
+        let wait = self.timeout().into_iter().chain(longest).min();
+        match self.poll.poll(&mut self.ready, wait) {
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            other => other?,
+        }
+        self.act(NetDevice::turn);
+        Ok(())
+    }
+}
+
+impl AsFd for EmbeddedDevice {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.poll.registry().as_fd()
+    }
+}
+
+impl AsRawFd for EmbeddedDevice {
+    fn as_raw_fd(&self) -> RawFd {
+        self.poll.as_raw_fd()
+    }
+}
