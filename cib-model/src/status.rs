@@ -16,6 +16,7 @@
 //! # Ok::<(), cib_model::ParseError>(())
 //! ```
 
+use crate::Score;
 use crate::document::{Document, Element, ElementId};
 
 /// A resource as its history names it.
@@ -100,6 +101,73 @@ pub fn operation<'e>(
     }
 }
 
+/// A failed operation, as fail counts name it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Failure<'a> {
+    /// Id of the resource in the history.
+    pub resource: &'a str,
+    /// Such as `monitor`.
+    pub operation: &'a str,
+    /// Its interval in milliseconds; 0 for a single run.
+    pub interval: u32,
+    /// Seconds since 1970.
+    pub at: i64,
+    /// What is added to the count: 1, or INFINITY to ban the resource from the node.
+    pub weight: Score,
+}
+
+/// Raises the fail count of a resource on a node, which `migration-threshold` is compared with.
+pub fn count_failure(cib: &mut Document, node: &str, name: &str, failure: &Failure<'_>) {
+    let state = state(cib, node, name);
+    let transient = below(cib, state, "transient_attributes", node);
+    let set = below(cib, transient, "instance_attributes", &format!("status-{node}"));
+    let Failure { resource, operation, interval, at, weight } = failure;
+    let [count, time] = FAILURE_PREFIXES.map(|prefix| {
+        let id = format!("status-{node}-{prefix}{resource}.{operation}_{interval}");
+        let pair = below(cib, set, "nvpair", &id);
+        cib.set_attribute(pair, "name", &format!("{prefix}{resource}#{operation}_{interval}"));
+        pair
+    });
+    let before = cib.element(count).attribute("value").and_then(|value| value.parse().ok());
+    cib.set_attribute(count, "value", &(before.unwrap_or(Score::ZERO) + *weight).to_string());
+    cib.set_attribute(time, "value", &at.to_string());
+}
+
+const FAILURE_PREFIXES: [&str; 2] = ["fail-count-", "last-failure-"];
+
+/// Forgets the fail counts and the last failure of a resource on a node.
+pub fn clear_failures(cib: &mut Document, node: &str, resource: &str) {
+    let prefixes = FAILURE_PREFIXES.map(|prefix| format!("{prefix}{resource}#"));
+    forget(cib, node, "nvpair", |pair| {
+        pair.attribute("name")
+            .is_some_and(|name| prefixes.iter().any(|prefix| name.starts_with(prefix)))
+    });
+    forget_operation(cib, node, &format!("{resource}_last_failure_0"));
+}
+
+/// Forgets the history entry with this id, such as `web_monitor_10000` when that monitor is cancelled.
+pub fn forget_operation(cib: &mut Document, node: &str, entry: &str) {
+    forget(cib, node, "lrm_rsc_op", |operation| operation.xml_id() == Some(entry));
+}
+
+/// Forgets the history of a resource on a node, so that it is probed there again.
+pub fn forget_resource(cib: &mut Document, node: &str, resource: &str) {
+    forget(cib, node, "lrm_resource", |history| history.xml_id() == Some(resource));
+}
+
+fn forget(cib: &mut Document, node: &str, name: &str, is_meant: impl Fn(&Element<'_>) -> bool) {
+    let states = cib.root().children_named("status").flat_map(|status| status.children());
+    let inside =
+        states.filter(|state| state.xml_id() == Some(node)).flat_map(|state| state.descendants());
+    let meant: Vec<ElementId> = inside
+        .filter(|element| element.name() == name && is_meant(element))
+        .map(Element::id)
+        .collect();
+    for element in meant {
+        cib.remove(element);
+    }
+}
+
 fn state(cib: &mut Document, id: &str, name: &str) -> ElementId {
     let status = match cib.root().child("status").map(|status| status.id()) {
         Some(status) => status,
@@ -128,6 +196,26 @@ fn below(cib: &mut Document, parent: ElementId, name: &str, id: &str) -> Element
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn failures_are_counted_and_cleared_by_resource() {
+        let mut cib = Document::parse("<cib/>").unwrap();
+        for resource in ["web", "web", "web2"] {
+            let failure = Failure {
+                resource,
+                operation: "monitor",
+                interval: 10,
+                at: 7,
+                weight: Score::new(1),
+            };
+            count_failure(&mut cib, "2", "bert", &failure);
+        }
+        assert!(cib.to_xml().contains(r#"name="fail-count-web#monitor_10" value="2""#));
+        clear_failures(&mut cib, "2", "web");
+        let left: Vec<_> =
+            cib.root().descendants().filter_map(|pair| pair.attribute("name")).collect();
+        assert_eq!(left, ["fail-count-web2#monitor_10", "last-failure-web2#monitor_10"]);
+    }
 
     #[test]
     fn a_later_result_takes_the_place_of_an_earlier_one() {

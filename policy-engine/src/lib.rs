@@ -43,3 +43,6 @@ pub use model::score_line::{AssignStage, ScoreLine};
 pub use plan::{Options, Plan, plan};
 pub use simulate::simulate;
 pub use survey::survey;
+
+// Crates whose types appear in public signatures.
+pub use cib_model;

@@ -8,6 +8,7 @@
 
 mod attributes;
 mod build;
+mod cluster_task;
 mod dot;
 pub mod executor;
 mod outline;
@@ -16,6 +17,7 @@ mod write;
 
 pub use attributes::Attributes;
 pub(crate) use build::build;
+pub use cluster_task::{ClusterTask, FenceTask};
 pub(crate) use dot::dot;
 
 use attributes::Values;

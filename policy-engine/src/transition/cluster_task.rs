@@ -1,0 +1,47 @@
+//! What an action of kind [`ActionKind::Cluster`] asks for.
+
+use super::{ActionKind, GraphAction};
+use serde::{Deserialize, Serialize};
+
+/// A task for the controller or the fencer. Node and resource are those of the [`GraphAction`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum ClusterTask {
+    /// `stonith`: fence or unfence the node.
+    Fence(FenceTask),
+    /// `do_shutdown`: the node runs nothing any more and may leave.
+    ShutDown,
+    /// `clear_failcount`: forget the failures of the resource on the node.
+    ClearFailures,
+    /// `lrm_delete`: forget the history of the resource on the node.
+    DeleteHistory,
+}
+
+/// What a fence device is to do with a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FenceTask {
+    /// Switch it off and on again.
+    Reboot,
+    /// Switch it off.
+    Off,
+    /// Unfence it.
+    On,
+}
+
+impl GraphAction {
+    /// The task of a cluster action; `None` for other kinds and for unknown names.
+    pub fn cluster_task(&self) -> Option<ClusterTask> {
+        if self.head.kind != ActionKind::Cluster {
+            return None;
+        }
+        Some(match (&*self.head.operation, self.attributes.get("CRM_meta_stonith_action")) {
+            ("stonith", Some("reboot")) => ClusterTask::Fence(FenceTask::Reboot),
+            ("stonith", Some("off" | "poweroff")) => ClusterTask::Fence(FenceTask::Off),
+            ("stonith", Some("on")) => ClusterTask::Fence(FenceTask::On),
+            ("do_shutdown", _) => ClusterTask::ShutDown,
+            ("clear_failcount", _) => ClusterTask::ClearFailures,
+            ("lrm_delete", _) => ClusterTask::DeleteHistory,
+            _ => return None,
+        })
+    }
+}
