@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use cluster_member::{Cluster, Member};
+use cluster_member::{Cluster, Event, Member};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut arguments = std::env::args().skip(1);
@@ -20,7 +20,11 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut held = false;
     loop {
         member.turn(Some(Duration::from_millis(20)))?;
-        while member.next_event().is_some() {}
+        while let Some(event) = member.next_event() {
+            if let Event::Trouble(trouble) = event {
+                eprintln!("{trouble}");
+            }
+        }
         if member.leads() != held {
             held = !held;
             println!("{}", if held { "held" } else { "lost" });

@@ -50,6 +50,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     });
     loop {
         replica.turn(Some(Duration::from_millis(20)))?;
+        if let Some(trouble) = replica.take_trouble() {
+            eprintln!("{trouble}");
+        }
         while let Ok(line) = lines.try_recv() {
             if !line.contains('=') {
                 println!("{}", replica.state().0.get(&line).map_or("", String::as_str));

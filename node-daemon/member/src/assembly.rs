@@ -184,6 +184,10 @@ impl Assembly {
         }
     }
 
+    pub(crate) fn has_events(&self) -> bool {
+        !self.events.is_empty()
+    }
+
     pub(crate) fn trouble(&mut self, text: String) {
         self.events.push_back(Event::Trouble(text));
     }

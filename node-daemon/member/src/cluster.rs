@@ -1,15 +1,11 @@
 //! What all members have to know: the nodes, their addresses, and the key.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::path::Path;
 use std::time::Duration;
 
 use cpg::NodeId;
-use cpg::driver::{DriverConfiguration, LinkBind};
 use cpg::endpoint::EndpointConfiguration;
-use cpg::link::{LinkAddress, LinkConfiguration, Peer};
-use cpg::ring::{RingConfiguration, Timing};
+use cpg::link::{LinkAddress, Peer};
 use cpg::security::{Cipher, Key, Keyring};
 use quorum::options::{NodeVotes, PROVIDER, Section, Settings};
 use quorum::store::Persistent;
@@ -17,8 +13,6 @@ use quorum::votes::Votes;
 
 /// The time in which a silent node is noticed, unless [`Cluster::token`] says otherwise.
 const TOKEN: Duration = Duration::from_millis(1000);
-/// Bytes of each socket buffer asked of the kernel.
-const SOCKET_BUFFER: usize = 8 << 20;
 
 /// Why a cluster cannot work as it is described.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -33,6 +27,17 @@ pub enum Unusable {
     /// Two nodes would listen at the same place.
     #[error("nodes {0} and {1} have the same address, {2}")]
     SameAddress(NodeId, NodeId, SocketAddr),
+    /// An id is given to two nodes.
+    #[error("node {0} is listed twice")]
+    SameId(NodeId),
+    /// Others cannot send to a node's address.
+    #[error(
+        "node {0} cannot be reached at {1}: it needs one host's address, of the same IP version as the others, and a port"
+    )]
+    Address(NodeId, SocketAddr),
+    /// A value of the ring, such as the token time-out, is out of range.
+    #[error(transparent)]
+    Ring(#[from] cpg::UnusableValue),
     /// The key is too short or too long.
     #[error("the key: {0}")]
     Key(String),
@@ -45,7 +50,7 @@ pub enum Unusable {
 #[derive(Clone)]
 pub struct Cluster {
     secret: Vec<u8>,
-    nodes: BTreeMap<u32, SocketAddr>,
+    nodes: Vec<(u32, SocketAddr)>,
     token: Duration,
 }
 
@@ -59,13 +64,13 @@ impl std::fmt::Debug for Cluster {
 impl Cluster {
     /// A cluster whose members prove themselves with this key, 128 to 4096 secret bytes.
     pub fn new(secret: &[u8]) -> Cluster {
-        Cluster { secret: secret.to_owned(), nodes: BTreeMap::new(), token: TOKEN }
+        Cluster { secret: secret.to_owned(), nodes: Vec::new(), token: TOKEN }
     }
 
     /// With one more node, which listens at this UDP address.
     #[must_use]
     pub fn node(mut self, id: u32, address: SocketAddr) -> Cluster {
-        self.nodes.insert(id, address);
+        self.nodes.push((id, address));
         self
     }
 
@@ -74,6 +79,11 @@ impl Cluster {
     pub fn token(mut self, timeout: Duration) -> Cluster {
         self.token = timeout;
         self
+    }
+
+    /// The ids of its nodes.
+    pub fn ids(&self) -> impl Iterator<Item = u32> {
+        self.nodes.iter().map(|(id, _)| *id)
     }
 
     /// How many nodes it has.
@@ -86,7 +96,27 @@ impl Cluster {
     /// # Errors
     /// The first thing that is wrong, by name.
     pub fn check(&self, me: u32) -> Result<(), Unusable> {
-        self.keyring().and(self.votes(me)).map(drop)
+        for (at, &(number, address)) in self.nodes.iter().enumerate() {
+            let id = self.id(number)?;
+            for &(other, taken) in &self.nodes[..at] {
+                if other == number {
+                    return Err(Unusable::SameId(id));
+                }
+                if taken == address {
+                    return Err(Unusable::SameAddress(self.id(other)?, id, address));
+                }
+            }
+            let is_mixed = address.is_ipv4() != self.nodes[0].1.is_ipv4();
+            if is_mixed || address.ip().is_unspecified() || address.port() == 0 {
+                return Err(Unusable::Address(id, address));
+            }
+        }
+        if !self.ids().any(|id| id == me) {
+            let known: Vec<String> = self.ids().map(|id| id.to_string()).collect();
+            return Err(Unusable::Unknown(me, known.join(", ")));
+        }
+        self.votes(me)?;
+        Ok(self.endpoint(me)?.check()?)
     }
 
     fn id(&self, number: u32) -> Result<NodeId, Unusable> {
@@ -100,19 +130,8 @@ impl Cluster {
 
     /// The votes of one member.
     pub(crate) fn votes(&self, me: u32) -> Result<Votes, Unusable> {
-        let mut seen: BTreeMap<SocketAddr, NodeId> = BTreeMap::new();
-        for (&number, &address) in &self.nodes {
-            let id = self.id(number)?;
-            if let Some(other) = seen.insert(address, id) {
-                return Err(Unusable::SameAddress(other, id, address));
-            }
-        }
-        if !self.nodes.contains_key(&me) {
-            let known: Vec<String> = self.nodes.keys().map(u32::to_string).collect();
-            return Err(Unusable::Unknown(me, known.join(", ")));
-        }
-        let of = |id: &u32| quorum::NodeId::new(*id).map(|id| NodeVotes { id, votes: 1 });
-        let nodes: Vec<NodeVotes> = self.nodes.keys().filter_map(of).collect();
+        let of = |id| quorum::NodeId::new(id).map(|id| NodeVotes { id, votes: 1 });
+        let nodes: Vec<NodeVotes> = self.ids().filter_map(of).collect();
         let section = Section { provider: Some(PROVIDER.to_owned()), ..Section::default() };
         let own = quorum::NodeId::new(me).ok_or(Unusable::Zero)?;
         let (settings, _) = Settings::start(own, &section, &nodes)
@@ -121,27 +140,13 @@ impl Cluster {
     }
 
     /// What cpg needs to know for one member.
-    pub(crate) fn driver(&self, me: u32, state: &Path) -> Result<DriverConfiguration, Unusable> {
-        let node = self.id(me)?;
+    pub(crate) fn endpoint(&self, me: u32) -> Result<EndpointConfiguration, Unusable> {
         let mut peers = Vec::new();
-        for (&number, &address) in &self.nodes {
+        for &(number, address) in &self.nodes {
             let addresses = vec![LinkAddress { link: 0, address }];
             peers.push(Peer { node: self.id(number)?, addresses });
         }
-        let ids = peers.iter().map(|peer| peer.node).collect();
-        let mut ring = RingConfiguration::new(node, ids);
-        ring.timing = Timing::from_token(self.token);
-        let binds = self.nodes.get(&me).map(|address| LinkBind::unicast(0, *address));
-        Ok(DriverConfiguration {
-            endpoint: EndpointConfiguration {
-                ring,
-                links: LinkConfiguration::new(node, peers, self.token),
-                keyring: Some(self.keyring()?),
-            },
-            binds: binds.into_iter().collect(),
-            state_directory: state.to_owned(),
-            socket_buffer: SOCKET_BUFFER,
-        })
+        Ok(EndpointConfiguration::new(self.id(me)?, peers, self.token, Some(self.keyring()?)))
     }
 }
 
@@ -159,6 +164,12 @@ mod tests {
         assert_eq!(two.clone().node(0, at(3)).check(1), Err(Unusable::Zero));
         let same = two.clone().node(3, at(2)).check(1).unwrap_err();
         assert_eq!(same.to_string(), "nodes 2 and 3 have the same address, 127.0.0.1:2");
+        assert!(matches!(two.clone().node(2, at(3)).check(1), Err(Unusable::SameId(_))));
+        for address in ["0.0.0.0:3", "127.0.0.1:0", "[::1]:3"] {
+            let three = two.clone().node(3, address.parse().unwrap());
+            assert!(matches!(three.check(1), Err(Unusable::Address(..))), "{address}");
+        }
+        assert!(matches!(two.clone().token(Duration::ZERO).check(1), Err(Unusable::Ring(_))));
         let short = Cluster::new(b"secret").node(1, at(1)).check(1).unwrap_err();
         assert!(short.to_string().starts_with("the key: "), "{short}");
         assert!(!format!("{two:?}").contains("7, 7"), "the key is secret");

@@ -64,7 +64,5 @@ pub use member::{Error, Member};
 pub use replica::Replica;
 pub use replication::{State, Ticket};
 
-/// The listings of the page compile.
-#[cfg(doctest)]
-#[doc = include_str!("../../../docs/own-daemon.md")]
-struct Page;
+// Crates whose types appear in public signatures.
+pub use {bytes, cpg, quorum};

@@ -3,12 +3,12 @@
 use std::collections::VecDeque;
 use std::fs;
 use std::io;
-use std::os::fd::{AsRawFd, RawFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
 use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cpg::driver::{Driver, DriverError};
+use cpg::driver::{Driver, DriverConfiguration, DriverError};
 use cpg::group::{ClientId, GroupName, ProcessId, Refusal};
 use cpg::{Guarantee, NodeId, Time};
 
@@ -56,9 +56,10 @@ impl Member {
     /// # Errors
     /// When the cluster cannot work as it is described, or the address is taken.
     pub fn start(cluster: &Cluster, me: u32, state: impl AsRef<Path>) -> Result<Member, Error> {
+        cluster.check(me)?;
         let votes = cluster.votes(me)?;
         let state = state.as_ref();
-        let configuration = cluster.driver(me, state)?;
+        let configuration = DriverConfiguration::new(cluster.endpoint(me)?, state);
         let node = configuration.endpoint.ring.node;
         fs::create_dir_all(state)
             .map_err(|error| Error::Directory(state.display().to_string(), error))?;
@@ -99,6 +100,10 @@ impl Member {
 
     /// For how long to wait at most for the descriptor before the next [`Member::turn`].
     pub fn timeout(&self) -> Option<Duration> {
+        // Sending can deliver at once, and the descriptor does not show that.
+        if self.assembly.has_events() {
+            return Some(Duration::ZERO);
+        }
         let own = self.assembly.poll_timeout().map(|at| at.saturating_sub(self.clock()));
         [own, self.driver.timeout()].into_iter().flatten().min()
     }
@@ -216,5 +221,11 @@ impl Member {
 impl AsRawFd for Member {
     fn as_raw_fd(&self) -> RawFd {
         self.driver.as_raw_fd()
+    }
+}
+
+impl AsFd for Member {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.driver.as_fd()
     }
 }

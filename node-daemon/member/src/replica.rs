@@ -1,9 +1,10 @@
 //! A state that all members share, on sockets and a clock.
 
-use std::os::fd::{AsRawFd, RawFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
 use std::path::Path;
 use std::time::Duration;
 
+use crate::assembly::Event;
 use crate::cluster::Cluster;
 use crate::member::{Error, Member};
 use crate::replication::{MAX_CHANGE, Replication, State, Ticket};
@@ -43,6 +44,7 @@ use crate::replication::{MAX_CHANGE, Replication, State, Ticket};
 pub struct Replica<S> {
     member: Member,
     replication: Replication<S>,
+    trouble: Option<String>,
 }
 
 impl<S: State> Replica<S> {
@@ -58,7 +60,7 @@ impl<S: State> Replica<S> {
     ) -> Result<Replica<S>, Error> {
         let member = Member::start(cluster, me, directory)?;
         let replication = Replication::new(member.id(), cluster.size(), state, fastrand::u64(..));
-        let mut replica = Replica { member, replication };
+        let mut replica = Replica { member, replication, trouble: None };
         replica.pump()?;
         Ok(replica)
     }
@@ -105,6 +107,11 @@ impl<S: State> Replica<S> {
         self.replication.is_done(ticket)
     }
 
+    /// The latest [`Event::Trouble`] since the last call, such as a node with another key.
+    pub fn take_trouble(&mut self) -> Option<String> {
+        self.trouble.take()
+    }
+
     /// The member below: who is there, who leads.
     pub fn member(&self) -> &Member {
         &self.member
@@ -113,7 +120,10 @@ impl<S: State> Replica<S> {
     fn pump(&mut self) -> Result<(), Error> {
         loop {
             while let Some(event) = self.member.next_event() {
-                self.replication.handle(event);
+                match event {
+                    Event::Trouble(text) => self.trouble = Some(text),
+                    event => self.replication.handle(event),
+                }
             }
             let Some(word) = self.replication.poll_word() else { return Ok(()) };
             self.member.send_always(&word)?;
@@ -124,5 +134,11 @@ impl<S: State> Replica<S> {
 impl<S> AsRawFd for Replica<S> {
     fn as_raw_fd(&self) -> RawFd {
         self.member.as_raw_fd()
+    }
+}
+
+impl<S> AsFd for Replica<S> {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.member.as_fd()
     }
 }

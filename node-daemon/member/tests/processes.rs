@@ -132,6 +132,35 @@ fn a_node_with_another_key_is_named() {
 }
 
 #[test]
+fn a_key_that_is_missing_on_one_side_is_named_on_both() {
+    use cpg::driver::{Driver, DriverConfiguration};
+    use cpg::endpoint::EndpointConfiguration;
+    use cpg::link::{LinkAddress, Peer};
+
+    let directory = tempfile::tempdir().unwrap();
+    let sockets = [(); 2].map(|()| std::net::UdpSocket::bind("127.0.0.1:0").unwrap());
+    let [first, second] = sockets.map(|socket| socket.local_addr().unwrap());
+    let cluster = Cluster::new(&[1; 128]).node(1, first).node(2, second);
+    let mut member = Member::start(&cluster, 1, directory.path()).unwrap();
+    let peers = [("1", first), ("2", second)].map(|(id, address)| Peer {
+        node: id.parse().unwrap(),
+        addresses: vec![LinkAddress { link: 0, address }],
+    });
+    let endpoint =
+        EndpointConfiguration::new(peers[1].node, peers.to_vec(), Duration::from_secs(1), None);
+    let mut keyless = Driver::start(DriverConfiguration::new(endpoint, directory.path())).unwrap();
+    let (end, mut told) = (Instant::now() + PATIENCE, false);
+    while !told || keyless.endpoint().refused().is_none_or(|refused| refused.from != first) {
+        assert!(Instant::now() < end, "one side is silent");
+        member.turn(Some(Duration::from_millis(5))).unwrap();
+        keyless.turn(Some(Duration::from_millis(5))).unwrap();
+        if let Some(Event::Trouble(text)) = member.next_event() {
+            told |= text.contains(&second.to_string()) && text.contains("encryption");
+        }
+    }
+}
+
+#[test]
 fn a_member_runs_in_an_event_loop_that_is_not_its_own() {
     let directory = tempfile::tempdir().unwrap();
     let port = ports(3);
