@@ -6,6 +6,7 @@ use crate::map::{Entries, Value};
 
 /// Why a client is not let in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum Refused {
     /// There is no ring yet; libraries and programs try again.
     #[error("the first ring is still forming")]

@@ -2,7 +2,7 @@
 
 mod agents;
 mod boot_mark;
-mod configuration;
+pub mod configuration;
 mod request;
 #[cfg(test)]
 mod tests;

@@ -1,0 +1,267 @@
+//! Carries out orders with resource agents and fence agents.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::io;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::time::Duration;
+
+use cluster_subsystems::fencer::configuration;
+use fencing::agent::Action;
+use fencing::clock::Seconds;
+use fencing::device::DeviceDefinition;
+use fencing::executor::{AgentReport, CallId};
+use fencing::fencer::FenceOrder;
+use fencing::name::{DeviceId, NodeName};
+use fencing::process::{ProcessDriver, SECRETS_DIRECTORY, SecretStore};
+use fencing::{Fencer, Input, Request, Response, Standalone};
+use lrm::driver::{Driver, DriverConfig};
+use lrm::executor::{EventKind, FenceAction, FenceRequest, RunId};
+use lrm::operation::{ClientId, OpKey};
+use lrm::outcome::{ExecStatus, OcfExit, Outcome};
+use mio::unix::SourceFd;
+use mio::{Events, Interest, Poll, Token};
+use policy_engine::transition::FenceTask;
+
+use crate::order::{Ending, Work};
+use crate::{Error, Order, Report, SharedCib, now};
+
+const CLIENT: &str = "failover";
+
+/// The executor and the fencer of one node, behind one descriptor.
+pub struct Agents {
+    poll: Poll,
+    executor: Driver,
+    fencer: Standalone,
+    devices: Vec<DeviceDefinition>,
+    device_requests: Receiver<FenceRequest>,
+    /// Who waits for the fencer's answer, by call.
+    callers: BTreeMap<u32, Caller>,
+    last_call: u32,
+    recurring: BTreeSet<OpKey>,
+    endings: VecDeque<Ending>,
+}
+
+enum Caller {
+    Order {
+        key: String,
+    },
+    Executor(RunId),
+    /// The monitor that follows a registration tells whether it has worked.
+    Registration,
+}
+
+/// Passes the executor's operations on fence devices to the fencer.
+struct Devices(Sender<FenceRequest>);
+
+impl lrm::driver::Fencer for Devices {
+    fn begin(&mut self, request: FenceRequest) -> Option<Outcome> {
+        let gone = |_| Outcome::new(OcfExit::Error, ExecStatus::NotConnected, "no fencer");
+        self.0.send(request).err().map(gone)
+    }
+}
+
+impl Agents {
+    /// Agents for the node of `cib`, with the fence devices that it may use now. Set [`DriverConfig::journal`], or
+    /// agents that a killed daemon has started run on beside those of the next.
+    ///
+    /// # Errors
+    /// When `config` or the fencing configuration cannot work.
+    pub fn new(cib: &SharedCib, config: DriverConfig) -> Result<Agents, Error> {
+        let fencing = configuration::read(cib.document(), cib.name(), None, now()).configuration;
+        fencing.check()?;
+        if fencing.watchdog_timeout.is_some() {
+            return Err(Error::Cib("watchdog fencing needs node-daemon".to_owned()));
+        }
+        let secrets =
+            SecretStore::new(config.secrets.as_deref().unwrap_or(SECRETS_DIRECTORY.as_ref()));
+        let processes = ProcessDriver::new(&config.paths.fence, secrets, Standalone::FIRST_TOKEN);
+        let fencer = Fencer::new(NodeName::new(cib.name())?, CLIENT, fastrand::u64(..));
+        let mut fencer = Standalone::new(fencer, processes)?;
+        let devices = fencing.devices.clone();
+        fencer.handle(Input::Configure(fencing));
+
+        let (to_fencer, device_requests) = channel();
+        let executor = Driver::new(config)?.with_fencer(Box::new(Devices(to_fencer)));
+        let poll = Poll::new()?;
+        for descriptor in [executor.as_raw_fd(), fencer.as_raw_fd()] {
+            poll.registry().register(&mut SourceFd(&descriptor), Token(0), Interest::READABLE)?;
+        }
+        let (callers, recurring, endings) = Default::default();
+        Ok(Agents {
+            poll,
+            executor,
+            fencer,
+            devices,
+            device_requests,
+            callers,
+            last_call: 0,
+            recurring,
+            endings,
+        })
+    }
+
+    /// For how long to wait at most for the descriptor before the next [`Agents::turn`].
+    pub fn timeout(&self) -> Option<Duration> {
+        let unread = (!self.endings.is_empty()).then_some(Duration::ZERO);
+        [unread, self.executor.timeout(), self.fencer.timeout()].into_iter().flatten().min()
+    }
+
+    /// Collects the results of agents and runs monitors that are due, without blocking.
+    pub fn turn(&mut self) -> Result<(), Error> {
+        match self.poll.poll(&mut Events::with_capacity(2), Some(Duration::ZERO)) {
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            other => other?,
+        }
+        self.executor.turn(Some(Duration::ZERO))?;
+        self.fencer.turn(Duration::ZERO)?;
+        self.collect()
+    }
+
+    /// Begins an order; its end comes from [`Agents::next_report`].
+    pub fn begin(&mut self, order: Order) -> Result<(), Error> {
+        let Order { key, work, .. } = order;
+        match work {
+            Work::Run { resource, request, .. } => {
+                if request.interval.recurs() {
+                    self.cancel(|running| *running == request.key());
+                    self.recurring.insert(request.key());
+                } else if !matches!(request.action.as_str(), "monitor" | "notify") {
+                    // A monitor would take the change of role for a failure.
+                    self.cancel(|running| running.resource == resource.id);
+                }
+                self.executor.register(resource);
+                self.executor.execute(ClientId(0), request)?;
+            }
+            Work::Fence { name, task, timeout, .. } => {
+                let action = match task {
+                    FenceTask::Reboot => Action::Reboot,
+                    FenceTask::Off => Action::Off,
+                    FenceTask::On => Action::On,
+                };
+                let order = FenceOrder::new(NodeName::new(&name)?, action, seconds(timeout));
+                self.ask_fencer(Caller::Order { key }, Request::Fence(order));
+            }
+            Work::Cancel(operation) => {
+                self.cancel(|running| *running == operation);
+                // The history may list a monitor that does not run.
+                self.endings.extend([Ending::Cancelled(operation), Ending::Done { key }]);
+            }
+            Work::DeleteHistory(resource) => {
+                self.cancel(|running| running.resource == resource);
+                self.endings.push_back(Ending::Done { key });
+            }
+            Work::ClearFailures(_) => self.endings.push_back(Ending::Done { key }),
+        }
+        self.collect()
+    }
+
+    /// The next result; take all after each turn.
+    pub fn next_report(&mut self) -> Option<Report> {
+        self.endings.pop_front().map(Report)
+    }
+
+    fn cancel(&mut self, is_meant: impl Fn(&OpKey) -> bool) {
+        let (meant, others): (BTreeSet<_>, _) =
+            std::mem::take(&mut self.recurring).into_iter().partition(is_meant);
+        self.recurring = others;
+        for operation in meant {
+            if let Err(error) =
+                self.executor.cancel(&operation.resource, &operation.action, operation.interval)
+            {
+                log::debug!("failover: {error}");
+            }
+            self.endings.push_back(Ending::Cancelled(operation));
+        }
+    }
+
+    fn ask_fencer(&mut self, caller: Caller, request: Request) {
+        self.last_call = self.last_call.wrapping_add(1);
+        self.callers.insert(self.last_call, caller);
+        let call = CallId { client: 0, call: self.last_call };
+        self.fencer.handle(Input::Request {
+            call,
+            client: CLIENT.to_owned(),
+            privileged: true,
+            request,
+        });
+    }
+
+    fn collect(&mut self) -> Result<(), Error> {
+        self.hear_fencer();
+        while let Ok(FenceRequest { run, device, action }) = self.device_requests.try_recv() {
+            let device = DeviceId::new(device.as_str())?;
+            // The fencer uses every configured device, and monitors only those that are registered as well.
+            if let FenceAction::Start { .. } = action
+                && let Some(definition) = self.devices.iter().find(|known| known.id == device)
+            {
+                self.ask_fencer(Caller::Registration, Request::RegisterDevice(definition.clone()));
+            }
+            let request = match action {
+                FenceAction::Start { timeout, .. } | FenceAction::Monitor { timeout } => {
+                    let timeout = seconds(timeout);
+                    Request::Execute { device, action: Action::Monitor, target: None, timeout }
+                }
+                FenceAction::Stop => Request::RemoveDevice(device),
+            };
+            self.ask_fencer(Caller::Executor(run), request);
+            self.hear_fencer();
+        }
+        while let Some(event) = self.executor.poll_event() {
+            let EventKind::Completed(mut result) = event.kind else { continue };
+            if result.outcome.status == ExecStatus::Cancelled {
+                // A monitor can be cancelled before its first run, while its order is open.
+                self.endings.push_back(Ending::Done { key: result.user_data.to_string() });
+            } else {
+                // The history does not keep it, and it may be longer than a change.
+                result.output = None;
+                self.endings.push_back(Ending::Ran(result));
+            }
+        }
+        Ok(())
+    }
+
+    fn hear_fencer(&mut self) {
+        drop(self.fencer.take_news());
+        for (call, response) in self.fencer.take_replies() {
+            if let Response::Ended(outcome) | Response::Agent(AgentReport { outcome, .. }) =
+                response
+                && let Some(caller) = self.callers.remove(&call.call)
+            {
+                self.answer(caller, (!outcome.is_ok()).then(|| outcome.summary()));
+            }
+        }
+    }
+
+    fn answer(&mut self, caller: Caller, failure: Option<String>) {
+        match (caller, failure) {
+            (Caller::Registration, _) => {}
+            (Caller::Order { key }, None) => self.endings.push_back(Ending::Done { key }),
+            (Caller::Order { key }, Some(reason)) => {
+                self.endings.push_back(Ending::NotFenced { key, reason })
+            }
+            (Caller::Executor(run), failure) => {
+                let exit = if failure.is_some() { OcfExit::Error } else { OcfExit::Ok };
+                let outcome =
+                    Outcome::new(exit, ExecStatus::Done, failure.as_deref().unwrap_or_default());
+                self.executor.fence_answered(run, outcome);
+            }
+        }
+    }
+}
+
+fn seconds(time: Duration) -> Seconds {
+    Seconds::from_millis_at_least_one(time.as_millis().try_into().unwrap_or(u64::MAX))
+}
+
+impl AsFd for Agents {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.poll.registry().as_fd()
+    }
+}
+
+impl AsRawFd for Agents {
+    fn as_raw_fd(&self) -> RawFd {
+        self.as_fd().as_raw_fd()
+    }
+}

@@ -1,0 +1,153 @@
+//! The leader's transition under way: which orders are due. No I/O.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cib_model::scalar::parse_interval_ms;
+use lrm::agent::AgentSpec;
+use lrm::operation::{Action, Interval, OpKey, Parameters, Request, Resource, ResourceId};
+use policy_engine::transition::executor::{Driver, Outcome, Progress, TransitionExecutor};
+use policy_engine::transition::{ActionKind, ClusterTask, FenceTask, GraphAction, Transition};
+
+use crate::ledger::{Basis, Ledger};
+use crate::order::{Order, Work};
+
+/// Orders under way at a time, unless `batch-limit` is lower; well below the changes that a replica queues.
+const MOST_ORDERS: usize = 64;
+/// The same in the transition keys of all leaders, since they number transitions by the ledger's version.
+const EXECUTOR: &str = "00000000-0000-0000-0000-000000000000";
+
+type Refusal = Box<dyn std::error::Error>;
+
+pub(crate) struct Run {
+    pub basis: Basis,
+    executor: TransitionExecutor,
+    /// Ids of the actions under way, by transition key.
+    awaited: BTreeMap<String, u32>,
+}
+
+impl Run {
+    pub fn new(basis: Basis, transition: Transition) -> Run {
+        let limit = transition.attribute("batch-limit").and_then(|text| text.parse().ok());
+        let mut executor = TransitionExecutor::new(transition);
+        executor.set_batch_limit(
+            limit.filter(|limit| (1..MOST_ORDERS).contains(limit)).unwrap_or(MOST_ORDERS),
+        );
+        Run { basis, executor, awaited: BTreeMap::new() }
+    }
+
+    pub fn is_complete(&self) -> bool {
+        self.executor.is_complete()
+    }
+
+    /// The orders that are due. The ledger must have seen all earlier ones and still accept this transition: then
+    /// an order that is no longer open has succeeded.
+    pub fn advance(&mut self, ledger: &Ledger) -> Vec<Order> {
+        self.awaited.retain(|key, action| {
+            let is_open = ledger.orders.values().any(|order| order.key == *key);
+            if !is_open {
+                self.executor.confirm(*action, false);
+            }
+            is_open
+        });
+        let option = |name| self.executor.transition().attribute(name).unwrap_or_default();
+        let mut steps = Steps {
+            ledger,
+            transition: self.basis.version.cast_signed(),
+            fencing_timeout: Duration::from_millis(
+                parse_interval_ms(option("fencing-timeout")).unwrap_or(60_000),
+            ),
+            failed_start_bans: option("failed-start-offset") != "1",
+            awaited: &mut self.awaited,
+            orders: Vec::new(),
+        };
+        while self.executor.pass(&mut steps) == Progress::Active {}
+        steps.orders
+    }
+}
+
+struct Steps<'s> {
+    ledger: &'s Ledger,
+    transition: i64,
+    fencing_timeout: Duration,
+    failed_start_bans: bool,
+    awaited: &'s mut BTreeMap<String, u32>,
+    orders: Vec<Order>,
+}
+
+impl Driver for Steps<'_> {
+    fn fire(&mut self, action: &GraphAction) -> Outcome {
+        if action.head.kind == ActionKind::Pseudo {
+            return Outcome::Confirmed;
+        }
+        match self.order(action) {
+            Ok(order) => {
+                self.awaited.insert(order.key.clone(), action.head.id);
+                self.orders.push(order);
+                Outcome::Started
+            }
+            Err(reason) => {
+                log::error!("failover: {}: {reason}", action.head.operation_key);
+                Outcome::Refused
+            }
+        }
+    }
+}
+
+impl Steps<'_> {
+    fn order(&self, action: &GraphAction) -> Result<Order, Refusal> {
+        let key = action.key(self.transition, EXECUTOR);
+        let (name, id) = action.head.node.as_deref().ok_or("it names no node")?;
+        let target = id.parse()?;
+        let (node, work) = match action.cluster_task() {
+            Some(ClusterTask::Fence(task @ (FenceTask::Reboot | FenceTask::Off))) => {
+                let (name, timeout) = (name.clone(), self.fencing_timeout);
+                (self.fencer_of(target)?, Work::Fence { target, name, task, timeout })
+            }
+            Some(ClusterTask::ClearFailures) => (target, Work::ClearFailures(resource(action)?.id)),
+            Some(ClusterTask::DeleteHistory) => (target, Work::DeleteHistory(resource(action)?.id)),
+            Some(task) => return Err(format!("{task:?} needs node-daemon").into()),
+            None => (target, self.operation(action, &key)?),
+        };
+        Ok(Order { key, node, work })
+    }
+
+    /// Each failure passes the task to the next node, which may have other devices.
+    fn fencer_of(&self, target: u32) -> Result<u32, Refusal> {
+        let others: Vec<u32> = self.ledger.up().filter(|node| *node != target).collect();
+        let turn = self.ledger.failed_fencings.checked_rem(others.len());
+        Ok(others[turn.ok_or("no other node is up")?])
+    }
+
+    fn operation(&self, step: &GraphAction, key: &str) -> Result<Work, Refusal> {
+        let resource = resource(step)?;
+        let interval = Interval::from_millis(step.interval().as_millis().try_into()?);
+        Ok(match &*step.head.operation {
+            "delete" => Work::DeleteHistory(resource.id),
+            "cancel" => {
+                let action =
+                    Action::new(step.attributes.get("CRM_meta_operation").unwrap_or("monitor"))?;
+                Work::Cancel(OpKey { resource: resource.id, action, interval })
+            }
+            name => {
+                let params = step.params.iter().map(|(name, value)| (&**name, &**value));
+                let request =
+                    Request::once(resource.id.clone(), Action::new(name)?, step.timeout())
+                        .every(interval)
+                        .with(Parameters::from_pairs(step.attributes.iter().chain(params))?);
+                Work::Run {
+                    resource,
+                    request: Request { user_data: key.into(), changes_only: true, ..request },
+                    failure_bans: name == "stop" || (name == "start" && self.failed_start_bans),
+                }
+            }
+        })
+    }
+}
+
+fn resource(action: &GraphAction) -> Result<Resource, Refusal> {
+    let named = action.resource.as_ref().ok_or("it names no resource")?;
+    let agent = AgentSpec::new(&named.class, named.provider.as_deref(), &named.agent)?;
+    Ok(Resource { id: ResourceId::new(&named.id)?, agent: Arc::new(agent), drop_recurring: true })
+}

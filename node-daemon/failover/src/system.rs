@@ -1,0 +1,26 @@
+//! The clock and the wait of a program that has no event loop of its own.
+
+use std::io;
+use std::time::UNIX_EPOCH;
+
+use cib_model::DateTime;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::Errno;
+
+use crate::{Agents, SharedCib};
+
+/// The present time in UTC, for plans.
+pub fn now() -> DateTime {
+    DateTime::from_epoch(UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().cast_signed(), 0)
+}
+
+/// Blocks until one of the two needs a turn, or a signal arrives.
+pub fn wait(cib: &SharedCib, agents: &Agents) -> io::Result<()> {
+    let timeout = cib.timeout().into_iter().chain(agents.timeout()).min();
+    let timeout = timeout.and_then(|time| Timespec::try_from(time).ok());
+    let mut descriptors = [PollFd::new(cib, PollFlags::IN), PollFd::new(agents, PollFlags::IN)];
+    match poll(&mut descriptors, timeout.as_ref()) {
+        Ok(_) | Err(Errno::INTR) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
