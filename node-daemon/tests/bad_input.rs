@@ -447,3 +447,34 @@ fn under_the_classic_name_only_what_the_classic_tool_says_is_said() {
         assert!(!ended.errors.is_empty(), "{arguments:?}");
     }
 }
+
+/// `crm_verify` on a file; all that it prints.
+fn verify(cib: &str, option: &str) -> String {
+    let directory = directory();
+    let (tool, file) = (directory.join("crm_verify"), directory.join("cib.xml"));
+    symlink(node_daemon(), &tool).unwrap();
+    std::fs::write(&file, cib).unwrap();
+    let ended = finish(start(&tool, &[option, "-x", file.to_str().unwrap()]));
+    assert_eq!(ended.code, Some(78));
+    ended.out + &ended.errors
+}
+
+#[test]
+fn crm_verify_shortens_many_findings_and_long_ones() {
+    let long = format!("<primitive id='{}'/>", "ä ".repeat(50_000));
+    for (resources, note) in
+        [("<primitive/>".repeat(2_000), "only the first 100"), (long, "bytes left out")]
+    {
+        let told = verify(&cib(&resources, "", ""), "-V");
+        assert!(told.len() < 20_000 && told.contains(note), "{} bytes", told.len());
+    }
+}
+
+#[test]
+fn crm_verify_advises_on_a_cluster_that_lacks_fence_devices() {
+    let resources = ["a", "b"]
+        .map(|id| format!("<primitive id='{id}' class='ocf' provider='none' type='None'/>"));
+    let orders = "<rsc_order id='ab' first='a' then='b'/><rsc_order id='ba' first='b' then='a'/>";
+    let told = verify(&cib(&resources.concat(), orders, "").replace("false", "true"), "--advice");
+    assert!(told.contains("ab, ba form a circle"), "{told}");
+}

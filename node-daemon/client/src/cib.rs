@@ -5,6 +5,7 @@ use std::time::Duration;
 use cib_model::Document;
 use cib_model::operation::{CallOptions, Operation};
 use cluster_ipc::client::{Client, ClientError};
+use cluster_ipc::parts::{MAX_TEXT, MessageError};
 use cluster_ipc::{Endpoint, Place};
 
 use crate::TIMEOUT;
@@ -109,7 +110,12 @@ impl Cib {
             let parent = command.append_element(root, "cib_calldata");
             command.copy_subtree(parent, data.root());
         }
-        let reply = self.client.ask(&command.root().to_xml_compact(), TIMEOUT)?;
+        let text = command.root().to_xml_compact();
+        // The server would close the connection without saying why. Its limit includes a NUL at the end.
+        if text.len() >= MAX_TEXT {
+            return Err(ClientError::from(MessageError::TooLong { limit: MAX_TEXT }).into());
+        }
+        let reply = self.client.ask(&text, TIMEOUT)?;
         let reply = Document::parse(&reply).map_err(|_| CibError::Senseless)?;
         let root = reply.root();
         let code = root.attribute("cib_rc").and_then(|code| code.parse().ok());

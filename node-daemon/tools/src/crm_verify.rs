@@ -1,9 +1,9 @@
 //! `crm_verify`: checks a configuration.
 
-use std::cell::RefCell;
 use std::collections::HashMap;
 use std::ffi::OsString;
 use std::path::Path;
+use std::sync::Mutex;
 
 use cib_model::scalar::parse_interval_ms;
 use cib_model::{Document, schema, validate};
@@ -18,6 +18,11 @@ use super::crm_resource::agents;
 use super::exit;
 use super::output::{Output, escape};
 use super::source::{self, Source, cause};
+
+/// Findings that are printed; the others are counted.
+const MOST_FINDINGS: usize = 100;
+/// Characters that are printed of each end of a finding that quotes a long value.
+const END_OF_FINDING: usize = 500;
 
 pub fn command() -> Command {
     tool("crm_verify", "Check a configuration for errors")
@@ -109,8 +114,8 @@ fn execute(matches: &ArgMatches, out: &mut Output) -> u8 {
     let verbosity = i32::from(matches.get_count("verbose")) - i32::from(matches.get_count("quiet"));
     let mut findings = Findings::default();
     if document.root().name() == "cib" {
-        check(&mut document, &mut findings);
-        if given(matches, "advice") && !findings.invalid {
+        let conforms = check(&mut document, &mut findings);
+        if given(matches, "advice") && conforms {
             advise(&document, out);
         }
     } else {
@@ -123,12 +128,16 @@ fn execute(matches: &ArgMatches, out: &mut Output) -> u8 {
     if !findings.invalid && !findings.bad {
         return exit::OK;
     }
+    if findings.errors.len() > MOST_FINDINGS {
+        let more = findings.errors.drain(MOST_FINDINGS..).len();
+        findings.errors.push(format!("and {more} more; only the first {MOST_FINDINGS} are shown"));
+    }
     if findings.invalid {
         findings.errors.push("error: CIB did not pass schema validation".to_owned());
     }
     if verbosity > 0 || out.is_xml() {
         for text in &findings.errors {
-            out.error(text);
+            out.error(shortened(text));
         }
     }
     if !given(matches, "quiet") {
@@ -139,7 +148,8 @@ fn execute(matches: &ArgMatches, out: &mut Output) -> u8 {
     exit::CONFIGURATION
 }
 
-fn check(document: &mut Document, findings: &mut Findings) {
+/// Returns whether the document conforms to its schema.
+fn check(document: &mut Document, findings: &mut Findings) -> bool {
     let had_status = document.root().child("status").is_some();
     if !had_status {
         let root = document.root_id();
@@ -161,14 +171,15 @@ fn check(document: &mut Document, findings: &mut Findings) {
         Err(error) => {
             findings.invalid = true;
             findings.errors.push(format!("error: {error}"));
-            return;
+            return false;
         }
     }
     if let Err(error) = schema::upgrade(document) {
         findings.invalid = true;
         findings.errors.push(format!("error: {error}"));
-        return;
+        return false;
     }
+    let conforms = !findings.invalid;
     let now = source::now();
     let messages = match had_status {
         true => plan(document, now, &Options::default()).messages,
@@ -177,13 +188,24 @@ fn check(document: &mut Document, findings: &mut Findings) {
     for message in &messages {
         findings.add(message);
     }
+    conforms
 }
 
-/// Tells what will not work as it is meant. The status of the tool does not depend on it.
-fn advise(document: &Document, out: &mut Output) {
-    let known: RefCell<HashMap<String, Option<Document>>> = RefCell::default();
-    let advised = |agent: &str, operation: &str| {
-        let mut known = known.borrow_mut();
+fn shortened(finding: &str) -> String {
+    let places = || finding.char_indices().map(|(at, _)| at);
+    match (places().nth(END_OF_FINDING), places().nth_back(END_OF_FINDING)) {
+        (Some(from), Some(to)) if from < to => {
+            format!("{}[{} bytes left out]{}", &finding[..from], to - from, &finding[to..])
+        }
+        _ => finding.to_owned(),
+    }
+}
+
+/// A function of agent and operation that gives the advised time-out in milliseconds. It asks each agent once.
+pub(crate) fn advised_timeouts() -> impl Fn(&str, &str) -> Option<u64> + Send + Sync {
+    let known: Mutex<HashMap<String, Option<Document>>> = Mutex::default();
+    move |agent, operation| {
+        let mut known = known.lock().ok()?;
         let described = known.entry(agent.to_owned()).or_insert_with(|| {
             let text = agents::described(agent.parse().ok()?).ok()?;
             Document::parse(&text).ok()
@@ -192,8 +214,12 @@ fn advise(document: &Document, out: &mut Output) {
         let mut actions = actions.children_named("action");
         let action = actions.find(|action| action.attribute("name") == Some(operation))?;
         parse_interval_ms(action.attribute("timeout")?).ok()
-    };
-    for advice in advice::advise(document, source::now(), &advised) {
+    }
+}
+
+/// Tells what will not work as it is meant. The status of the tool does not depend on it.
+fn advise(document: &Document, out: &mut Output) {
+    for advice in advice::advise(document, source::now(), &advised_timeouts()) {
         out.line(format!("advice: {}", advice.text));
         let topic = format!("{:?}", advice.topic).to_lowercase();
         out.xml(&format!("  <advice topic=\"{topic}\">{}</advice>\n", escape(&advice.text)));

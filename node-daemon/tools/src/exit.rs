@@ -119,6 +119,7 @@ pub fn text_of_cib(code: i32) -> &'static str {
         -22 => "Invalid argument",
         -62 | -110 => "Timer expired",
         -71 => "Protocol error",
+        -90 => "Message too long: a request or an answer may have 32 MiB",
         -93 => "Protocol not supported",
         -95 => "Operation not supported",
         -107 => "Transport endpoint is not connected",

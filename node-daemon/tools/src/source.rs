@@ -10,6 +10,7 @@ use cib_model::operation::{CallOptions, Context, Operation, OperationError, Requ
 use cib_model::{DateTime, Document, schema, validate};
 use cluster_client::cib::{Cib, CibError};
 use cluster_client::{ClientError, Place};
+use cluster_ipc::parts::MessageError;
 use cluster_ipc::server::groups_of;
 
 pub use cluster_client::cib::Call;
@@ -57,6 +58,7 @@ impl From<ClientError> for Failure {
         log::debug!("{error}");
         Failure::of(match error {
             ClientError::Timeout(_) => -62,
+            ClientError::Message(MessageError::TooLong { .. }) => -90,
             _ => -107,
         })
     }
@@ -387,6 +389,11 @@ pub fn read(path: &Path) -> std::io::Result<Vec<u8>> {
         let length = file.metadata().map_or(0, |about| about.len());
         bounded(file, usize::try_from(length).unwrap_or(LARGEST))?
     };
+    decompressed(bytes)
+}
+
+/// The content of a file that may be compressed with bzip2.
+pub(crate) fn decompressed(bytes: Vec<u8>) -> std::io::Result<Vec<u8>> {
     if bytes.starts_with(b"BZh") {
         return bounded(bzip2::read::MultiBzDecoder::new(&bytes[..]), bytes.len());
     }
