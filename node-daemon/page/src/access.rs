@@ -29,6 +29,7 @@ struct Identity {
 
 /// Why there is no page with this access.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum AccessError {
     /// The token could be guessed.
     #[error(
@@ -55,6 +56,7 @@ pub enum AccessError {
 
 /// Why a request is not answered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum Refusal {
     /// It is meant for another server: a name that leads here is no reason to answer.
     #[error(

@@ -12,10 +12,12 @@
 //! | `POST /api/survey` | what would come of every failure of a node, and of every two, after changes |
 //! | `POST /api/export` | the CIB with the changes |
 //! | `/metrics` | the state as OpenMetrics |
+//! | `/api/transitions` | the inputs of an incident; `?transition=N` on the paths above chooses one, from 1 |
 
-use crate::board::{Board, Glance, Seen};
+use crate::board::{Board, Seen};
 use crate::change::Change;
 use crate::http::{Request, Response};
+use crate::incident::{Incident, Step};
 use crate::{metrics, whatif, why};
 use policy_engine::explain::advice::advise;
 use serde::{Deserialize, Serialize};
@@ -44,6 +46,8 @@ struct State<'s> {
     #[serde(flatten)]
     contact: &'s crate::Contact,
     cluster: Option<&'s crate::picture::Picture>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    transition: Option<Step>,
 }
 
 /// Answers requests from what is on a board.
@@ -69,8 +73,11 @@ impl Answers {
     pub fn answer(&self, request: &Request) -> Response {
         let is_post = request.method == "POST";
         match request.path.as_str() {
-            "/" if !is_post => page(),
-            "/api/state" if !is_post => json(&self.state(&self.board.glance())),
+            "/" if !is_post => page(self.board.incident().map_or("cluster", |_| "incident")),
+            "/api/state" if !is_post => self.state(request).unwrap_or_else(|refusal| refusal),
+            "/api/transitions" if !is_post => {
+                json(&self.board.incident().map(Incident::inputs).unwrap_or_default())
+            }
             "/metrics" if !is_post => {
                 let (glance, ring) = (self.board.glance(), self.board.ring());
                 Response::new(metrics::MEDIA_TYPE, metrics::text(&glance, ring.as_ref()))
@@ -78,18 +85,36 @@ impl Answers {
             "/api/advice" | "/api/why" | "/api/what-if" | "/api/survey" | "/api/export" => {
                 self.question(request).unwrap_or_else(|refusal| refusal)
             }
-            "/" | "/api/state" | "/metrics" => Response::error(405, "this is for GET"),
+            "/" | "/api/state" | "/api/transitions" | "/metrics" => {
+                Response::error(405, "this is for GET")
+            }
             _ => Response::error(404, "there is nothing at this path"),
         }
     }
 
-    fn state<'s>(&'s self, glance: &'s Glance) -> State<'s> {
-        let cluster = glance.seen.as_ref().map(|seen| &seen.picture);
-        State {
+    fn state(&self, request: &Request) -> Result<Response, Response> {
+        let mut glance = self.board.glance();
+        let mut transition = None;
+        if let Some(incident) = self.board.incident() {
+            let _turn = self.calculation.lock().unwrap_or_else(PoisonError::into_inner);
+            let index = chosen(incident, request)?;
+            transition = Some(incident.step(index).map_err(unreadable)?);
+            glance.seen = Some(incident.seen(index).map_err(unreadable)?);
+        }
+        Ok(json(&State {
             title: self.board.title(),
             number: glance.number,
             contact: &glance.contact,
-            cluster,
+            cluster: glance.seen.as_ref().map(|seen| &seen.picture),
+            transition,
+        }))
+    }
+
+    fn seen(&self, request: &Request) -> Result<Arc<Seen>, Response> {
+        let nothing = || Response::error(503, "nothing is known of the cluster yet");
+        match self.board.incident() {
+            Some(incident) => incident.seen(chosen(incident, request)?).map_err(unreadable),
+            None => self.board.glance().seen.ok_or_else(nothing),
         }
     }
 
@@ -99,9 +124,7 @@ impl Answers {
         } else {
             Question { id: request.parameter("id").map(str::to_owned), changes: Vec::new() }
         };
-        let seen = self.board.glance().seen;
-        let seen =
-            seen.ok_or_else(|| Response::error(503, "nothing is known of the cluster yet"))?;
+        let seen = self.seen(request)?;
         let _turn = self.calculation.lock().unwrap_or_else(PoisonError::into_inner);
         let refused = |error: whatif::WhatIfError| Response::error(422, &error.to_string());
         match request.path.as_str() {
@@ -116,8 +139,11 @@ impl Answers {
                 };
                 answer.map(|answer| json(&answer)).ok_or_else(unknown)
             }
-            // Agents are not asked for their time-outs: they are on the nodes.
-            "/api/advice" => Ok(json(&advise(&seen.cib, seen.now, &|_, _| None))),
+            "/api/advice" => {
+                let advised =
+                    |agent: &str, operation: &str| self.board.advised_timeout(agent, operation);
+                Ok(json(&advise(&seen.cib, seen.now, &advised)))
+            }
             _ if request.method != "POST" => Err(Response::error(405, "this is for POST")),
             "/api/what-if" => whatif::what_if(&seen, &question.changes)
                 .map(|answer| json(&answer))
@@ -128,6 +154,19 @@ impl Answers {
             _ => export(&seen, &question.changes).map_err(refused),
         }
     }
+}
+
+/// The index of the input that a request is about; the first unless it names one.
+fn chosen(incident: &Incident, request: &Request) -> Result<usize, Response> {
+    let count = incident.inputs().len();
+    match request.parameter("transition").unwrap_or("1").parse() {
+        Ok(number) if (1..=count).contains(&number) => Ok(number - 1),
+        _ => Err(Response::error(404, &format!("the transitions are numbered 1 to {count}"))),
+    }
+}
+
+fn unreadable(reason: String) -> Response {
+    Response::error(422, &reason)
 }
 
 /// The question in a body. Pages of others can send a body only as another type without asking first.
@@ -154,7 +193,7 @@ fn export(seen: &Seen, changes: &[Change]) -> Result<Response, whatif::WhatIfErr
 }
 
 /// The page with its style and script inside. Only these two may run: each page has its own mark for them.
-fn page() -> Response {
+fn page(shows: &str) -> Response {
     let mut random = [0_u8; 16];
     if rustix::rand::getrandom(&mut random, rustix::rand::GetRandomFlags::empty())
         != Ok(random.len())
@@ -162,7 +201,11 @@ fn page() -> Response {
         return Response::error(503, "the system has no random numbers yet");
     }
     let mark: String = random.iter().map(|byte| format!("{byte:02x}")).collect();
-    let page = PAGE.replace("{mark}", &mark).replace("{style}", STYLE).replace("{script}", SCRIPT);
+    let page = PAGE
+        .replace("{shows}", shows)
+        .replace("{mark}", &mark)
+        .replace("{style}", STYLE)
+        .replace("{script}", SCRIPT);
     let mut response = Response::new("text/html; charset=utf-8", page);
     let policy = format!(
         "default-src 'none'; style-src 'nonce-{mark}'; script-src 'nonce-{mark}'; connect-src 'self'; \

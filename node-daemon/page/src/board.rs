@@ -1,7 +1,8 @@
 //! The present state of the cluster, for all who look at it.
 
+use crate::incident::Incident;
 use crate::metrics::Ring;
-use crate::picture::Picture;
+use crate::picture::{Picture, is_masked};
 use cib_model::{DateTime, Document};
 use policy_engine::{Options, Plan, plan};
 use serde::Serialize;
@@ -16,6 +17,8 @@ pub enum Contact {
     Waiting,
     /// What is shown is the present state.
     Present,
+    /// What is shown is an [`Incident`].
+    Recorded,
     /// The cluster does not answer; what is shown is old.
     Lost {
         /// Why.
@@ -45,8 +48,11 @@ impl Seen {
 
     /// The plan with its reasons; made when somebody asks for the first time.
     pub fn explained(&self) -> &Plan {
-        let options = Options { explain: true, ..Options::default() };
-        self.explained.get_or_init(|| plan(&self.cib, self.now, &options))
+        self.explained.get_or_init(|| {
+            let options =
+                Options { explain: true, sanitized: is_masked(&self.cib), ..Options::default() };
+            plan(&self.cib, self.now, &options)
+        })
     }
 }
 
@@ -56,8 +62,11 @@ pub struct Board {
     state: Mutex<State>,
     changed: Condvar,
     ring: Option<LookAtRing>,
+    agents: Option<AskAgent>,
+    incident: Option<Incident>,
 }
 
+type AskAgent = Box<dyn Fn(&str, &str) -> Option<u64> + Send + Sync>;
 type LookAtRing = Box<dyn Fn() -> Option<Ring> + Send + Sync>;
 
 #[derive(Debug)]
@@ -88,6 +97,8 @@ impl Board {
             state: Mutex::new(state),
             changed: Condvar::new(),
             ring: None,
+            agents: None,
+            incident: None,
         }
     }
 
@@ -95,6 +106,31 @@ impl Board {
     #[must_use]
     pub fn with_ring(self, look: impl Fn() -> Option<Ring> + Send + Sync + 'static) -> Board {
         Board { ring: Some(Box::new(look)), ..self }
+    }
+
+    /// Has the time-outs that agents advise, in milliseconds, from a function of agent and operation.
+    #[must_use]
+    pub fn with_agents(
+        self,
+        ask: impl Fn(&str, &str) -> Option<u64> + Send + Sync + 'static,
+    ) -> Board {
+        Board { agents: Some(Box::new(ask)), ..self }
+    }
+
+    pub(crate) fn advised_timeout(&self, agent: &str, operation: &str) -> Option<u64> {
+        self.agents.as_ref()?(agent, operation)
+    }
+
+    /// Shows past transitions in place of a present state.
+    #[must_use]
+    pub fn with_incident(self, incident: Incident) -> Board {
+        self.change(|state| state.contact = Contact::Recorded);
+        Board { incident: Some(incident), ..self }
+    }
+
+    /// The past transitions, if that is what it shows.
+    pub fn incident(&self) -> Option<&Incident> {
+        self.incident.as_ref()
     }
 
     /// The name of the cluster or file.

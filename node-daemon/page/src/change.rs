@@ -67,6 +67,7 @@ pub enum Change {
 
 /// Why a change cannot be made.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum ChangeError {
     /// No such thing is configured.
     #[error("no {kind} is called '{id}'")]

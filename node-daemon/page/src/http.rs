@@ -26,6 +26,7 @@ pub struct Request {
 
 /// Why a request cannot be read.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum RequestError {
     /// The connection ended, or was too slow.
     #[error("{0}")]

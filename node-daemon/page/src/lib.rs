@@ -6,7 +6,7 @@
 //! The modules in the order in which data flows: the [`board`] has the present state. [`picture`] is what people see of
 //! a CIB, [`why`] explains one thing on it, and [`whatif`] lets [changes](change) happen to a copy. [`metrics`] are the
 //! same facts for monitoring. [`access`] says who may ask, [`http`] reads and writes messages, and [`server`] has the
-//! sockets. What answers to which path is in [`answers`].
+//! sockets. What answers to which path is in [`answers`]. An [`incident`] is a series of past states.
 //!
 //! ```no_run
 //! use cib_model::{DateTime, Document};
@@ -34,6 +34,8 @@ pub mod change;
 
 pub mod whatif;
 
+pub mod incident;
+
 pub mod metrics;
 
 pub mod access;
@@ -47,3 +49,6 @@ pub mod server;
 pub use access::Access;
 pub use board::{Board, Contact};
 pub use server::{ServeError, Server};
+
+// Crates whose types appear in public signatures.
+pub use {cib_model, policy_engine};

@@ -117,7 +117,15 @@ pub struct Finding {
 impl Picture {
     /// Looks at a CIB of the current schema.
     pub fn of(cib: &Document, now: DateTime) -> Picture {
-        Picture::before(cib, now, plan(cib, now, &Options::default()).summary)
+        let sanitized = is_masked(cib);
+        let options = Options { sanitized, ..Options::default() };
+        let mut picture = Picture::before(cib, now, plan(cib, now, &options).summary);
+        if sanitized {
+            let notice =
+                "passwords are masked: a restart for a changed definition may come from that alone";
+            picture.notices.push(notice.to_owned());
+        }
+        picture
     }
 
     /// The same where it is known what the cluster is about to do.
@@ -172,6 +180,13 @@ impl Picture {
         }
         out
     }
+}
+
+/// Whether `crm_report` has replaced values of parameters.
+pub(crate) fn is_masked(cib: &Document) -> bool {
+    let mut configured =
+        cib.root().children_named("configuration").flat_map(|all| all.descendants());
+    configured.any(|pair| pair.attribute("value") == Some("****"))
 }
 
 fn version(cib: &Document) -> String {

@@ -23,6 +23,7 @@ const SIGN_OF_LIFE: Duration = Duration::from_secs(2);
 
 /// Why there is no server.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum ServeError {
     /// Others could come in.
     #[error("{0}")]

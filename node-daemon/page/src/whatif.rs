@@ -59,6 +59,7 @@ pub struct Moved {
 
 /// Why there is no answer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum WhatIfError {
     /// A change cannot be made.
     #[error("{0}")]

@@ -1,12 +1,12 @@
 //! What the server answers, and what it refuses.
 
-mod common;
+mod clusters;
 
 use cluster_page::access::{Access, AccessError, Refusal};
 use cluster_page::board::Board;
 use cluster_page::http::Request;
 use cluster_page::server::{MOST_CONNECTIONS, ServeError, Server};
-use common::{cluster, now, primitive, serve, shop, shop_with};
+use clusters::{cluster, now, primitive, serve, shop, shop_with};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};

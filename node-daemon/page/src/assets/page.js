@@ -1,7 +1,11 @@
 "use strict";
 // Texts of the cluster become text nodes only: nothing in a name is ever markup.
 const $ = (id) => document.getElementById(id);
-const view = { state: null, changes: [], answer: null, failures: null, open: new Set(), chosen: null, at: [0, 0], advice: [], advised: null };
+const view = {
+  state: null, changes: [], answer: null, open: new Set(), chosen: null, at: [0, 0], advice: [], advised: null,
+  // In an incident: its inputs, and the number of the one that is shown, from 1.
+  inputs: [], transition: null,
+};
 const SIGNS = { Started: "●", Promoted: "◆", Unpromoted: "◇", Stopped: "" };
 let lastSign = performance.now();
 
@@ -22,7 +26,7 @@ async function ask(path, question) {
   const options = question && {
     method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(question),
   };
-  const response = await fetch(path, options);
+  const response = await fetch(view.transition ? `${path}?transition=${view.transition}` : path, options);
   if (!response.ok) throw new Error((await response.json()).error);
   return response;
 }
@@ -31,9 +35,18 @@ async function ask(path, question) {
 
 async function load() {
   const asked = ++load.count;
-  const state = await (await ask("/api/state")).json();
+  let state;
+  try {
+    state = await (await ask("/api/state")).json();
+  } catch (error) {
+    if (!view.transition) throw error;
+    if (asked === load.count) unreadable(error);
+    return;
+  }
   if (asked !== load.count) return;
   view.state = state;
+  $("risks-section").open = false;
+  if (state.transition) describe(state);
   contact(state);
   if (view.changes.length) await whatIf();
   else show();
@@ -48,13 +61,14 @@ async function advise() {
   if (!configured || configured === view.advised) return;
   view.advised = configured;
   view.advice = await (await ask("/api/advice")).json();
-  if (view.advice.length) show();
+  show();
 }
 
 function contact(news, reason) {
   const lost = news === null || news.contact === "lost";
   const text = news === null ? reason : {
-    present: "Live", waiting: "Waiting for the cluster", lost: `No contact to the cluster: ${news.reason}`,
+    present: "Live", recorded: "Recorded", waiting: "Waiting for the cluster",
+    lost: `No contact to the cluster: ${news.reason}`,
   }[news.contact];
   document.body.classList.toggle("lost", lost);
   $("contact").className = lost ? "lost" : news.contact;
@@ -66,7 +80,7 @@ function show() {
   const name = cluster?.options.find((option) => option.name === "cluster-name")?.value;
   document.title = $("title").textContent = name ?? view.state.title;
   if (!cluster) return;
-  const then = view.answer && view.answer.after;
+  const then = (view.answer ?? view.state.transition)?.after;
   $("facts").textContent = [
     cluster.quorate ? "quorate" : "no quorum: nothing is started",
     cluster.dc ? `led by ${cluster.dc}` : "no leader", `CIB ${cluster.version}`,
@@ -74,14 +88,14 @@ function show() {
   $("notices").replaceChildren(...cluster.notices.map((text) => make("li", {}, text)));
   grid(cluster, then);
   $("legend").textContent = then
-    ? "● started, ◆ promoted, ◇ unpromoted; where something changes, today → then"
+    ? `● started, ◆ promoted, ◇ unpromoted; where something changes, ${view.transition ? "before → after" : "today → then"}`
     : "● started, ◆ promoted, ◇ unpromoted, … under way, ? on a lost node";
   upcoming(cluster.next);
   const findings = [...cluster.findings, ...view.advice.map(({ text }) => ({ level: "warning", text }))];
   section("findings", findings.length, "remark", "about the configuration", findings.map((finding) =>
     make("li", { class: finding.level }, finding.text)));
   options(cluster.options);
-  document.documentElement.dataset.ready ??= Math.round(performance.now());
+  afterPaint(() => { document.documentElement.dataset.ready ??= Math.round(performance.now()); });
 }
 
 function section(id, count, thing, what, items) {
@@ -100,7 +114,7 @@ function planLines(plan) {
 }
 
 function upcoming(plan) {
-  const lines = planLines(plan);
+  const lines = view.transition ? [] : planLines(plan);
   section("next", lines.length, "change", "the cluster is about to make", lines.map((line) => make("li", {}, line)));
 }
 
@@ -124,9 +138,22 @@ function grid(cluster, then) {
     if (row.parts && view.open.has(row.id)) row.parts.forEach((part) => add(part, depth + 1));
   };
   cluster.resources.forEach((row) => add(row, 0));
-  $("grid").tBodies[0].replaceChildren(...rows);
+  update($("grid").tBodies[0], rows);
   place(...view.at, hadFocus);
 }
+
+// Children that stay are left in place, so the browser keeps their style and layout.
+function update(parent, children) {
+  const wanted = new Set(children);
+  for (const child of [...parent.children]) if (!wanted.has(child)) child.remove();
+  let next = parent.firstChild;
+  for (const child of children) {
+    if (child === next) next = next.nextSibling;
+    else parent.insertBefore(child, next);
+  }
+}
+
+const afterPaint = (action) => requestAnimationFrame(() => setTimeout(action));
 
 const flat = (rows) => rows.flatMap((row) => [row, ...flat(row.parts ?? [])]);
 
@@ -228,6 +255,8 @@ $("grid").addEventListener("keydown", (event) => {
 document.addEventListener("keydown", (event) => {
   if (event.target.tagName === "INPUT" || event.ctrlKey || event.altKey || event.metaKey) return;
   if (event.key === "u") undo();
+  if (event.key === "n") step(1);
+  if (event.key === "p") step(-1);
   if (event.key === "Escape") place(...view.at, true);
 });
 
@@ -348,7 +377,6 @@ function undo() {
 }
 
 async function again() {
-  view.failures = null;
   await whatIf();
   if (view.chosen) why(view.chosen, false);
 }
@@ -389,7 +417,7 @@ async function whatIf() {
     make("button", { type: "button", click: undo }, "Undo the last"),
     make("button", { type: "button", click: () => { view.changes = []; again(); } }, "Undo all"),
     ...(error ? [make("p", { class: "error" }, error)] : outcome(answer)));
-  panel.dataset.ms = Math.round(performance.now() - started);
+  afterPaint(() => { panel.dataset.ms = Math.round(performance.now() - started); });
 }
 whatIf.count = 0;
 
@@ -405,16 +433,16 @@ function outcome(answer) {
     make("summary", {}, `Transition ${number + 1}`), list(planLines(plan)))));
   if (answer.skipped.length) out.push(list(answer.skipped));
   const survey = make("div", { id: "survey" });
-  out.push(make("button", { type: "button", click: () => failures(survey) }, "And then any one or two nodes fail?"),
+  out.push(make("button", { type: "button", click: () => failures(survey, view.changes) }, "And then any one or two nodes fail?"),
     make("button", { type: "button", click: save }, "Save as CIB"), survey);
   if (answer.commands.length) out.push(make("h3", {}, "As commands"), ...answer.commands.map((command) => make("code", {}, command)));
   return out;
 }
 
-async function failures(place) {
+async function failures(place, changes) {
   place.replaceChildren(make("p", {}, "Trying every failure …"));
   try {
-    const all = await (await ask("/api/survey", { changes: view.changes })).json();
+    const all = await (await ask("/api/survey", { changes })).json();
     const harm = all.filter((failure) => !failure.harmless);
     const text = (failure) => [failure.failure, failure.lost.length ? `: ${failure.lost.join(", ")} would run nowhere` : `: ${failure.ending}`,
       failure.fewer.length ? `; fewer instances of ${failure.fewer.join(", ")}` : "", failure.quorum_lost ? "; quorum is lost" : ""].join("");
@@ -425,6 +453,8 @@ async function failures(place) {
   }
 }
 
+$("risks-section").addEventListener("toggle", ({ target }) => target.open && failures($("risks"), []));
+
 async function save() {
   const blob = await (await ask("/api/export", { changes: view.changes })).blob();
   const link = make("a", { href: URL.createObjectURL(blob), download: "cib.xml" });
@@ -432,10 +462,57 @@ async function save() {
   URL.revokeObjectURL(link.href);
 }
 
+// ---- Incidents ----
+
+async function openIncident() {
+  view.inputs = await (await ask("/api/transitions")).json();
+  for (const [index, { time, name }] of view.inputs.entries()) {
+    $("inputs").append(make("option", { value: index + 1 }, `${index + 1}. ${time} ${name}`));
+  }
+  $("incident").hidden = false;
+  $("earlier").addEventListener("click", () => step(-1));
+  $("later").addEventListener("click", () => step(1));
+  $("inputs").addEventListener("change", () => { location.hash = $("inputs").value; });
+  addEventListener("hashchange", turnTo);
+  turnTo();
+}
+
+// The address has the number of the transition, so a link leads to it.
+const addressed = () => Math.max(1, Math.min(parseInt(location.hash.slice(1), 10) || 1, view.inputs.length));
+
+function step(by) {
+  if (view.inputs[addressed() + by - 1]) location.hash = addressed() + by;
+}
+
+function turnTo() {
+  $("inputs").value = view.transition = addressed();
+  $("earlier").ariaDisabled = view.transition === 1;
+  $("later").ariaDisabled = view.transition === view.inputs.length;
+  if (view.changes.splice(0).length) whatIf();
+  load().catch(failed);
+}
+
+function tellTransition(...content) {
+  $("transition").replaceChildren(make("h2", {}, `Transition ${view.transition} of ${view.inputs.length}`), ...content);
+}
+
+function describe({ cluster, transition }) {
+  const plan = planLines(cluster.next);
+  $("cluster").hidden = $("why").hidden = false;
+  tellTransition(...(transition.news.length ? [make("h3", {}, "Since the one before"), list(transition.news)] : []),
+    make("h3", {}, "Planned"), plan.length ? list(plan) : make("p", {}, "Nothing starts, stops or moves."));
+}
+
+function unreadable(error) {
+  $("cluster").hidden = $("why").hidden = true;
+  $("facts").textContent = "";
+  tellTransition(make("p", { class: "error" }, error.message));
+}
+
 // ---- Contact ----
 
 const failed = (error) => contact(null, error.message);
-load().catch(failed);
+(document.body.dataset.shows === "incident" ? openIncident() : load()).catch(failed);
 
 const events = new EventSource("/api/events");
 let cut = false;

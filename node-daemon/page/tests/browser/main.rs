@@ -3,13 +3,14 @@
 //!
 //! With `PAGE_PICTURES=DIRECTORY` the pictures of the documentation are taken anew.
 
-#[path = "../common/mod.rs"]
-mod common;
+#[path = "../clusters/mod.rs"]
+mod clusters;
 mod devtools;
 
 use cib_model::Document;
+use cluster_page::incident::{Incident, Input};
 use cluster_page::{Access, Board};
-use common::{absent, as_device, cluster, history, now, primitive, serve, shop, shop_with};
+use clusters::{absent, as_device, cluster, history, now, primitive, serve, shop, shop_with};
 use devtools::Browser;
 use serde_json::json;
 use std::fmt::Write;
@@ -68,7 +69,8 @@ fn large_shop(lost: bool) -> Document {
     let constraints = "<rsc_location id='shop-likes-anna' rsc='shop' node='anna' score='100'/>
         <rsc_colocation id='shop-not-with-db' rsc='shop' with-rsc='db' score='-INFINITY'/>
         <rsc_order id='db-then-shop' first='db' then='shop'/>";
-    let cib = cluster(&nodes, &resources, constraints);
+    let mut cib = cluster(&nodes, &resources, constraints);
+    cib.set_attribute(cib.root_id(), "dc-uuid", "2");
     if !lost {
         return cib;
     }
@@ -127,6 +129,54 @@ fn a_failover_a_question_and_a_what_if() {
         "document.getElementById('contact').textContent.includes('the node has stopped')",
     );
     assert_eq!(browser.errors(), Vec::<String>::new());
+}
+
+#[test]
+#[ignore = "needs chromium"]
+fn an_incident_is_stepped_through() {
+    let names = ["pe-input-7.bz2", "pe-warn-0.bz2", "pe-input-8.bz2", "<img src=x>"];
+    let inputs = (0..).zip(names).map(|(seconds, name)| Input {
+        name: format!("bert/pengine/{name}"),
+        time: now().add_seconds(seconds),
+    });
+    let incident = Incident::new(inputs.collect(), |index| {
+        let edited = |lost, old, new| {
+            Document::parse(&large_shop(lost).to_xml().replacen(old, new, 1)).expect("XML")
+        };
+        match index {
+            0 => Ok(large_shop(false)),
+            1 => {
+                Ok(edited(false, r#"in_ccm="true" crmd="online""#, "in_ccm='false' crmd='offline'"))
+            }
+            2 => Ok(edited(true, r#"score="100""#, "score='50'")),
+            _ => Err("cut short".to_owned()),
+        }
+    });
+    let address = serve(Arc::new(Board::new("report").with_incident(incident)), Access::default());
+    let mut browser = Browser::start();
+    browser.resize(1180, 640, false);
+    browser.open(&format!("http://{address}/"));
+    let says =
+        |panel, text| format!("document.getElementById('{panel}').innerText.includes('{text}')");
+    browser.wait_for(&says("transition", "1 of 4"));
+    browser.press("n");
+    browser.wait_for(&says("transition", "anna: online → unclean"));
+    browser.wait_for(&says("transition", "Move web anna → bert"));
+    assert_eq!(browser.evaluate(&cell("shop", 2)), json!("– → ● 2"));
+    picture(&mut browser, "page-incident.png");
+    browser.press("n");
+    browser.wait_for(&says("transition", "rsc_location shop-likes-anna was changed"));
+    browser.evaluate("document.querySelector('tbody th[data-id=shop]').click()");
+    browser.wait_for(&says("why", "active on bert"));
+    browser.evaluate("document.querySelector('#risks-section summary').click()");
+    browser.wait_for(&says("risks", "failures tried"));
+    assert_eq!(browser.errors(), Vec::<String>::new());
+    browser.press("n");
+    browser.wait_for(&says("transition", "<img src=x>: cut short"));
+    browser.press("p");
+    browser.wait_for(&says("transition", "3 of 4"));
+    browser.resize(400, 800, true);
+    assert_eq!(browser.evaluate("document.documentElement.scrollWidth"), json!(400));
 }
 
 #[test]
@@ -193,21 +243,25 @@ fn crowd() -> Document {
 #[ignore = "measures time: needs chromium, a release build and an idle machine"]
 fn a_crowd_is_shown_and_asked_quickly() {
     let (_board, mut browser) = open(crowd());
-    let (mut shown, mut answered) = (f64::MAX, f64::MAX);
+    let (mut shown, mut answered) = (Vec::new(), Vec::new());
     let address = browser.evaluate("location.href");
-    // Others on the machine only add to what it takes: the least of ten counts.
-    for _ in 0..10 {
+    for _ in 0..9 {
         browser.open(address.as_str().expect("an address"));
         browser.wait_for("document.documentElement.dataset.ready");
         let time = browser.evaluate("Number(document.documentElement.dataset.ready)");
-        shown = shown.min(time.as_f64().expect("a number"));
+        shown.push(time.as_f64().expect("a number"));
         // The page asks for advice on the configuration at first.
         thread::sleep(Duration::from_millis(200));
         browser.evaluate("fails('node03')");
         browser.wait_for("document.getElementById('if').dataset.ms");
         let time = browser.evaluate("Number(document.getElementById('if').dataset.ms)");
-        answered = answered.min(time.as_f64().expect("a number"));
+        answered.push(time.as_f64().expect("a number"));
     }
+    println!("first pictures: {shown:?}, what-ifs: {answered:?}");
+    let [shown, answered] = [shown, answered].map(|mut times| {
+        times.sort_by(f64::total_cmp);
+        times[times.len() / 2]
+    });
     println!(
         "400 resources on 16 nodes: first picture after {shown} ms, a what-if after {answered} ms"
     );

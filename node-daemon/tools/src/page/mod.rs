@@ -1,4 +1,7 @@
-//! `page`: a cluster, or a file, on a page that answers questions.
+//! `page`: a cluster, a file or a report on a page that answers questions.
+
+mod archive;
+mod report;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -7,6 +10,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, SystemTime};
 
+use cib_model::{DateTime, Document};
 use clap::Args;
 use cluster_client::cib::Changes;
 use cluster_client::{ClientError, Place};
@@ -14,6 +18,7 @@ use cluster_configuration::settings;
 use cluster_page::metrics::Ring;
 use cluster_page::{Access, Board, Server};
 
+use crate::crm_verify::advised_timeouts;
 use crate::simulate::{Voice, input};
 use crate::source::{Source, now};
 
@@ -31,8 +36,9 @@ const SILENCE: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Arguments {
-    /// A file with a CIB, shown again whenever it changes; without one, the running cluster
-    #[arg(value_name = "CIB")]
+    /// A file with a CIB, shown again whenever it changes; a crm_report or a folder of planner inputs; without
+    /// one, the running cluster
+    #[arg(value_name = "CIB|REPORT|FOLDER")]
     cib: Option<PathBuf>,
     /// Address and port; beyond this machine only with a token, a certificate and a key
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:7680")]
@@ -68,21 +74,12 @@ pub fn run(arguments: &Arguments, ring: LookAtRing) -> ExitCode {
 fn serve(arguments: &Arguments, ring: LookAtRing) -> Result<(), String> {
     let access = access(arguments)?;
     let board = match &arguments.cib {
-        Some(path) => {
-            let name = path.file_name().unwrap_or(path.as_os_str()).to_string_lossy();
-            let board = Board::new(&name);
-            // What is wrong with a file is said at once.
-            let time = changed_at(path);
-            show_file(&board, path)?;
-            let board = Arc::new(board);
-            let (shown, path) = (Arc::clone(&board), path.clone());
-            thread::spawn(move || follow_file(&shown, &path, time));
-            board
-        }
+        Some(path) => open(path)?,
         None => {
             let state = arguments.state.clone();
             let board = Board::new("Cluster").with_ring(move || ring(&state));
-            let board = Arc::new(board);
+            // Only here are agents asked: a file from elsewhere must not choose programs to run.
+            let board = Arc::new(board.with_agents(advised_timeouts()));
             let shown = Arc::clone(&board);
             thread::spawn(move || follow_cluster(&shown));
             board
@@ -94,6 +91,22 @@ fn serve(arguments: &Arguments, ring: LookAtRing) -> Result<(), String> {
     anstream::println!("{scheme}://{}/", server.address());
     server.run();
     Ok(())
+}
+
+fn open(path: &Path) -> Result<Arc<Board>, String> {
+    let board = Board::new(&path.file_name().unwrap_or(path.as_os_str()).to_string_lossy());
+    let report =
+        report::open(path).map_err(|error| format!("{}: {}", path.display(), input::cause(&error)));
+    if let Some(incident) = report? {
+        return Ok(Arc::new(board.with_incident(incident)));
+    }
+    // What is wrong with a file is said at once.
+    let time = changed_at(path);
+    show_file(&board, path)?;
+    let board = Arc::new(board);
+    let (shown, path) = (Arc::clone(&board), path.to_owned());
+    thread::spawn(move || follow_file(&shown, &path, time));
+    Ok(board)
 }
 
 fn access(arguments: &Arguments) -> Result<Access, String> {
@@ -110,15 +123,24 @@ fn access(arguments: &Arguments) -> Result<Access, String> {
 }
 
 fn show_file(board: &Board, path: &Path) -> Result<(), String> {
-    let read = input::read(VOICE, Some(path));
-    let prepared =
-        read.and_then(|bytes| input::prepare(VOICE, bytes, &mut |line| eprintln!("{line}")));
-    let reason = |error: input::InputError| {
-        let text = error.text(VOICE).unwrap_or_default();
-        text.trim_start_matches(TOOL).trim_start_matches(": ").to_owned()
-    };
-    board.show(prepared.map_err(reason)?, now());
+    let cib = prepare(input::read(VOICE, Some(path)).map_err(reason)?)?;
+    let planned = cib.root().attribute("execution-date").and_then(|date| date.parse().ok());
+    board.show(cib, planned.and_then(local_time).unwrap_or_else(now));
     Ok(())
+}
+
+fn prepare(bytes: Vec<u8>) -> Result<Document, String> {
+    input::prepare(VOICE, bytes, &mut |line| eprintln!("{line}")).map_err(reason)
+}
+
+fn reason(error: input::InputError) -> String {
+    let text = error.text(VOICE).unwrap_or_default();
+    text.trim_start_matches(TOOL).trim_start_matches(": ").to_owned()
+}
+
+fn local_time(epoch: i64) -> Option<DateTime> {
+    let offset = jiff::tz::TimeZone::system().to_offset(jiff::Timestamp::from_second(epoch).ok()?);
+    Some(DateTime::from_epoch(epoch, offset.seconds()))
 }
 
 fn changed_at(path: &Path) -> Option<SystemTime> {
@@ -173,5 +195,8 @@ const EXAMPLES: &str = "Examples:
       ssh -L 7680:127.0.0.1:7680 root@node1 node-daemon page
   A configuration that is still a file:
       page cib.xml
+  What happened, transition by transition:
+      page report.tar.bz2
+      page /var/lib/understudy/pengine
   For others, with TLS; they open https://node1:7680/?token=... once:
       page --listen 0.0.0.0:7680 --token-file token --certificate node1.pem --key node1.key";

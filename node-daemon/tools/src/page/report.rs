@@ -1,0 +1,216 @@
+//! Finds the planner's inputs in a `crm_report` or a folder, and puts them in the order of time.
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use cib_model::Document;
+use cib_model::scalar::natural_cmp;
+use cluster_page::incident::{Incident, Input};
+use rayon::prelude::*;
+
+use super::{archive, local_time, prepare};
+use crate::source;
+
+const MOST_INPUTS: usize = 50_000;
+/// Bytes of all inputs as they are stored, with their names. They are kept in memory, since a node overwrites its own.
+const MOST_BYTES: usize = 512 << 20;
+/// Levels of folders that are searched; a report has its inputs at `REPORT/NODE/pengine`.
+const DEEPEST: usize = 4;
+/// Bytes at the start of an input in which the `cib` tag is looked for.
+const HEAD: u64 = 8192;
+
+/// The incident in a folder or an archive; `None` for any other file.
+pub(super) fn open(path: &Path) -> io::Result<Option<Incident>> {
+    let mut found = Found::default();
+    if path.is_dir() {
+        found.search(path, PathBuf::new())?;
+    } else if !path.is_file()
+        || !archive::read(path, &mut |name, time, content| found.add(name, time, content))?
+    {
+        return Ok(None);
+    }
+    let mut files = found.files;
+    // A report of a quiet time has the nodes' CIBs alone.
+    if files.iter().any(|file| is_input(file.name.as_ref())) {
+        files.retain(|file| is_input(file.name.as_ref()));
+    }
+    if files.is_empty() {
+        return Err(io::Error::other("it has no pe-input-N, pe-warn-N, pe-error-N or cib.xml"));
+    }
+    files.par_iter_mut().for_each(Stored::read_head);
+    files.sort_by(|a, b| {
+        (a.time, a.version).cmp(&(b.time, b.version)).then_with(|| natural_cmp(&a.name, &b.name))
+    });
+    let input = |file: &Stored| Input {
+        name: file.name.clone(),
+        time: local_time(file.time).unwrap_or_else(source::now),
+    };
+    Ok(Some(Incident::new(files.iter().map(input).collect(), move |index| {
+        prepare(
+            source::decompressed(files[index].bytes.clone())
+                .map_err(|error| source::cause(&error))?,
+        )
+    })))
+}
+
+fn is_input(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let (stem, ending) = name.split_once('.').unwrap_or((&name, ""));
+    ["pe-input-", "pe-warn-", "pe-error-"].iter().any(|series| stem.starts_with(series))
+        && ["", "bz2", "raw", "xml"].contains(&ending)
+}
+
+fn is_wanted(path: &Path) -> bool {
+    is_input(path) || path.ends_with("cib.xml")
+}
+
+#[derive(Default)]
+struct Found {
+    files: Vec<Stored>,
+    bytes: usize,
+}
+
+impl Found {
+    /// Symbolic links are not followed: a report has them for files that are the same on all nodes.
+    fn search(&mut self, root: &Path, below: PathBuf) -> io::Result<()> {
+        for entry in fs::read_dir(root.join(&below))? {
+            let entry = entry?;
+            let (name, kind) = (below.join(entry.file_name()), entry.file_type()?);
+            if kind.is_dir() && name.components().count() <= DEEPEST {
+                self.search(root, name)?;
+            } else if kind.is_file() && is_wanted(&name) {
+                let named = |error| io::Error::other(format!("{}: {error}", name.display()));
+                let mut file = File::open(entry.path()).map_err(named)?;
+                self.add(&name, file.metadata()?.mtime(), &mut file)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, name: &Path, time: i64, content: &mut dyn Read) -> io::Result<()> {
+        if !is_wanted(name) {
+            return Ok(());
+        }
+        let (name, mut bytes) = (name.display().to_string(), Vec::new());
+        content.take((MOST_BYTES - self.bytes) as u64).read_to_end(&mut bytes)?;
+        self.bytes += name.len() + bytes.len();
+        if self.bytes > MOST_BYTES || self.files.len() == MOST_INPUTS {
+            let most = MOST_BYTES >> 20;
+            return Err(io::Error::other(format!(
+                "it has more than {MOST_INPUTS} inputs or {most} MiB of them; open a shorter time"
+            )));
+        }
+        bytes.shrink_to_fit();
+        self.files.push(Stored { name, time, version: [None; 3], bytes });
+        Ok(())
+    }
+}
+
+struct Stored {
+    name: String,
+    /// Seconds since 1970: the `execution-date`, else when the file was modified.
+    time: i64,
+    /// Orders the inputs of one second. Their numbers do not: each node has three series, which wrap around.
+    version: [Option<i64>; 3],
+    bytes: Vec<u8>,
+}
+
+impl Stored {
+    /// A damaged input keeps its place in the list; what is wrong is said when it is chosen.
+    fn read_head(&mut self) {
+        let Some(cib) = self.root_tag() else { return };
+        let number = |name| cib.root().attribute(name)?.parse().ok();
+        self.time = number("execution-date").unwrap_or(self.time);
+        self.version = ["admin_epoch", "epoch", "num_updates"].map(number);
+    }
+
+    fn root_tag(&self) -> Option<Document> {
+        let content: &mut dyn Read = match self.bytes.starts_with(b"BZh") {
+            true => &mut bzip2::read::BzDecoder::new(&self.bytes[..]),
+            false => &mut &self.bytes[..],
+        };
+        let mut head = Vec::new();
+        content.take(HEAD).read_to_end(&mut head).ok()?;
+        let head = String::from_utf8_lossy(&head);
+        let (attributes, _) = head.split_once("<cib")?.1.split_once('>')?;
+        Document::parse(&format!("<cib{attributes}/>")).ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::*;
+
+    fn bzip2(bytes: &[u8]) -> Vec<u8> {
+        let mut packed = Vec::new();
+        bzip2::read::BzEncoder::new(bytes, bzip2::Compression::fast())
+            .read_to_end(&mut packed)
+            .unwrap();
+        packed
+    }
+
+    fn input(date: u32, epoch: u32) -> Vec<u8> {
+        let text = format!(
+            "<cib validate-with='pacemaker-3.9' admin_epoch='0' epoch='{epoch}' num_updates='0' execution-date='{date}'>
+             <configuration><crm_config/><nodes/><resources/><constraints/></configuration></cib>"
+        );
+        bzip2(text.as_bytes())
+    }
+
+    #[test]
+    fn inputs_of_all_nodes_and_series_are_in_the_order_of_time() {
+        let directory = tempfile::tempdir().unwrap();
+        let at = |name: &str| directory.path().join(name);
+        let files = [
+            ("report/bert/pengine/pe-input-3999.bz2", input(10, 1)),
+            ("report/bert/pengine/pe-warn-7.bz2", input(20, 2)),
+            ("report/bert/pengine/pe-input-0.bz2", input(20, 3)),
+            ("report/anna/pengine/pe-input-5.bz2", input(30, 3)),
+            ("report/anna/pengine/pe-input-6.bz2", b"BZh9 damaged".to_vec()),
+            ("report/anna/pengine/pe-input.last", b"7".to_vec()),
+            ("report/anna/cib.xml", input(40, 4)),
+        ];
+        for (name, content) in &files {
+            fs::create_dir_all(at(name).parent().unwrap()).unwrap();
+            fs::write(at(name), content).unwrap();
+        }
+        for (option, name) in [("-cf", "plain"), ("-czf", "gzip")] {
+            let tar =
+                Command::new("tar").args([option, name, "report"]).current_dir(at("")).status();
+            assert!(tar.unwrap().success());
+        }
+        fs::write(at("bzip2"), bzip2(&fs::read(at("plain")).unwrap())).unwrap();
+        for form in ["", "plain", "gzip", "bzip2"] {
+            let incident = open(&at(form)).unwrap().unwrap();
+            let names = incident.inputs().iter().map(|input| &input.name);
+            assert!(
+                names.eq(files[..5].iter().map(|(name, _)| name)),
+                "{form}: {:?}",
+                incident.inputs()
+            );
+            assert_eq!(incident.seen(3).unwrap().now.epoch(), 30);
+            assert!(incident.seen(4).unwrap_err().starts_with(files[4].0));
+        }
+        assert!(open(&at(files[0].0)).unwrap().is_none(), "one input is a CIB file");
+        for form in ["gzip", "bzip2"] {
+            let whole = fs::read(at(form)).unwrap();
+            fs::write(at(form), &whole[..whole.len() / 2]).unwrap();
+            assert!(open(&at(form)).is_err(), "half of {form}");
+        }
+    }
+
+    #[test]
+    fn an_empty_folder_and_an_endless_name_are_refused() {
+        let directory = tempfile::tempdir().unwrap();
+        let refusal = |path: &Path| open(path).err().unwrap().to_string();
+        assert!(refusal(directory.path()).contains("no pe-input-N"));
+        let path = directory.path().join("report.tar");
+        let mut archive = tar::Builder::new(File::create(&path).unwrap());
+        archive.append_data(&mut tar::Header::new_gnu(), "a".repeat(2 << 20), io::empty()).unwrap();
+        assert!(refusal(&path).contains("longer than 1 MiB"));
+    }
+}
