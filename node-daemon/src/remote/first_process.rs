@@ -2,6 +2,7 @@
 //! for it that have no handler.
 
 use std::io;
+use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode};
 
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, wait};
@@ -19,7 +20,10 @@ pub(super) fn is_first() -> bool {
 /// As the system says.
 pub(super) fn run() -> io::Result<ExitCode> {
     let mut signals = Signals::new([SIGCHLD, SIGTERM, SIGINT])?;
-    let child = Command::new(std::env::current_exe()?).args(std::env::args_os().skip(1)).spawn()?;
+    // The name of the link selects the daemon, and `current_exe` resolves links.
+    let mut arguments = std::env::args_os();
+    let name = arguments.next().unwrap_or_default();
+    let child = Command::new(std::env::current_exe()?).arg0(name).args(arguments).spawn()?;
     let child = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
     let child = child.ok_or_else(|| io::Error::other("the child has no process id"))?;
     for signal in signals.forever() {
