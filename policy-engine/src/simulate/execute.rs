@@ -1,5 +1,6 @@
 //! Executes a transition on the simulated cluster's CIB.
 
+use super::upkeep;
 use super::working::{Agent, Recorded, Working};
 use crate::cluster::Cluster;
 use crate::report::step::Step;
@@ -18,6 +19,15 @@ pub struct Executed {
     pub transition: Transition,
 }
 
+/// What executed actions leave in the status section.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Records {
+    /// Results of operations and of fencing, as with `crm_simulate`.
+    Results,
+    /// Also the [`upkeep`] of a live controller.
+    All,
+}
+
 /// Executes a transition. `op_fail` lists operations that fail if they are executed, as
 /// `RESOURCE_TASK_INTERVALMS@NODE=RC`.
 pub fn execute(
@@ -25,9 +35,16 @@ pub fn execute(
     cluster: &Cluster<'_>,
     transition: Transition,
     op_fail: &[String],
+    records: Records,
 ) -> Executed {
-    let mut driver =
-        SimulatedNodes { working, cluster, op_fail, steps: Vec::new(), errors: Vec::new() };
+    let mut driver = SimulatedNodes {
+        working,
+        cluster,
+        op_fail,
+        records,
+        steps: Vec::new(),
+        errors: Vec::new(),
+    };
     let mut executor = TransitionExecutor::new(transition);
     executor.set_batch_limit(0);
     let end = loop {
@@ -44,18 +61,23 @@ struct SimulatedNodes<'a, 'd> {
     working: &'a mut Working,
     cluster: &'a Cluster<'d>,
     op_fail: &'a [String],
+    records: Records,
     steps: Vec<Step>,
     errors: Vec<String>,
 }
 
 impl Driver for SimulatedNodes<'_, '_> {
     fn fire(&mut self, action: &GraphAction) -> Outcome {
-        match action.head.kind {
+        let outcome = match action.head.kind {
             ActionKind::Pseudo => self.pseudo(action),
             ActionKind::Cluster if action.head.operation == "stonith" => self.fence(action),
             ActionKind::Cluster => self.cluster_action(action),
             ActionKind::Resource => self.resource_action(action),
+        };
+        if self.records == Records::All && outcome == Outcome::Confirmed {
+            upkeep::record(self.working, action, self.cluster.now_epoch());
         }
+        outcome
     }
 }
 

@@ -8,6 +8,7 @@ mod places;
 mod report;
 mod signature;
 mod story;
+mod upkeep;
 mod working;
 
 pub use crate::report::modification::{Modification, NodeChange, TicketChange};

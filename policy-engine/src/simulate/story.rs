@@ -1,5 +1,6 @@
 //! From events to rest: plan, execute, and plan again until nothing is left to do.
 
+use super::execute::Records;
 use super::inject::{self, Injections};
 use super::places::Places;
 use super::working::{Working, WorkingError};
@@ -271,48 +272,14 @@ impl Story<'_> {
         }
         self.actions += actions;
         let summary = Summary::of(selected.graph());
-        let executed = execute::execute(self.working, &cluster, transition, &self.fails);
-        for unfencing in unfencings(&executed.transition) {
-            self.remember_unfencing(&unfencing);
-        }
+        let executed =
+            execute::execute(self.working, &cluster, transition, &self.fails, Records::All);
+
         self.skipped.extend(executed.errors);
         self.rounds.push(Round { summary, steps: executed.steps, actions });
         self.terminated = executed.end != Progress::Complete;
         None
     }
-
-    /// A live controller notes that a node was unfenced, and by devices of which definition.
-    fn remember_unfencing(&mut self, unfencing: &Unfencing) {
-        let (name, id) = &unfencing.node;
-        let Ok(state) = self.working.node_state(name, Some(id)) else { return };
-        let now = self.now.epoch().to_string();
-        self.working.set_transient(state, "#node-unfenced", &now);
-        for (attribute, value) in &unfencing.digests {
-            self.working.set_transient(state, attribute, value);
-        }
-    }
-}
-
-struct Unfencing {
-    node: (String, String),
-    digests: Vec<(&'static str, String)>,
-}
-
-fn unfencings(transition: &Transition) -> Vec<Unfencing> {
-    let mut out = Vec::new();
-    for synapse in transition.synapses() {
-        let action = &synapse.action;
-        let meta = |name: &str| action.attributes.get(name);
-        if action.head.operation != "stonith" || meta("CRM_meta_stonith_action") != Some("on") {
-            continue;
-        }
-        let Some(node) = action.head.node.as_deref().cloned() else { continue };
-        let digest = |attribute, name| Some((attribute, meta(name)?.to_owned()));
-        let all = digest("#digests-all", "CRM_meta_digests_all");
-        let secure = digest("#digests-secure", "CRM_meta_digests_secure");
-        out.push(Unfencing { node, digests: all.into_iter().chain(secure).collect() });
-    }
-    out
 }
 
 /// Actions that somebody executes.

@@ -135,7 +135,7 @@ impl Working {
         Arc::make_mut(&mut self.document)
     }
 
-    fn set(&mut self, element: ElementId, name: &str, value: &str) {
+    pub fn set(&mut self, element: ElementId, name: &str, value: &str) {
         if self.document.element(element).attribute(name) != Some(value) {
             self.changed = true;
             self.edit().set_attribute(element, name, value);
@@ -316,6 +316,20 @@ impl Working {
             }
         }
         self.index().histories.remove(&state);
+    }
+
+    /// Deletes those elements below `parent` that match; none of them may contain another.
+    pub fn remove_below(&mut self, parent: ElementId, matches: impl Fn(Element<'_>) -> bool) {
+        let below = self.document.element(parent).descendants();
+        let found: Vec<ElementId> = below.filter(|e| matches(*e)).map(Element::id).collect();
+        if let Some(histories) = self.index().histories.get_mut(&parent) {
+            histories.retain(|_, history| history.is_none_or(|history| !found.contains(&history)));
+        }
+        for element in found {
+            self.changed = true;
+            self.edit().remove(element);
+        }
+        self.commit();
     }
 
     /// Sets an attribute of a ticket's state.

@@ -104,7 +104,7 @@ fn attributes<'c>(
 
 /// Does `RSC(:[0-9]+)?#.+_[0-9]+` match the whole text? A `.` in RSC stands for any character. An
 /// instance number is allowed only for resources that are not unique.
-fn names(text: &str, resource: &str, unique: bool) -> bool {
+pub fn names(text: &str, resource: &str, unique: bool) -> bool {
     let (text, resource) = (text.as_bytes(), resource.as_bytes());
     if text.len() <= resource.len() {
         return false;
