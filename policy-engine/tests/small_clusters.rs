@@ -1,7 +1,7 @@
 //! Whole plans of small clusters in rare states.
 
 use cib_model::{DateTime, Document};
-use policy_engine::simulate::{Request, run};
+use policy_engine::simulate::{Bounds, Ending, Request, run, simulate};
 use policy_engine::{Options, Plan, plan};
 
 const MEMBER: &str = r#"in_ccm="true" crmd="online" join="member" expected="member""#;
@@ -236,4 +236,50 @@ fn a_bundle_whose_inside_follows_it_is_placed_once() {
         ..EMPTY
     };
     assert!(small.drawn().contains(r#""b-podman-0_start_0 n1" [ style=bold"#));
+}
+
+#[test]
+fn what_follows_a_banned_resource_is_stopped_after_its_probes() {
+    let resources = primitive("a", &meta("a", "target-role", "Stopped")) + &primitive("b", "");
+    let cluster = Small {
+        nodes: &[MEMBER],
+        resources: &resources,
+        constraints: r#"<rsc_order id="o" first="a" then="b"/>"#,
+        history: &found("b", "Dummy", 0),
+        ..EMPTY
+    };
+    let transition = cluster.plan(&Options::default()).transition;
+    let stop = transition.synapses().iter().find(|step| step.action.head.operation == "stop");
+    let inputs = &stop.expect("b cannot run without a").inputs;
+    assert!(inputs.iter().any(|input| &*input.operation_key == "a_monitor_0"));
+}
+
+#[test]
+fn clean_ups_cancellations_and_shutdowns_are_simulated_once() {
+    let monitor = r#"<lrm_rsc_op id="a_monitor_5000" operation="monitor" interval="5000" call-id="2"
+        rc-code="0" op-status="0" transition-key="1:1:0:u"/></lrm_resource>"#;
+    let history =
+        found("a", "Dummy", 0).replace("</lrm_resource>", monitor) + &found("gone", "Dummy", 7);
+    let states = format!(
+        r#"<node_state id="2" uname="n2" {MEMBER}><transient_attributes id="2">
+        <instance_attributes id="t"><nvpair id="s" name="shutdown" value="1"/>
+        <nvpair id="f" name="fail-count-gone#start_0" value="1"/></instance_attributes>
+        </transient_attributes></node_state>"#
+    );
+    let cluster = Small {
+        nodes: &[MEMBER],
+        listed: r#"<node id="2" uname="n2"/>"#,
+        resources: &primitive("a", ""),
+        history: &history,
+        states: &states,
+        ..EMPTY
+    };
+    let now = DateTime::from_epoch(1_790_000_000, 0);
+    let story = simulate(&cluster.document(), &[], now, &Bounds::default());
+    assert_eq!(story.ending, Ending::Stable);
+    assert_eq!(story.after.up, ["n1"]);
+    let done = format!("{:?}", story.rounds);
+    for task in ["cancel", "delete", "clear_failcount", "do_shutdown"] {
+        assert_eq!(done.matches(task).count(), 1, "{task} in {done}");
+    }
 }

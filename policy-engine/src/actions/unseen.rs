@@ -66,6 +66,7 @@ fn is_unseen(graph: &mut Graph<'_, '_>, r: ResourceId) -> bool {
         || graph.table(r).iter().any(|(_, entry)| entry.probe != ProbeMode::Always)
         || !graph.actions.probes(r).is_empty()
         || graph.actions.with_key(r, Key::op(Task::ReloadAgent)).next().is_some()
+        || graph.actions.with_key(r, Key::op(Task::LrmDelete)).next().is_some()
         || !graph.cluster.has_plain_parameters(r)
     {
         return false;

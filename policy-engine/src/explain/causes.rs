@@ -236,6 +236,16 @@ impl Teller<'_, '_> {
                         Became::Unrunnable => roots::of_unrunnable(self.graph, self.chains, at),
                         _ => roots::of_required(self.graph, self.chains, at),
                     });
+                    if let Some(last) = out.last_mut().filter(|last| last.kind == Kind::Unexplained)
+                        && let Some((back, _)) = self.cause(at, became)
+                        && seen.contains(&(back, false))
+                    {
+                        last.kind = Kind::Configuration;
+                        last.text = format!(
+                            "orderings lead in a circle back to {}",
+                            name(self.graph, back)
+                        );
+                    }
                     return out;
                 }
             }

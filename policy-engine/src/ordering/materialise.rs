@@ -9,7 +9,6 @@ use crate::model::task::{Key, Task};
 
 /// Processes the deferred relations in the order in which they were recorded.
 pub fn materialise(graph: &mut Graph<'_, '_>, deferred: &[Deferred]) {
-    precede_starts(graph);
     let mut firsts = Vec::new();
     let mut thens = Vec::new();
     for (i, &relation) in deferred.iter().enumerate() {
@@ -31,6 +30,8 @@ pub fn materialise(graph: &mut Graph<'_, '_>, deferred: &[Deferred]) {
             }
         }
     }
+    // Last, because a resource without node has a start only if an ordering has just made one.
+    precede_starts(graph);
 }
 
 /// Orders the probes in [`Sweeps`](crate::actions::sweeps::Sweeps) before the starts of their
