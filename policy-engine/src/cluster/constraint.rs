@@ -2,7 +2,7 @@
 
 use crate::cluster::Cluster;
 use crate::cluster::situation::Situation;
-use crate::model::ids::{ColocationId, NodeId, ResourceId};
+use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::table::ProbeMode;
 use crate::model::task::Task;
@@ -113,24 +113,26 @@ impl<'d> Cluster<'d> {
     }
 
     /// Gives each resource the lists of its colocations: by [`precedence`], then the newest first.
+    ///
+    /// Two sets of 1000 make a million colocations. So only the resources are sorted, and each in turn
+    /// hands its colocations to their other ends.
     pub(super) fn list_colocations(&mut self) {
-        let mut by_primary = vec![Vec::new(); self.resources.len()];
-        let mut by_dependent = by_primary.clone();
-        for (i, c) in self.colocations.iter().enumerate().rev() {
-            by_primary[c.primary.index()].push((c.dependent, ColocationId::from(i)));
-            by_dependent[c.dependent.index()].push((c.primary, ColocationId::from(i)));
+        let mut is_end = vec![false; self.resources.len()];
+        for (id, c) in self.colocations.iter().enumerate().rev() {
+            self.resources[c.primary.index()].with_this.push(id.into());
+            (is_end[c.primary.index()], is_end[c.dependent.index()]) = (true, true);
         }
-        let mut ends: Vec<ResourceId> = (0..self.resources.len())
-            .filter(|i| !by_primary[*i].is_empty() || !by_dependent[*i].is_empty())
-            .map(ResourceId::from)
-            .collect();
+        let mut ends: Vec<_> =
+            (0..is_end.len()).filter(|i| is_end[*i]).map(ResourceId::from).collect();
         ends.sort_by(|a, b| precedence(self, *a, *b));
-        for end in ends {
-            for (dependent, id) in &by_primary[end.index()] {
-                self.resource_mut(*dependent).this_with.push(*id);
+        for primary in &ends {
+            for id in std::mem::take(&mut self.resource_mut(*primary).with_this) {
+                self.resource_mut(self.colocation(id).dependent).this_with.push(id);
             }
-            for (primary, id) in &by_dependent[end.index()] {
-                self.resource_mut(*primary).with_this.push(*id);
+        }
+        for dependent in ends {
+            for id in self.resource(dependent).this_with.clone() {
+                self.resource_mut(self.colocation(id).primary).with_this.push(id);
             }
         }
     }

@@ -139,8 +139,7 @@ impl Cluster<'_> {
         let recovery = self.noting(|cluster, notes| Recovery::of(cluster, node, &reason, notes));
         self.node_mut(node).remote_reset |= recovery.remote_reset;
         if let Some(failed) = recovery.failed {
-            let flags = &mut self.resource_mut(failed).flags;
-            (flags.failed, flags.stop_if_failed) = (true, true);
+            self.resource_mut(failed).flags.fail(true);
         }
         if recovery.unclean {
             self.node_mut(node).unclean = true;

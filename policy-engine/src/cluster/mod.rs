@@ -24,13 +24,13 @@ pub mod situation;
 pub mod unfencing;
 
 use self::constraint::{Colocation, Location, Ticket};
+use self::demand::Demand;
+use self::excerpt::Filtered;
+use self::history::definition_changes::Redefinition;
 use self::node::Node;
 use self::node_index::NodeIndex;
 use self::options::Options;
 use self::resource::{Definition, Resource};
-use crate::cluster::demand::Demand;
-use crate::cluster::excerpt::Filtered;
-use crate::cluster::history::definition_changes::Redefinition;
 use crate::model::ids::{ColocationId, LocationId, NodeId, ResourceId, TicketId};
 use crate::model::notes::{Level, Notes};
 use crate::model::score_trace::{Cause, ScoreTrace};

@@ -182,6 +182,19 @@ pub struct Flags {
     pub in_bundle: bool,
 }
 
+impl Flags {
+    /// The resource needs recovery; with `stop`, by being stopped.
+    pub(super) fn fail(&mut self, stop: bool) {
+        self.failed = true;
+        self.stop_if_failed |= stop;
+    }
+
+    /// The resource waits for a person.
+    pub(super) fn block(&mut self) {
+        (self.managed, self.blocked) = (false, true);
+    }
+}
+
 /// A ticket dependency remembered on a resource.
 #[derive(Debug, Clone, Copy)]
 pub struct TicketDependency<'d> {
@@ -311,7 +324,7 @@ impl<'d> Resource<'d> {
     }
 
     /// Clone parameters, if it is one, for changing them.
-    pub fn as_clone_mut(&mut self) -> Option<&mut CloneVariant> {
+    pub(super) fn as_clone_mut(&mut self) -> Option<&mut CloneVariant> {
         match &mut self.variant {
             Variant::Clone(c) => Some(c),
             _ => None,

@@ -23,8 +23,8 @@ pub struct Entry {
     /// Discovery mode of this resource on this node.
     pub probe: ProbeMode,
     /// Instances of a clone or bundle placed on this node; while roles are chosen, the promoted
-    /// ones.
-    pub count: u32,
+    /// ones. Small, since cluster and placement each have an entry per resource and node.
+    pub count: u16,
 }
 
 /// A resource's scores by node: dense by [`NodeId`], so look-ups cost one index.

@@ -77,30 +77,22 @@ fn follow_host(placement: &mut Placement<'_, '_>, connection: ResourceId, host: 
 /// Allows the inner instance only on the node of its replica.
 fn bind_child(placement: &mut Placement<'_, '_>, child: ResourceId, own: NodeId) {
     let worn_out = placement.cluster.reached_migration_threshold(child, own);
-    let nodes: Vec<NodeId> = placement.of(child).table.iter().map(|(n, _)| n).collect();
+    let nodes: Vec<NodeId> = placement.table(child).iter().map(|(n, _)| n).collect();
     for node in nodes {
         let score = match node == own {
             true if worn_out => continue,
             true => Score::INFINITY,
             false => Score::MINUS_INFINITY,
         };
-        set_score(placement, child, node, score);
+        placement.rescore(child, node, Cause::Bundle, |_| score);
     }
 }
 
 fn open_bundle_nodes(placement: &mut Placement<'_, '_>, inner: ResourceId, replicas: &[Replica]) {
-    let nodes: Vec<NodeId> = placement.of(inner).table.iter().map(|(n, _)| n).collect();
+    let nodes: Vec<NodeId> = placement.table(inner).iter().map(|(n, _)| n).collect();
     for node in nodes {
         let own = replicas.iter().any(|r| r.node == Some(node));
         let score = if own { Score::ZERO } else { Score::MINUS_INFINITY };
-        set_score(placement, inner, node, score);
-    }
-}
-
-fn set_score(placement: &mut Placement<'_, '_>, r: ResourceId, node: NodeId, score: Score) {
-    if let Some(entry) = placement.positions[r.index()].table.get_mut(node) {
-        let before = entry.score;
-        entry.score = score;
-        placement.trace.scores.note(r, node, Some(before), score, Cause::Bundle);
+        placement.rescore(inner, node, Cause::Bundle, |_| score);
     }
 }

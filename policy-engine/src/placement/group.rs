@@ -21,7 +21,7 @@ pub(super) fn place(
         placement.of_mut(r).unassigned = false;
         return None;
     };
-    let current = placement.of(first).current_role;
+    let current = placement.current_role(first);
     placement.of_mut(r).assigning = true;
     placement.of_mut(r).current_role = current;
     report::tree(placement, r, AssignStage::Group);
@@ -29,7 +29,7 @@ pub(super) fn place(
     for member in members {
         found = found.or(place_resource(placement, member, wish));
     }
-    let next = placement.of(first).next_role;
+    let next = placement.next_role(first);
     placement.of_mut(r).next_role = next;
     placement.of_mut(r).unassigned = false;
     placement.of_mut(r).assigning = false;

@@ -24,7 +24,7 @@ pub(super) struct SortKey {
     available: bool,
     /// Number of instances counted on the current node; none if the clone or bundle is not allowed
     /// there.
-    neighbours: Option<u32>,
+    neighbours: Option<u16>,
     failed: bool,
     number: u64,
     colocation_score: Option<Score>,
@@ -39,7 +39,7 @@ impl SortKey {
         let r = placement.resource(instance);
         let at = placement.current_node(instance);
         let allowed = at.is_none_or(|n| {
-            placement.of(instance).table.get(n).is_some_and(|e| e.score >= Score::ZERO)
+            placement.table(instance).get(n).is_some_and(|e| e.score >= Score::ZERO)
         });
         let current = at.filter(|_| allowed);
         let table = placement.table(parent);
@@ -48,7 +48,7 @@ impl SortKey {
             active_nodes: r.active_on.len(),
             allowed,
             current,
-            priority: placement.of(instance).priority,
+            priority: placement.priority(instance),
             available: current.is_some_and(|n| placement.presence(n).available()),
             neighbours: current.and_then(|n| table.get(n)).map(|e| e.count),
             failed: r.flags.failed

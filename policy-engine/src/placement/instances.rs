@@ -81,7 +81,7 @@ fn may_stay(
     }
     let current = placement.current_node(instance)?;
     let node = placement.node(current);
-    let crowded = placement.of(k).table.get(current).is_some_and(|e| e.count >= per_node);
+    let crowded = placement.table(k).get(current).is_some_and(|e| u32::from(e.count) >= per_node);
     (placement.presence(current).available() && node.score >= Score::ZERO && !crowded)
         .then_some(current)
 }
@@ -92,7 +92,7 @@ fn save_tables(
     r: ResourceId,
     out: &mut Vec<(ResourceId, NodeTable)>,
 ) {
-    out.push((r, placement.of(r).table.clone()));
+    out.push((r, placement.table(r).clone()));
     for child in placement.children(r) {
         save_tables(placement, *child, out);
     }
@@ -130,13 +130,13 @@ fn try_current(
     available: u32,
     per_node: u32,
 ) -> bool {
-    let entry = placement.of(instance).table.get(current);
+    let entry = placement.table(instance).get(current);
     if entry.is_none_or(|e| e.score < Score::ZERO) || !placement.presence(current).available() {
         return false;
     }
     let mut saved = Vec::new();
     save_tables(placement, instance, &mut saved);
-    let counters = placement.of(k).table.clone();
+    let counters = placement.table(k).clone();
     let wish = Wish { preferred: Some(current), last: false };
     let mut stays = false;
     let mut reserved = 0;
@@ -159,7 +159,7 @@ fn try_current(
     }
     placement.of_mut(k).table = counters;
     if stays && let Some(entry) = placement.of_mut(k).table.get_mut(current) {
-        entry.count += 1;
+        entry.count = entry.count.saturating_add(1);
     }
     stays
 }
@@ -180,7 +180,7 @@ fn place_one(
     if let Some(node) = chosen
         && let Some(entry) = placement.of_mut(k).table.get_mut(node)
     {
-        entry.count += 1;
+        entry.count = entry.count.saturating_add(1);
     }
     chosen
 }
@@ -194,12 +194,13 @@ fn ban_closed_nodes(
     let removed = placement.resource(instance).flags.removed;
     let gate = placement.table(k);
     let closed: Vec<NodeId> = placement
-        .of(instance)
-        .table
+        .table(instance)
         .iter()
         .map(|(n, _)| n)
         .filter(|n| {
-            let open = gate.get(*n).is_some_and(|e| e.score >= Score::ZERO && e.count < per_node);
+            let open = gate
+                .get(*n)
+                .is_some_and(|e| e.score >= Score::ZERO && u32::from(e.count) < per_node);
             removed || !open || !placement.presence(*n).available()
         })
         .collect();
@@ -207,11 +208,7 @@ fn ban_closed_nodes(
     parts.extend(placement.children(instance));
     for r in parts {
         for node in &closed {
-            let Some(entry) = placement.positions[r.index()].table.get_mut(*node) else { continue };
-            let before = entry.score;
-            entry.score = Score::MINUS_INFINITY;
-            let cause = Cause::InstanceLimit;
-            placement.trace.scores.note(r, *node, Some(before), Score::MINUS_INFINITY, cause);
+            placement.rescore(r, *node, Cause::InstanceLimit, |_| Score::MINUS_INFINITY);
         }
     }
 }

@@ -103,6 +103,21 @@ impl<'c, 'd> Placement<'c, 'd> {
         self.trace.scores.note(id, node, before, after, cause);
     }
 
+    /// Changes the score of a node in a resource's own table, if it has an entry there.
+    pub(super) fn rescore(
+        &mut self,
+        id: ResourceId,
+        node: NodeId,
+        cause: Cause,
+        change: impl FnOnce(Score) -> Score,
+    ) {
+        if let Some(entry) = self.positions[id.index()].table.get_mut(node) {
+            let before = entry.score;
+            entry.score = change(before);
+            self.trace.scores.note(id, node, Some(before), entry.score, cause);
+        }
+    }
+
     /// Bans a resource from all nodes. It loses an assignment that it has; its descendants keep theirs.
     pub(super) fn ban_everywhere(&mut self, id: ResourceId, cause: Cause) {
         for node in &self.cluster.node_order {

@@ -88,11 +88,11 @@ pub(super) fn consider_dependent(
 fn settle_next_role(placement: &mut Placement<'_, '_>, r: ResourceId) {
     let frozen = !placement.cluster.quorate
         && placement.cluster.options.no_quorum_policy == NoQuorumPolicy::Freeze
-        && placement.of(r).next_role > placement.of(r).current_role;
-    if placement.of(r).next_role == Role::Stopped {
+        && placement.next_role(r) > placement.current_role(r);
+    if placement.next_role(r) == Role::Stopped {
         placement.ban_everywhere(r, Cause::TargetRole);
     } else if frozen {
-        let current = placement.of(r).current_role;
+        let current = placement.current_role(r);
         placement.of_mut(r).next_role = current;
     }
 }
@@ -102,7 +102,7 @@ fn settle_node(placement: &mut Placement<'_, '_>, r: ResourceId, wish: Wish) {
         placement.of_mut(r).managed = false;
     }
     if !placement.of(r).managed {
-        let current = placement.of(r).current_role;
+        let current = placement.current_role(r);
         placement.of_mut(r).next_role = current;
         let assignment = placement
             .current_node(r)
@@ -129,10 +129,10 @@ fn choose(placement: &mut Placement<'_, '_>, r: ResourceId, wish: Wish) -> Optio
         note_choice(placement, r, current, preferred, None);
         return None;
     };
-    let score = |n: NodeId| placement.of(r).table.get(n).map_or(Score::MINUS_INFINITY, |e| e.score);
+    let score = |n: NodeId| placement.table(r).get(n).map_or(Score::MINUS_INFINITY, |e| e.score);
     let usable = |n: NodeId| placement.presence(n).available() && score(n) >= Score::ZERO;
     let wanted = preferred
-        .filter(|p| placement.of(r).table.contains(*p) && score(*p) >= score(best) && usable(*p));
+        .filter(|p| placement.table(r).contains(*p) && score(*p) >= score(best) && usable(*p));
     let chosen = wanted.unwrap_or_else(|| stay_or_take(placement, r, best, current));
     let accepted =
         score(chosen) >= Score::ZERO && (usable(chosen) || placement.cluster.is_guest(chosen));
@@ -181,7 +181,7 @@ fn stay_or_take(
     current: Option<NodeId>,
 ) -> NodeId {
     let resource = placement.resource(r);
-    let score = |n: NodeId| placement.of(r).table.get(n).map_or(Score::MINUS_INFINITY, |e| e.score);
+    let score = |n: NodeId| placement.table(r).get(n).map_or(Score::MINUS_INFINITY, |e| e.score);
     let of_unique_clone = resource
         .parent
         .map(|p| placement.resource(p))

@@ -34,7 +34,7 @@ pub(super) fn choose_roles(placement: &mut Placement<'_, '_>, c: ResourceId) {
         if let Ok(node) = outcome {
             promoted += 1;
             if let Some(entry) = placement.of_mut(c).table.get_mut(node) {
-                entry.count += 1;
+                entry.count = entry.count.saturating_add(1);
             }
             set_promoted(placement, instance);
         } else {
@@ -86,9 +86,9 @@ fn set_priority(placement: &mut Placement<'_, '_>, c: ResourceId, instance: Reso
     }
     for colocation in lists::this_with(placement, instance) {
         let primary = placement.colocation(colocation).primary;
-        let before = placement.of(instance).priority;
+        let before = placement.priority(instance);
         apply::apply(placement, instance, primary, colocation);
-        let after = placement.of(instance).priority;
+        let after = placement.priority(instance);
         if after != before {
             placement.trace.ranked(instance, after, RankCause::Colocation(colocation));
         }
@@ -109,12 +109,8 @@ fn sort(placement: &mut Placement<'_, '_>, c: ResourceId) {
         if priority < Score::ZERO {
             continue;
         }
-        if let Some(node) = placement.assigned_node(instance)
-            && let Some(entry) = placement.positions[c.index()].table.get_mut(node)
-        {
-            let before = entry.score;
-            entry.score = priority + before;
-            placement.trace.scores.note(c, node, Some(before), entry.score, Cause::Promotion);
+        if let Some(node) = placement.assigned_node(instance) {
+            placement.rescore(c, node, Cause::Promotion, |before| priority + before);
         }
     }
     consider_dependents(placement, c);
@@ -182,7 +178,7 @@ fn final_priority(
             (placement.of(instance).promotion_priority, None)
         }
         Some(node) => {
-            let entry = placement.of(c).table.get(node);
+            let entry = placement.table(c).get(node);
             (entry.map_or(Score::ZERO, |entry| entry.score), Some(RankCause::CloneTable))
         }
     }
@@ -221,20 +217,20 @@ fn part_may_promote(
     }
     let node = placement.of(r).assigned.ok_or(Refusal::Node)?.node;
     let managed = placement.of(r).managed;
-    if managed && placement.of(r).priority < Score::ZERO {
+    if managed && placement.priority(r) < Score::ZERO {
         return Err(Refusal::Priority);
     }
     if managed && !is_usable(placement, node) {
         return Err(Refusal::Node);
     }
-    if !managed && placement.of(r).current_role != Role::Promoted {
+    if !managed && placement.current_role(r) != Role::Promoted {
         return Err(Refusal::Unmanaged);
     }
-    let entry = placement.of(c).table.get(node).ok_or(Refusal::Node)?;
-    if managed && entry.count >= node_max {
+    let entry = placement.table(c).get(node).ok_or(Refusal::Node)?;
+    if managed && u32::from(entry.count) >= node_max {
         return Err(Refusal::PromotedNodeMax);
     }
-    let frozen = placement.of(r).current_role < Role::Promoted
+    let frozen = placement.current_role(r) < Role::Promoted
         && !placement.cluster.quorate
         && placement.cluster.options.no_quorum_policy == NoQuorumPolicy::Freeze;
     if frozen { Err(Refusal::Frozen) } else { Ok(node) }

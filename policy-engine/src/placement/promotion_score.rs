@@ -5,7 +5,6 @@ use crate::model::ids::{NodeId, ResourceId};
 use crate::model::score_trace::Cause;
 use crate::placement::Placement;
 use cib_model::Score;
-use cib_model::scalar::HealthScores;
 
 /// `None` if the agent has not set one.
 pub(super) type PromotionScore = Option<i32>;
@@ -17,8 +16,7 @@ pub(super) fn add_to_tables(placement: &mut Placement<'_, '_>, c: ResourceId) {
     }
     for instance in placement.children(c).to_vec() {
         let nodes: Vec<NodeId> = placement
-            .of(instance)
-            .table
+            .table(instance)
             .iter()
             .map(|(n, _)| n)
             .filter(|n| placement.presence(*n).available())
@@ -29,17 +27,7 @@ pub(super) fn add_to_tables(placement: &mut Placement<'_, '_>, c: ResourceId) {
                 continue;
             }
             placement.of_mut(instance).priority = placement.priority(instance).max(score);
-            if let Some(entry) = placement.positions[instance.index()].table.get_mut(node) {
-                let before = entry.score;
-                entry.score = before + score;
-                placement.trace.scores.note(
-                    instance,
-                    node,
-                    Some(before),
-                    entry.score,
-                    Cause::Promotion,
-                );
-            }
+            placement.rescore(instance, node, Cause::Promotion, |before| before + score);
         }
     }
 }
@@ -68,7 +56,7 @@ fn of_primitive(
     node: NodeId,
 ) -> PromotionScore {
     let resource = placement.resource(r);
-    let allowed = placement.of(r).table.get(node).is_some_and(|e| e.score >= Score::ZERO);
+    let allowed = placement.table(r).get(node).is_some_and(|e| e.score >= Score::ZERO);
     if !allowed || !applies(placement, c, r, node) {
         return None;
     }
@@ -82,12 +70,7 @@ fn of_primitive(
         let plain = !resource.flags.unique && *resource.base_id != *resource.history_name();
         plain.then(|| lookup(&resource.base_id)).flatten()
     })?;
-    let options = &placement.cluster.options;
-    let health = HealthScores {
-        red: options.health_red,
-        yellow: options.health_yellow,
-        green: options.health_green,
-    };
+    let health = placement.cluster.health_scores();
     Some(Score::parse_with(text, &health).map_or(0, Score::value))
 }
 

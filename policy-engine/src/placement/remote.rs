@@ -10,7 +10,7 @@ use crate::placement::Placement;
 pub(super) fn update_remote_node(placement: &mut Placement<'_, '_>, connection: ResourceId) {
     let c = placement.resource(connection);
     let up = placement.of(connection).assigned.is_some()
-        && placement.of(connection).next_role != Role::Stopped;
+        && placement.next_role(connection) != Role::Stopped;
     let id = c.id.to_string();
     let Some(node) = placement.cluster.find_node(None, Some(&id)) else { return };
     let seen = placement.node(node).seen;

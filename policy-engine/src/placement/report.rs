@@ -19,7 +19,7 @@ pub(super) fn table(placement: &mut Placement<'_, '_>, r: ResourceId, stage: Ass
     }
     for &node in &placement.cluster.node_order {
         let resource = placement.resource(r);
-        let Some(entry) = placement.of(r).table.get(node) else { continue };
+        let Some(entry) = placement.table(r).get(node) else { continue };
         let line = ScoreLine::Allocation {
             stage,
             resource: resource.id.clone(),

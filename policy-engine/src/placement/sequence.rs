@@ -67,7 +67,7 @@ impl SortKey {
         let table = merge::extended_table(placement, r);
         let current = placement.current_node(r);
         let at_current = current.map_or(Score::MINUS_INFINITY, |n| score_at(&table, n));
-        SortKey { priority: placement.of(r).priority, at_current, table }
+        SortKey { priority: placement.priority(r), at_current, table }
     }
 }
 

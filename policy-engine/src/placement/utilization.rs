@@ -102,7 +102,7 @@ pub(super) fn ban_incapable(placement: &mut Placement<'_, '_>, r: ResourceId) ->
     let candidates: Vec<NodeId> = iteration_order(placement, placement.table(r))
         .into_iter()
         .filter(|n| {
-            let score = placement.of(r).table.get(*n).map(|e| e.score);
+            let score = placement.table(r).get(*n).map(|e| e.score);
             placement.presence(*n).available() && score.is_some_and(|s| s >= Score::ZERO)
         })
         .collect();

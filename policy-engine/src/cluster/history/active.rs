@@ -87,8 +87,7 @@ fn block(cluster: &mut Cluster<'_>, r: ResourceId) {
         }
     }
     for r in stuck {
-        let flags = &mut cluster.resource_mut(r).flags;
-        (flags.managed, flags.blocked) = (false, true);
+        cluster.resource_mut(r).flags.block();
     }
 }
 

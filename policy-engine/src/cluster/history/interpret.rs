@@ -139,8 +139,7 @@ fn note_lost_connection(cluster: &mut Cluster<'_>, node: NodeId) {
     if let Some(c) = n.connection
         && cluster.resource(c).flags.managed
     {
-        let flags = &mut cluster.resource_mut(c).flags;
-        (flags.failed, flags.stop_if_failed) = (true, true);
+        cluster.resource_mut(c).flags.fail(true);
     }
 }
 

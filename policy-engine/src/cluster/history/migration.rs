@@ -127,7 +127,8 @@ fn online(cluster: &Cluster<'_>, node: Option<NodeId>) -> Option<NodeId> {
 /// Marks the resource as failed and excludes a migration.
 fn fail_for_good(cluster: &mut Cluster<'_>, reading: &Reading<'_>) {
     let flags = &mut cluster.resource_mut(reading.resource).flags;
-    (flags.failed, flags.stop_if_failed, flags.migratable) = (true, true, false);
+    flags.fail(true);
+    flags.migratable = false;
 }
 
 /// Handles a `migrate_to` that succeeded on the source.

@@ -138,6 +138,5 @@ fn block_if_unrecoverable(cluster: &mut Cluster<'_>, reading: &Reading<'_>, entr
         cluster.node(reading.node).name
     );
     cluster.message(Level::Error, text);
-    let flags = &mut cluster.resource_mut(reading.resource).flags;
-    (flags.managed, flags.blocked) = (false, true);
+    cluster.resource_mut(reading.resource).flags.block();
 }

@@ -166,8 +166,7 @@ fn fence_if_lost(cluster: &mut Cluster<'_>, r: ResourceId, node: NodeId) {
 }
 
 fn set_failed(cluster: &mut Cluster<'_>, r: ResourceId) {
-    let flags = &mut cluster.resource_mut(r).flags;
-    (flags.failed, flags.stop_if_failed) = (true, true);
+    cluster.resource_mut(r).flags.fail(true);
 }
 
 fn apply_level(
@@ -181,7 +180,7 @@ fn apply_level(
     match level {
         OnFail::Ignore => {}
         OnFail::Demote => {
-            cluster.resource_mut(r).flags.failed = true;
+            cluster.resource_mut(r).flags.fail(false);
             cluster.demand(r, Task::Demote, Some(node));
         }
         OnFail::Fence => {
@@ -193,8 +192,7 @@ fn apply_level(
             (n.standby, n.standby_on_fail) = (true, true);
         }
         OnFail::Block => {
-            let flags = &mut cluster.resource_mut(r).flags;
-            (flags.managed, flags.blocked) = (false, true);
+            cluster.resource_mut(r).flags.block();
         }
         OnFail::Ban => cluster.add_score(r, node, Score::MINUS_INFINITY, Cause::Failure),
         OnFail::Stop => cluster.resource_mut(r).next_role = Role::Stopped,
@@ -259,7 +257,7 @@ fn add_active(cluster: &mut Cluster<'_>, reading: &Reading<'_>, level: OnFail) {
     active::add(cluster, r, node, reading.level != OnFail::Ignore);
     match level {
         OnFail::Ignore => {}
-        OnFail::Demote | OnFail::Block => cluster.resource_mut(r).flags.failed = true,
+        OnFail::Demote | OnFail::Block => cluster.resource_mut(r).flags.fail(false),
         _ => set_failed(cluster, r),
     }
 }

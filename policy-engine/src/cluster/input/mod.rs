@@ -3,7 +3,6 @@
 mod blocks;
 mod constraints;
 pub(super) mod counts;
-
 mod discovery;
 mod generate;
 mod health;
@@ -25,7 +24,6 @@ pub(super) mod fixture;
 
 pub use generate::generate;
 pub use lookups::Lookups;
-
 pub use on_fail::OnFail;
 pub use options::present_name;
 

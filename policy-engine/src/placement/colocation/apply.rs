@@ -31,7 +31,7 @@ pub(in crate::placement) fn follow_primary(
     let finite_negative =
         colocation.score < Score::ZERO && colocation.score > Score::MINUS_INFINITY;
     let backup = (colocation.dependent_role == Role::Promoted || finite_negative)
-        .then(|| placement.of(r).table.clone());
+        .then(|| placement.table(r).clone());
     if placement.of(primary).unassigned {
         place(placement, primary, Wish::ANYWHERE);
     }
@@ -165,9 +165,8 @@ pub(crate) fn effect_of_roles(
     if !preview && !placement.of(d).unassigned {
         return Effect::None;
     }
-    let differs = |filter: Role, r: ResourceId| {
-        filter != Role::Unknown && filter != placement.of(r).next_role
-    };
+    let differs =
+        |filter: Role, r: ResourceId| filter != Role::Unknown && filter != placement.next_role(r);
     if differs(colocation.dependent_role, d_role) || differs(colocation.primary_role, m_role) {
         return Effect::None;
     }
@@ -198,7 +197,7 @@ fn change_table(placement: &mut Placement<'_, '_>, d: ResourceId, m: ResourceId,
     let score = colocation.score;
     let mandatory = colocation.is_mandatory();
     let assigned: Option<NodeId> = placement.assigned(m);
-    let mut table = placement.of(d).table.clone();
+    let mut table = placement.table(d).clone();
     match assigned {
         None if score < Score::ZERO => return,
         None => {
@@ -207,7 +206,7 @@ fn change_table(placement: &mut Placement<'_, '_>, d: ResourceId, m: ResourceId,
             }
         }
         Some(node) => {
-            let attribute = placement.colocation(c).node_attribute.to_string();
+            let attribute = colocation.node_attribute.clone();
             let classes = attribute::classes(placement, &attribute);
             let wanted = attribute::class_of(placement, &classes, Some(node), m);
             for (node, entry) in table.iter_mut() {

@@ -87,10 +87,10 @@ fn follow_role(placement: &mut Placement<'_, '_>, d: ResourceId, m: ResourceId, 
         let classes = attribute::classes(placement, &attribute);
         for (place, _) in places {
             let wanted = attribute::class_of(placement, &classes, Some(place), m);
-            let nodes: Vec<NodeId> = placement.of(d).table.iter().map(|(n, _)| n).collect();
+            let nodes: Vec<NodeId> = placement.table(d).iter().map(|(n, _)| n).collect();
             for node in nodes {
                 if attribute::class_of(placement, &classes, Some(node), d) == wanted {
-                    add(placement, d, node, score, c);
+                    placement.rescore(d, node, Cause::ColocationWith(c), |before| before + score);
                 }
             }
         }
@@ -99,7 +99,7 @@ fn follow_role(placement: &mut Placement<'_, '_>, d: ResourceId, m: ResourceId, 
         ban_others(placement, d, &nodes, c);
         let last: std::collections::BTreeMap<NodeId, Score> = places.into_iter().collect();
         for (node, score) in last {
-            add(placement, d, node, score, c);
+            placement.rescore(d, node, Cause::ColocationWith(c), |before| before + score);
         }
     }
 }
@@ -108,19 +108,6 @@ fn follow_role(placement: &mut Placement<'_, '_>, d: ResourceId, m: ResourceId, 
 fn assignment_score(placement: &Placement<'_, '_>, instance: ResourceId) -> Score {
     let part = placement.children(instance).first().copied().unwrap_or(instance);
     placement.of(part).assigned.map_or(Score::ZERO, |a| a.score)
-}
-
-fn add(
-    placement: &mut Placement<'_, '_>,
-    d: ResourceId,
-    node: NodeId,
-    score: Score,
-    c: ColocationId,
-) {
-    let Some(entry) = placement.positions[d.index()].table.get_mut(node) else { return };
-    let before = entry.score;
-    entry.score = before + score;
-    placement.trace.scores.note(d, node, Some(before), entry.score, Cause::ColocationWith(c));
 }
 
 /// Lets the dependent be promoted only where an instance of the clone has the role for which the

@@ -117,7 +117,7 @@ pub(in crate::placement) fn extended_table(
     for group in &marked {
         placement.of_mut(*group).merging = true;
     }
-    let mut table = placement.of(source).table.clone();
+    let mut table = placement.table(source).clone();
     let mut work = Work::of(&table);
     let mode = Mode { rollback: false, positive_only: false, direction: Direction::ThisWith };
     Merge::new(source, mode).merge_first(placement, source, &mut work);
@@ -343,10 +343,10 @@ fn with_group_locations(
     if source != colocation.dependent || !colocation.explicit || !later {
         return None;
     }
-    let mut table = placement.of(source).table.clone();
+    let mut table = placement.table(source).clone();
     for location in &group.locations {
         let location = placement.cluster.location(*location);
-        if location.role != Role::Unknown && location.role != placement.of(source).next_role {
+        if location.role != Role::Unknown && location.role != placement.next_role(source) {
             continue;
         }
         for (node, score) in &location.nodes {

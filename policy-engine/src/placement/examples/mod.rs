@@ -206,7 +206,7 @@ fn places(placement: &Placement<'_, '_>) -> Vec<String> {
     for r in placement.order.iter().flat_map(|top| placement.leaves(*top)) {
         let resource = placement.resource(r);
         if let Some(assignment) = placement.of(r).assigned {
-            let promoted = placement.of(r).next_role == crate::model::role::Role::Promoted;
+            let promoted = placement.next_role(r) == crate::model::role::Role::Promoted;
             let role = if promoted { " (Promoted)" } else { "" };
             let node = &placement.node(assignment.node).name;
             out.push(format!("{} -> {node}{role}", resource.id));

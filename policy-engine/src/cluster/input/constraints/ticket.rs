@@ -145,9 +145,7 @@ fn lose(cluster: &mut Cluster<'_>, leaf: ResourceId, role: Role, policy: LossPol
             }
         }
         LossPolicy::Freeze if concerned => {
-            let flags = &mut cluster.resource_mut(leaf).flags;
-            flags.managed = false;
-            flags.blocked = true;
+            cluster.resource_mut(leaf).flags.block();
         }
         LossPolicy::Demote | LossPolicy::Fence | LossPolicy::Freeze => {}
     }
