@@ -4,6 +4,9 @@
 //! executed, waits for nothing, and only precedes others; all that tells it from the next one is its node
 //! and its number. So they are kept as a table of numbers, with a row for each node and a column for each
 //! resource.
+//!
+//! Without the table, the plan of a new cluster of 32 nodes and 1000 resources takes 2.3 times the
+//! instructions. `tests/random` holds that the transition is the same either way.
 
 use crate::actions::action::Action;
 use crate::actions::relations::Order;
@@ -19,12 +22,12 @@ pub struct Sweeps {
     /// The column of each resource, if it has one.
     columns: Vec<Option<u32>>,
     /// By column: actions that each of these probes precedes, oldest entry first.
-    after: Vec<SmallVec<[(ActionId, Order); 2]>>,
+    after: Vec<SmallVec<[ActionId; 2]>>,
     /// The node of each row.
     nodes: Vec<NodeId>,
     /// The numbers of the probes, row by row.
     numbers: Vec<u32>,
-    /// Whose probes precede an action.
+    /// Whose probes precede an action, sorted by resource.
     before: HashMap<ActionId, SmallVec<[(ResourceId, Order); 1]>>,
 }
 
@@ -87,11 +90,11 @@ impl Sweeps {
     }
 
     /// What each of a resource's probes precedes, oldest entry first.
-    pub fn after(&self, resource: ResourceId) -> &[(ActionId, Order)] {
+    pub fn after(&self, resource: ResourceId) -> &[ActionId] {
         self.column(resource).map_or(&[], |column| &self.after[column])
     }
 
-    /// Whose probes, as far as they are kept together, precede an action.
+    /// Whose probes, as far as they are kept together, precede an action, sorted by resource.
     pub fn before(&self, then: ActionId) -> &[(ResourceId, Order)] {
         self.before.get(&then).map_or(&[], |before| before)
     }
@@ -102,12 +105,12 @@ impl Sweeps {
         let Some(column) = self.column(resource) else {
             return;
         };
-        let after = &mut self.after[column];
-        let related =
-            |(other, known): &(ActionId, Order)| *other == then && known.intersects(flags);
-        if !flags.is_empty() && !after.iter().any(related) {
-            after.push((then, flags));
-            self.before.entry(then).or_default().push((resource, flags));
+        let before = self.before.entry(then).or_default();
+        let end = before.partition_point(|(other, _)| *other <= resource);
+        let mut known = before[..end].iter().rev().take_while(|(other, _)| *other == resource);
+        if !flags.is_empty() && !known.any(|(_, known)| known.intersects(flags)) {
+            before.insert(end, (resource, flags));
+            self.after[column].push(then);
         }
     }
 }

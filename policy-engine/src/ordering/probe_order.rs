@@ -50,7 +50,7 @@ fn order_leaf(graph: &mut Graph<'_, '_>, leaf: ResourceId, restarts: &mut Restar
         }
     }
     for i in (0..graph.sweeps.after(leaf).len()).rev() {
-        let (then, _) = graph.sweeps.after(leaf)[i];
+        let then = graph.sweeps.after(leaf)[i];
         for target in restarts.after(graph, leaf, then) {
             graph.sweeps.relate(leaf, target, Order::ORDER);
         }

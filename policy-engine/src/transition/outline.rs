@@ -52,8 +52,8 @@ pub(crate) struct Awaited {
 pub(crate) enum Rows {
     /// Every node.
     All,
-    /// The nodes in these rows.
-    These(Vec<usize>),
+    /// The node in this row.
+    One(usize),
 }
 
 /// Steps, and probes between them.
@@ -91,9 +91,7 @@ impl Outline {
                 let heads = &heads[awaited.column];
                 match &awaited.rows {
                     Rows::All => step.inputs.extend(heads.iter().cloned()),
-                    Rows::These(rows) => {
-                        step.inputs.extend(rows.iter().map(|row| Arc::clone(&heads[*row])));
-                    }
+                    Rows::One(row) => step.inputs.push(Arc::clone(&heads[*row])),
                 }
             }
             if !step.inputs.is_sorted_by_key(|head| head.id) {

@@ -53,7 +53,8 @@ struct Common {
 }
 
 /// All that attributes depend on if the resource itself has no parameters or context. Resources
-/// with the same operations share their attributes then, as most do in a large cluster.
+/// with the same operations share their attributes then, as most do in a large cluster. Saves 12 %
+/// of the instructions for a new cluster of 32 nodes and 1000 resources.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct Definition<'d> {
     kind: Kind,

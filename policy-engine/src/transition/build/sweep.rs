@@ -69,36 +69,36 @@ impl Sweeper {
 
     /// Notes for which such probes the step of `then` waits, which is about to be added.
     pub fn await_probes(&self, graph: &Graph<'_, '_>, outline: &mut Outline, then: ActionId) {
-        let step = outline.steps.len();
-        let relations = graph.sweeps.before(then);
-        let then = &graph.actions[then];
-        for (at, (r, _)) in relations.iter().enumerate() {
-            if relations[..at].iter().any(|(earlier, _)| earlier == r) {
+        let (step, nodes) = (outline.steps.len(), graph.sweeps.nodes());
+        let (relations, then) = (graph.sweeps.before(then), &graph.actions[then]);
+        for kinds in relations.chunk_by(|a, b| a.0 == b.0) {
+            let r = kinds[0].0;
+            let Some(column) = graph.sweeps.column(r).filter(|_| !nodes.is_empty()) else {
                 continue;
-            }
-            let Some(column) = graph.sweeps.column(*r) else { continue };
-            let kinds = relations.iter().filter(|(other, _)| other == r);
-            let kinds: Vec<Order> = kinds.map(|(_, flags)| *flags).collect();
+            };
+            let mut probe = graph.sweeps.probe(r, column, 0);
+            let mut is_awaited = |row: &usize| {
+                probe.node = Some(nodes[*row]);
+                is_trigger(graph, &probe, holding(kinds, &probe, then), then)
+            };
             let local = Order::SAME_NODE | Order::REQ_SAME_NODE | Order::LOAD;
-            let alike = !kinds.iter().any(|flags| flags.intersects(local));
-            let nodes = graph.sweeps.nodes().len();
-            let mut rows: Vec<usize> = (0..if alike { nodes.min(1) } else { nodes }).collect();
-            rows.retain(|row| {
-                let probe = graph.sweeps.probe(*r, column, *row);
-                is_trigger(graph, &probe, holding(&kinds, &probe, then), then)
-            });
-            if !rows.is_empty() {
-                let rows = if alike { Rows::All } else { Rows::These(rows) };
-                outline.awaited.push(Awaited { step, column, rows });
+            if kinds.iter().any(|(_, flags)| flags.intersects(local)) {
+                let rows = (0..nodes.len()).filter(is_awaited).map(Rows::One);
+                outline.awaited.extend(rows.map(|rows| Awaited { step, column, rows }));
+            } else if is_awaited(&0) {
+                outline.awaited.push(Awaited { step, column, rows: Rows::All });
             }
         }
     }
 }
 
 /// The kinds of relation between a probe and a later action that hold between their nodes.
-fn holding(kinds: &[Order], probe: &Action<'_>, then: &Action<'_>) -> Order {
+fn holding(kinds: &[(ResourceId, Order)], probe: &Action<'_>, then: &Action<'_>) -> Order {
     let nodes = (probe.node, then.node);
     let apart = matches!(nodes, (Some(first), Some(then)) if first != then);
-    let holding = kinds.iter().filter(|flags| !apart || !flags.contains(Order::SAME_NODE));
+    let holding = kinds
+        .iter()
+        .map(|(_, flags)| flags)
+        .filter(|flags| !apart || !flags.contains(Order::SAME_NODE));
     holding.fold(Order::empty(), |all, flags| all | *flags)
 }
