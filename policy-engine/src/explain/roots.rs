@@ -262,6 +262,11 @@ fn of_role_change(
             Some(&res.base_id),
             format!("{name} is {role} and shall be {next}"),
         )],
+        Task::Promote | Task::Demote if role != graph.placement.next_role(r) => vec![about(
+            Kind::Placement,
+            Some(&res.base_id),
+            format!("{name} is {role} and was placed as {}", graph.placement.next_role(r)),
+        )],
         Task::Stop | Task::Start if res.flags.blocked => {
             vec![root(Kind::Failure, format!("{name} is blocked by an earlier failure"))]
         }

@@ -60,5 +60,5 @@ fn any_cluster_is_planned_alike_with_causes_and_comes_to_rest_or_says_why_not() 
     }
     println!("{at_rest} clusters came to rest, {restless} said why not");
     assert!(failed.is_empty(), "seeds {failed:?}; the first:\n{}", cib::random(failed[0]).to_xml());
-    assert!(restless < 10 + at_rest, "most clusters come to rest");
+    assert!(3 * restless < 30 + at_rest, "most clusters come to rest");
 }
