@@ -33,14 +33,22 @@ impl Attributes {
     /// # Errors
     /// When it does not answer.
     pub fn values(&mut self, name: &str) -> Result<Vec<(String, String)>, ClientError> {
-        let mut request = Document::new("attrd_op");
-        let root = request.root_id();
-        for (key, value) in [("t", "attrd"), ("task", "query"), ("attr_name", name)] {
-            request.set_attribute(root, key, value);
-        }
-        let answer = self.ask(&request)?;
+        let answer = self.ask(&request([("task", Some("query")), ("attr_name", Some(name))]))?;
         Ok(values(&answer).map(|(node, value)| (node.to_owned(), value.to_owned())).collect())
     }
+}
+
+/// A request with those of these fields that have a value.
+pub fn request<'f>(fields: impl IntoIterator<Item = (&'f str, Option<&'f str>)>) -> Document {
+    let mut request = Document::new("attrd_op");
+    let root = request.root_id();
+    request.set_attribute(root, "t", "attrd");
+    for (name, value) in fields {
+        if let Some(value) = value {
+            request.set_attribute(root, name, value);
+        }
+    }
+    request
 }
 
 /// What the answer to a query has of each node that has the attribute: the node's name, and the value.

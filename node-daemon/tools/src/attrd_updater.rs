@@ -74,14 +74,8 @@ fn request(matches: &ArgMatches) -> Result<Document, String> {
     }
     let node = text(matches, "node").filter(|node| !matches!(*node, "auto" | "localhost"));
     let node = node.map(str::to_owned).or_else(node::of_agent);
-    let mut message = Document::new("attrd_op");
-    let root = message.root_id();
-    let mut set = |name: &str, value: Option<&str>| {
-        if let Some(value) = value {
-            message.set_attribute(root, name, value);
-        }
-    };
-    set("t", Some("attrd"));
+    let mut fields = Vec::new();
+    let mut set = |name, value| fields.push((name, value));
     set("src", Some("attrd_updater"));
     set("attr_name", name);
     set("attr_regex", pattern);
@@ -90,11 +84,11 @@ fn request(matches: &ArgMatches) -> Result<Document, String> {
             set("task", Some("query"));
             let all = given(matches, "all");
             set("attr_host", node.as_deref().or(Some("localhost")).filter(|_| !all));
-            return Ok(message);
+            return Ok(cluster_client::attributes::request(fields));
         }
         "refresh" => {
             set("task", Some("refresh"));
-            return Ok(message);
+            return Ok(cluster_client::attributes::request(fields));
         }
         "delete" => set("task", Some("update")),
         other => set("task", Some(other)),
@@ -111,7 +105,7 @@ fn request(matches: &ArgMatches) -> Result<Document, String> {
     set("attr_is_remote", Some("0"));
     set("attr_is_private", Some(if given(matches, "private") { "1" } else { "0" }));
     set("attr_sync_point", wait.filter(|wait| *wait != "no"));
-    Ok(message)
+    Ok(cluster_client::attributes::request(fields))
 }
 
 fn send(matches: &ArgMatches, request: &Document, out: &mut Output) -> u8 {

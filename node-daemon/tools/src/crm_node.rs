@@ -127,13 +127,11 @@ fn info(command: &str, answer: &Document, out: &mut Output) -> u8 {
 
 /// Removes a node from what the other daemons keep.
 fn remove(name: &str, out: &mut Output) -> u8 {
-    let mut purge = Document::new("attrd_op");
-    let root = purge.root_id();
-    for (key, value) in
-        [("t", "attrd"), ("src", "crm_node"), ("task", "peer-remove"), ("attr_host", name)]
-    {
-        purge.set_attribute(root, key, value);
-    }
+    let purge = cluster_client::attributes::request([
+        ("src", Some("crm_node")),
+        ("task", Some("peer-remove")),
+        ("attr_host", Some(name)),
+    ]);
     if let Err(error) = attrd_updater::ask(&purge) {
         out.error(format!("crm_node: Could not remove {name} from the attribute manager: {error}"));
         return node::exit_of(&error);

@@ -295,31 +295,25 @@ fn tell_attribute_manager(
     command: &str,
     out: &mut Output,
 ) -> u8 {
-    let mut message = Document::new("attrd_op");
-    let root = message.root_id();
-    let mut set = |name: &str, value: Option<&str>| {
-        if let Some(value) = value {
-            message.set_attribute(root, name, value);
-        }
-    };
-    set("t", Some("attrd"));
-    set("src", Some("crm_attribute"));
-    set("task", Some("update"));
-    set("attr_name", subject.name.as_deref());
-    set(
-        "attr_regex",
-        subject.pattern.as_ref().map(Regex::as_str).filter(|_| subject.name.is_none()),
-    );
-    set("attr_value", text(matches, "update").filter(|_| command == "update"));
-    set("attr_set_type", Some(subject.kind));
-    set("attr_set", subject.set.as_deref());
-    set("attr_host", subject.node.as_deref());
-    set("attr_is_remote", Some("0"));
-    set("attr_is_private", Some("0"));
-    set(
-        "attr_sync_point",
-        text(matches, "wait").filter(|wait| matches!(*wait, "local" | "cluster")),
-    );
+    let message = cluster_client::attributes::request([
+        ("src", Some("crm_attribute")),
+        ("task", Some("update")),
+        ("attr_name", subject.name.as_deref()),
+        (
+            "attr_regex",
+            subject.pattern.as_ref().map(Regex::as_str).filter(|_| subject.name.is_none()),
+        ),
+        ("attr_value", text(matches, "update").filter(|_| command == "update")),
+        ("attr_set_type", Some(subject.kind)),
+        ("attr_set", subject.set.as_deref()),
+        ("attr_host", subject.node.as_deref()),
+        ("attr_is_remote", Some("0")),
+        ("attr_is_private", Some("0")),
+        (
+            "attr_sync_point",
+            text(matches, "wait").filter(|wait| matches!(*wait, "local" | "cluster")),
+        ),
+    ]);
     match attrd_updater::ask(&message) {
         Ok(answer) if answer.root().attribute("status") == Some("124") => exit::TIMEOUT,
         Ok(_) => exit::OK,

@@ -27,21 +27,15 @@ fn clear_failures(
     node: Option<&str>,
     matches: &ArgMatches,
 ) -> Result<(), ClientError> {
-    let mut message = Document::new("attrd_op");
-    let root = message.root_id();
-    let mut set = |name: &str, value: Option<&str>| {
-        if let Some(value) = value {
-            message.set_attribute(root, name, value);
-        }
-    };
-    set("t", Some("attrd"));
-    set("src", Some("crm_resource"));
-    set("task", Some("clear-failure"));
-    set("attr_host", node);
-    set("attr_resource", resource);
-    set("attr_clear_operation", text(matches, "operation"));
-    set("attr_clear_interval", text(matches, "interval"));
-    set("attr_is_remote", Some("0"));
+    let message = cluster_client::attributes::request([
+        ("src", Some("crm_resource")),
+        ("task", Some("clear-failure")),
+        ("attr_host", node),
+        ("attr_resource", resource),
+        ("attr_clear_operation", text(matches, "operation")),
+        ("attr_clear_interval", text(matches, "interval")),
+        ("attr_is_remote", Some("0")),
+    ]);
     attrd_updater::ask(&message).map(drop)
 }
 
