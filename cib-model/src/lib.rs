@@ -1,7 +1,8 @@
 //! The cluster information base (CIB): the XML document that holds a cluster's configuration and status.
 //!
 //! The modules follow the way of the data. [`document`] holds any CIB text as a lossless, mutable
-//! arena. [`scalar`] and [`date`] read what stands in its attributes: scores, intervals, dates. On them
+//! arena. [`scalar`] and [`date`] read what stands in its attributes: scores, intervals, dates;
+//! [`elements`] says which attribute holds which. On them
 //! rest [`rule`]s, and on rules the choice among blocks of options ([`nvpair`]). [`digest`] gives
 //! documents and operation parameters a fingerprint, [`xpath`] names parts of a document. [`validate`]
 //! tells what is wrong with a document and [`schema`] brings an old one up to date; [`model`] is the
@@ -59,6 +60,8 @@ pub mod document;
 pub mod scalar;
 
 pub mod date;
+
+pub mod elements;
 
 pub mod rule;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::date::DateTime;
 use crate::document::{Document, Element, References};
-use crate::model::Access;
+use crate::elements::{Access, AclPermission, AclRole, AclSubject};
 use crate::nvpair::{BOOTSTRAP_OPTIONS, Blocks, NameValues};
 use crate::rule::{NextChange, RuleInput};
 use crate::scalar::is_true;
@@ -59,7 +59,7 @@ impl Permissions {
             roles.entry(role.xml_id().unwrap_or_default()).or_insert(role);
         }
         for subject in acls.children() {
-            let name = subject.attribute("name").or(subject.xml_id()).unwrap_or_default();
+            let name = AclSubject(subject).name().text().or(subject.xml_id()).unwrap_or_default();
             let applies = match subject.name() {
                 "acl_target" => name == user.name,
                 "acl_group" => user.groups.contains(&name),
@@ -82,14 +82,14 @@ impl Permissions {
             match child.name() {
                 "role" => {
                     if let Some(role) = roles.get(child.xml_id().unwrap_or_default()) {
-                        for permission in role.children_named("acl_permission") {
+                        for permission in AclRole(*role).permissions() {
                             self.add(permission);
                         }
                     }
                 }
                 "acl_permission" => {
                     log::warn!("line {}: permissions belong in a role", child.line());
-                    self.add(child);
+                    self.add(AclPermission(child));
                 }
                 _ => {}
             }
@@ -97,9 +97,9 @@ impl Permissions {
     }
 
     /// Adds what one permission says; what is no permission is left out.
-    fn add(&mut self, permission: Element<'_>) {
+    fn add(&mut self, permission: AclPermission<'_>) {
         let line = permission.line();
-        let access = permission.attribute("kind").and_then(Access::parse);
+        let access = permission.kind().get();
         let (Some(access), Some(selector)) = (access, selector(permission)) else {
             log::warn!("line {line}: a permission needs a kind and a selector: ignored");
             return;
@@ -114,13 +114,13 @@ impl Permissions {
 }
 
 /// The expression for what a permission is about.
-fn selector(permission: Element<'_>) -> Option<String> {
-    if let Some(xpath) = permission.attribute("xpath") {
+fn selector(permission: AclPermission<'_>) -> Option<String> {
+    if let Some(xpath) = permission.xpath().text() {
         return Some(xpath.to_owned());
     }
-    let reference = permission.attribute("reference");
-    let attribute = permission.attribute("attribute");
-    let name = permission.attribute("object-type");
+    let reference = permission.reference().text();
+    let attribute = permission.attribute().text();
+    let name = permission.object_type().text();
     if reference.is_none() && attribute.is_none() && name.is_none() {
         return None;
     }

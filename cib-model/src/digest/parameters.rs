@@ -40,27 +40,33 @@ impl<'t> FromIterator<(&'t str, &'t str)> for ParameterSet<'t> {
     /// Keeps what belongs in a digest. The timeout (`CRM_meta_timeout`) counts only for a recurring
     /// operation, that is, when `CRM_meta_interval` is present and not zero.
     fn from_iter<I: IntoIterator<Item = (&'t str, &'t str)>>(parameters: I) -> ParameterSet<'t> {
-        let mut kept = BTreeMap::new();
-        let (mut interval, mut timeout) = (None, None);
-        for (name, value) in parameters {
-            match name {
-                META_INTERVAL => interval = interval.or(Some(value)),
-                META_TIMEOUT => timeout = timeout.or(Some(value)),
-                _ if is_digest_parameter(name) => {
-                    kept.entry(name).or_insert(value);
-                }
-                _ => {}
-            }
-        }
-        let recurring = interval.and_then(crate::scalar::parse_integer).is_some_and(|ms| ms != 0);
-        if let Some(timeout) = timeout.filter(|_| recurring) {
-            kept.insert(META_TIMEOUT, timeout);
-        }
-        ParameterSet(kept)
+        let parameters = Vec::from_iter(parameters);
+        let interval = parameters.iter().find(|(name, _)| *name == META_INTERVAL);
+        let interval = interval.and_then(|(_, value)| crate::scalar::parse_integer(value));
+        ParameterSet::new(parameters, interval.is_some_and(|ms| ms != 0))
     }
 }
 
 impl<'t> ParameterSet<'t> {
+    /// Keeps what belongs in a digest; the timeout only if the operation is `recurring`.
+    pub fn new(
+        parameters: impl IntoIterator<Item = (&'t str, &'t str)>,
+        recurring: bool,
+    ) -> ParameterSet<'t> {
+        let mut kept = BTreeMap::new();
+        for (name, value) in parameters {
+            if is_digest_parameter(name) || (recurring && name == META_TIMEOUT) {
+                kept.entry(name).or_insert(value);
+            }
+        }
+        ParameterSet(kept)
+    }
+
+    /// Sets a parameter, whether or not it belongs in a digest.
+    pub fn insert(&mut self, name: &'t str, value: &'t str) {
+        self.0.insert(name, value);
+    }
+
     /// The digest of all parameters (`op-digest`).
     pub fn all(&self) -> String {
         operation_digest(&self.0)
@@ -69,16 +75,23 @@ impl<'t> ParameterSet<'t> {
     /// The digest of the parameters whose change needs a restart (`op-restart-digest`); `names` is the
     /// space-separated list `op-force-restart`, and without it all count.
     pub fn restart(&self, names: Option<&str>) -> String {
-        match names {
-            None => self.all(),
-            Some(names) => self.digest_where(|name| names.split(' ').any(|word| word == name)),
-        }
+        self.for_restart(names).all()
+    }
+
+    /// The parameters that [`ParameterSet::restart`] covers.
+    pub fn for_restart(&self, names: Option<&str>) -> ParameterSet<'t> {
+        self.filtered(|name| names.is_none_or(|names| is_listed(name, names)))
     }
 
     /// The digest of the parameters that are not secret (`op-secure-digest`); `secret` is the
     /// space-separated list `op-secure-params`. The timeout never counts.
     pub fn secure(&self, secret: &str) -> String {
-        self.digest_where(|name| name != META_TIMEOUT && secret.split(' ').all(|word| word != name))
+        self.without_secrets(secret).all()
+    }
+
+    /// The parameters that [`ParameterSet::secure`] covers.
+    pub fn without_secrets(&self, secret: &str) -> ParameterSet<'t> {
+        self.filtered(|name| name != META_TIMEOUT && !is_listed(name, secret))
     }
 
     /// The parameters, sorted by name.
@@ -86,9 +99,13 @@ impl<'t> ParameterSet<'t> {
         self.0.iter().map(|(&name, &value)| (name, value))
     }
 
-    fn digest_where(&self, keep: impl Fn(&str) -> bool) -> String {
-        parameter_digest(self.iter().filter(|(name, _)| keep(name)))
+    fn filtered(&self, keep: impl Fn(&str) -> bool) -> ParameterSet<'t> {
+        ParameterSet(self.iter().filter(|(name, _)| keep(name)).collect())
     }
+}
+
+fn is_listed(name: &str, list: &str) -> bool {
+    list.split_ascii_whitespace().any(|word| word == name)
 }
 
 #[cfg(test)]

@@ -74,6 +74,26 @@ vocabulary! {
     VALUE = 35: "value",
 }
 
+impl Name {
+    /// The constant for a text, if there is one.
+    pub(crate) const fn known(text: &str) -> Option<Name> {
+        let text = text.as_bytes();
+        let mut number = 0;
+        while number < VOCABULARY.len() {
+            let name = VOCABULARY[number].as_bytes();
+            let mut same = 0;
+            while same < name.len() && same < text.len() && name[same] == text[same] {
+                same += 1;
+            }
+            if same == name.len() && same == text.len() {
+                return Some(Name(number as u32));
+            }
+            number += 1;
+        }
+        None
+    }
+}
+
 /// Other names of which changes, their patches and their answers are made. They need not be learned anew for each of
 /// these small documents.
 const FAMILIAR: &[&str] = &[

@@ -1,8 +1,8 @@
 //! The `acls` section as it is written. For deciding access see [`crate::acl`].
 
-use super::keywords::Access;
 use super::reader::Reader;
 use crate::document::Element;
+use crate::elements::{self, Access};
 
 /// Who may read and change what in the CIB (section `acls`).
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -79,11 +79,12 @@ impl<'d> Subject<'d> {
     }
 
     fn read(reader: &mut Reader, element: Element<'d>) -> Subject<'d> {
+        let xml = elements::AclSubject(element);
         Subject {
             element,
-            id: reader.required(element, "id"),
-            name: element.attribute("name"),
-            roles: element.children_named("role").map(|r| reader.required(r, "id")).collect(),
+            id: reader.id(element),
+            name: xml.name().text(),
+            roles: xml.roles().map(|r| reader.id(*r)).collect(),
         }
     }
 }
@@ -105,13 +106,14 @@ impl<'d> AccessControl<'d> {
 
 impl<'d> PermissionRole<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> PermissionRole<'d> {
+        let xml = elements::AclRole(element);
         PermissionRole {
             element,
-            id: reader.required(element, "id"),
-            description: element.attribute("description"),
-            permissions: element
-                .children_named("acl_permission")
-                .filter_map(|permission| Permission::read(reader, permission))
+            id: reader.id(element),
+            description: xml.description().text(),
+            permissions: xml
+                .permissions()
+                .filter_map(|permission| Permission::read(reader, *permission))
                 .collect(),
         }
     }
@@ -119,27 +121,22 @@ impl<'d> PermissionRole<'d> {
 
 impl<'d> Permission<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> Option<Permission<'d>> {
-        let id = reader.required(element, "id");
-        reader.required(element, "kind");
-        let access = reader.value(element, "kind")?;
-        let named = ["xpath", "reference", "object-type"].map(|name| element.attribute(name));
+        let xml = elements::AclPermission(element);
+        let id = reader.id(element);
+        reader.required(xml.kind());
+        let access = reader.value(xml.kind())?;
+        let named = [xml.xpath().text(), xml.reference().text(), xml.object_type().text()];
         let selector = match named {
             [Some(xpath), None, None] => Selector::XPath(xpath),
             [None, Some(reference), None] => Selector::Reference(reference),
             [None, None, Some(name)] => {
-                Selector::ObjectType { name, attribute: element.attribute("attribute") }
+                Selector::ObjectType { name, attribute: xml.attribute().text() }
             }
             _ => {
                 reader.form(element, "exactly one of xpath, reference and object-type");
                 return None;
             }
         };
-        Some(Permission {
-            element,
-            id,
-            access,
-            selector,
-            description: element.attribute("description"),
-        })
+        Some(Permission { element, id, access, selector, description: xml.description().text() })
     }
 }

@@ -3,6 +3,7 @@
 use super::reader::Reader;
 use super::sets::ValueSet;
 use crate::document::Element;
+use crate::elements;
 
 /// A program that is run at events in the cluster (`alert`).
 #[derive(Clone, Debug, PartialEq)]
@@ -57,17 +58,18 @@ pub struct AlertSelection<'d> {
 
 impl<'d> Alert<'d> {
     pub(super) fn read(reader: &mut Reader, element: Element<'d>) -> Alert<'d> {
+        let xml = elements::Alert(element);
         Alert {
             element,
-            id: reader.required(element, "id"),
-            path: reader.required(element, "path"),
-            description: element.attribute("description"),
+            id: reader.id(element),
+            path: reader.required(xml.path()),
+            description: xml.description().text(),
             meta: ValueSet::read_all(reader, element, "meta_attributes"),
             parameters: ValueSet::read_all(reader, element, "instance_attributes"),
             selection: element.child("select").map(|select| AlertSelection::read(reader, select)),
-            recipients: element
-                .children_named("recipient")
-                .map(|recipient| Recipient::read(reader, recipient))
+            recipients: xml
+                .recipients()
+                .map(|recipient| Recipient::read(reader, *recipient))
                 .collect(),
         }
     }
@@ -75,11 +77,12 @@ impl<'d> Alert<'d> {
 
 impl<'d> Recipient<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> Recipient<'d> {
+        let xml = elements::Recipient(element);
         Recipient {
             element,
-            id: reader.required(element, "id"),
-            value: reader.required(element, "value"),
-            description: element.attribute("description"),
+            id: reader.id(element),
+            value: reader.required(xml.value()),
+            description: xml.description().text(),
             meta: ValueSet::read_all(reader, element, "meta_attributes"),
             parameters: ValueSet::read_all(reader, element, "instance_attributes"),
         }
@@ -89,7 +92,8 @@ impl<'d> Recipient<'d> {
 impl<'d> AlertSelection<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> AlertSelection<'d> {
         let attributes = element.child("select_attributes").map(|select| {
-            select.children_named("attribute").map(|one| reader.required(one, "name")).collect()
+            let selected = select.children_named("attribute").map(elements::AlertAttribute);
+            selected.map(|one| reader.required(one.name())).collect()
         });
         AlertSelection {
             fencing: element.child("select_fencing").is_some(),

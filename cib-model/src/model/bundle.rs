@@ -4,6 +4,7 @@ use super::reader::Reader;
 use super::resources::Primitive;
 use super::sets::ValueSet;
 use crate::document::Element;
+use crate::elements;
 
 /// Replicas of a container, with a resource inside if one is configured (`bundle`).
 #[derive(Clone, Debug, PartialEq)]
@@ -125,28 +126,29 @@ pub struct StorageMapping<'d> {
 
 impl<'d> Bundle<'d> {
     pub(super) fn read(reader: &mut Reader, element: Element<'d>) -> Option<Bundle<'d>> {
-        let id = reader.required(element, "id");
+        let xml = elements::Bundle(element);
+        let id = reader.id(element);
         let mut containers =
             element.children().filter_map(|child| Some((container_kind(child.name())?, child)));
         let (Some((kind, container)), None) = (containers.next(), containers.next()) else {
             reader.form(element, "exactly one docker or podman in the bundle");
             return None;
         };
-        let storage = element
-            .children_named("storage")
-            .flat_map(|storage| storage.children_named("storage-mapping"))
-            .filter_map(|mapping| StorageMapping::read(reader, mapping))
+        let storage = xml
+            .storages()
+            .flat_map(elements::Storage::mappings)
+            .filter_map(|mapping| StorageMapping::read(reader, *mapping))
             .collect();
         Some(Bundle {
             element,
             id,
-            description: element.attribute("description"),
+            description: xml.description().text(),
             container: Container::read(reader, kind, container),
-            network: element.child("network").map(|network| Network::read(reader, network)),
+            network: xml.networks().next().map(|network| Network::read(reader, *network)),
             storage,
             parameters: ValueSet::read_all(reader, element, "instance_attributes"),
             meta: ValueSet::read_all(reader, element, "meta_attributes"),
-            primitive: element.child("primitive").and_then(|child| Primitive::read(reader, child)),
+            primitive: xml.primitives().next().and_then(|child| Primitive::read(reader, *child)),
         })
     }
 }
@@ -162,33 +164,35 @@ fn container_kind(name: &str) -> Option<ContainerKind> {
 
 impl<'d> Container<'d> {
     fn read(reader: &mut Reader, kind: ContainerKind, element: Element<'d>) -> Container<'d> {
-        let promoted = reader.value(element, "promoted-max");
+        let xml = elements::Container(element);
+        let promoted = reader.value(xml.promoted_max());
         Container {
             element,
             kind,
-            image: reader.required(element, "image"),
-            replicas: reader.value(element, "replicas"),
-            replicas_per_host: reader.value(element, "replicas-per-host"),
-            promoted_max: promoted.or_else(|| reader.value(element, "masters")),
-            run_command: element.attribute("run-command"),
-            network: element.attribute("network"),
-            options: element.attribute("options"),
+            image: reader.required(xml.image()),
+            replicas: reader.value(xml.replicas()),
+            replicas_per_host: reader.value(xml.replicas_per_host()),
+            promoted_max: promoted.or_else(|| reader.value(xml.masters())),
+            run_command: xml.run_command().text(),
+            network: xml.network().text(),
+            options: xml.options().text(),
         }
     }
 }
 
 impl<'d> Network<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> Network<'d> {
+        let xml = elements::Network(element);
         Network {
             element,
-            ip_range_start: element.attribute("ip-range-start"),
-            control_port: reader.value(element, "control-port"),
-            host_interface: element.attribute("host-interface"),
-            host_netmask: reader.value(element, "host-netmask"),
-            add_host: reader.value(element, "add-host"),
-            ports: element
-                .children_named("port-mapping")
-                .filter_map(|mapping| PortMapping::read(reader, mapping))
+            ip_range_start: xml.ip_range_start().text(),
+            control_port: reader.value(xml.control_port()),
+            host_interface: xml.host_interface().text(),
+            host_netmask: reader.value(xml.host_netmask()),
+            add_host: reader.value(xml.add_host()),
+            ports: xml
+                .mappings()
+                .filter_map(|mapping| PortMapping::read(reader, *mapping))
                 .collect(),
         }
     }
@@ -196,11 +200,12 @@ impl<'d> Network<'d> {
 
 impl<'d> PortMapping<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> Option<PortMapping<'d>> {
-        let id = reader.required(element, "id");
-        let ports = match (element.attribute("port"), element.attribute("range")) {
+        let xml = elements::PortMapping(element);
+        let id = reader.id(element);
+        let ports = match (xml.port().text(), xml.range().text()) {
             (Some(_), None) => Ports::One {
-                port: reader.value(element, "port")?,
-                internal_port: reader.value(element, "internal-port"),
+                port: reader.value(xml.port())?,
+                internal_port: reader.value(xml.internal_port()),
             },
             (None, Some(range)) => Ports::Range(range),
             _ => {
@@ -214,9 +219,10 @@ impl<'d> PortMapping<'d> {
 
 impl<'d> StorageMapping<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> Option<StorageMapping<'d>> {
-        let id = reader.required(element, "id");
-        let target_dir = reader.required(element, "target-dir");
-        let sources = (element.attribute("source-dir"), element.attribute("source-dir-root"));
+        let xml = elements::StorageMapping(element);
+        let id = reader.id(element);
+        let target_dir = reader.required(xml.target_dir());
+        let sources = (xml.source_dir().text(), xml.source_dir_root().text());
         let (source_dir, per_container) = match sources {
             (Some(directory), None) => (directory, false),
             (None, Some(directory)) => (directory, true),
@@ -225,7 +231,7 @@ impl<'d> StorageMapping<'d> {
                 return None;
             }
         };
-        let options = element.attribute("options");
+        let options = xml.options().text();
         Some(StorageMapping { element, id, source_dir, per_container, target_dir, options })
     }
 }

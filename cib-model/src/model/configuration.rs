@@ -4,13 +4,13 @@ use super::access::AccessControl;
 use super::alerts::Alert;
 use super::constraints::Constraint;
 use super::error::ModelError;
-use super::keywords::NodeKind;
 use super::reader::Reader;
 use super::resources::Resource;
 use super::sets::ValueSet;
 use super::status::Status;
 use super::version::CibVersion;
 use crate::document::{Document, Element};
+use crate::elements::{self, NodeKind};
 use crate::scalar::{Score, Version};
 use crate::schema::Schema;
 
@@ -153,29 +153,30 @@ impl<'d> Cib<'d> {
     /// Reads a document. What is not understood is left out and reported.
     pub fn read(document: &'d Document) -> Reading<'d> {
         let element = document.root();
+        let xml = elements::Cib(element);
         let mut reader = Reader::default();
         if element.name() != "cib" {
             reader.form(element, "a <cib> as the root element");
         }
         let r = &mut reader;
-        for name in CibVersion::ATTRIBUTES {
-            r.required_value::<i64>(element, name);
+        for part in [xml.admin_epoch(), xml.epoch(), xml.num_updates()] {
+            r.required_value(part);
         }
         let cib = Cib {
             element,
             version: CibVersion::of(element, 0),
-            schema: element.attribute("validate-with").and_then(|name| name.parse().ok()),
-            feature_set: element.attribute("crm_feature_set").map(Version),
-            have_quorum: r.value(element, "have-quorum"),
-            dc_uuid: element.attribute("dc-uuid"),
-            last_written: element.attribute("cib-last-written"),
-            update_origin: element.attribute("update-origin"),
-            update_client: element.attribute("update-client"),
-            update_user: element.attribute("update-user"),
-            execution_date: r.value(element, "execution-date"),
-            no_quorum_panic: r.value(element, "no-quorum-panic"),
-            remote_tls_port: r.value(element, "remote-tls-port"),
-            remote_clear_port: r.value(element, "remote-clear-port"),
+            schema: xml.validate_with().text().and_then(|name| name.parse().ok()),
+            feature_set: xml.crm_feature_set().text().map(Version),
+            have_quorum: r.value(xml.have_quorum()),
+            dc_uuid: xml.dc_uuid().text(),
+            last_written: xml.cib_last_written().text(),
+            update_origin: xml.update_origin().text(),
+            update_client: xml.update_client().text(),
+            update_user: xml.update_user().text(),
+            execution_date: r.value(xml.execution_date()),
+            no_quorum_panic: r.value(xml.no_quorum_panic()),
+            remote_tls_port: r.value(xml.remote_tls_port()),
+            remote_clear_port: r.value(xml.remote_clear_port()),
             configuration: element
                 .child("configuration")
                 .map(|configuration| Configuration::read(r, configuration))
@@ -236,13 +237,14 @@ impl<'d> Configuration<'d> {
 
 impl<'d> Node<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> Node<'d> {
+        let xml = elements::Node(element);
         Node {
             element,
-            id: reader.required(element, "id"),
-            uname: reader.required(element, "uname"),
-            kind: reader.value(element, "type").unwrap_or(NodeKind::Member),
-            description: element.attribute("description"),
-            score: reader.value(element, "score"),
+            id: reader.id(element),
+            uname: reader.required(xml.uname()),
+            kind: reader.value(xml.r#type()).unwrap_or(NodeKind::Member),
+            description: xml.description().text(),
+            score: reader.value(xml.score()),
             attributes: ValueSet::read_all(reader, element, "instance_attributes"),
             utilization: ValueSet::read_all(reader, element, "utilization"),
         }
@@ -251,12 +253,13 @@ impl<'d> Node<'d> {
 
 impl<'d> FencingLevel<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> Option<FencingLevel<'d>> {
-        let named = ["target", "target-pattern", "target-attribute"];
-        let target = match named.map(|name| element.attribute(name)) {
+        let xml = elements::FencingLevel(element);
+        let named = [xml.target(), xml.target_pattern(), xml.target_attribute()];
+        let target = match named.map(|name| name.text()) {
             [Some(node), None, None] => FencingTarget::Node(node),
             [None, Some(pattern), None] => FencingTarget::Pattern(pattern),
             [None, None, Some(name)] => {
-                FencingTarget::Attribute { name, value: reader.required(element, "target-value") }
+                FencingTarget::Attribute { name, value: reader.required(xml.target_value()) }
             }
             _ => {
                 reader.form(
@@ -266,12 +269,12 @@ impl<'d> FencingLevel<'d> {
                 return None;
             }
         };
-        let devices = reader.required(element, "devices").split(',');
+        let devices = reader.required(xml.devices()).split(',');
         Some(FencingLevel {
             element,
-            id: reader.required(element, "id"),
+            id: reader.id(element),
             target,
-            index: reader.required_value(element, "index"),
+            index: reader.required_value(xml.index()),
             devices: devices.map(str::trim).filter(|device| !device.is_empty()).collect(),
         })
     }
@@ -279,13 +282,11 @@ impl<'d> FencingLevel<'d> {
 
 impl<'d> Tag<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> Tag<'d> {
+        let xml = elements::Tag(element);
         Tag {
             element,
-            id: reader.required(element, "id"),
-            objects: element
-                .children_named("obj_ref")
-                .map(|object| reader.required(object, "id"))
-                .collect(),
+            id: reader.id(element),
+            objects: xml.members().map(|object| reader.id(*object)).collect(),
         }
     }
 }

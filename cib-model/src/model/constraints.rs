@@ -1,9 +1,11 @@
 //! The `constraints` section.
 
-use super::keywords::{Action, Discovery, LossPolicy, OrderKind, Role, SetOrdering};
 use super::reader::Reader;
 use super::rules::Rule;
 use crate::document::Element;
+use crate::elements::{
+    self, Action, Attribute, Discovery, LossPolicy, OrderKind, Role, SetOrdering,
+};
 use crate::scalar::Score;
 
 /// One constraint of the `constraints` section.
@@ -182,11 +184,19 @@ pub struct ResourceSetBody<'d> {
 
 impl<'d> Constraint<'d> {
     pub(super) fn read(reader: &mut Reader, element: Element<'d>) -> Option<Constraint<'d>> {
-        match element.name() {
-            "rsc_location" => Location::read(reader, element).map(Constraint::Location),
-            "rsc_colocation" => Colocation::read(reader, element).map(Constraint::Colocation),
-            "rsc_order" => Order::read(reader, element).map(Constraint::Order),
-            "rsc_ticket" => Ticket::read(reader, element).map(Constraint::Ticket),
+        match elements::Constraint::of(element) {
+            Some(elements::Constraint::Location(xml)) => {
+                Location::read(reader, xml).map(Constraint::Location)
+            }
+            Some(elements::Constraint::Colocation(xml)) => {
+                Colocation::read(reader, xml).map(Constraint::Colocation)
+            }
+            Some(elements::Constraint::Order(xml)) => {
+                Order::read(reader, xml).map(Constraint::Order)
+            }
+            Some(elements::Constraint::Ticket(xml)) => {
+                Ticket::read(reader, xml).map(Constraint::Ticket)
+            }
             _ => {
                 reader.unknown(element, "rsc_location, rsc_colocation, rsc_order and rsc_ticket");
                 None
@@ -210,10 +220,11 @@ fn lifetime<'d>(reader: &mut Reader, element: Element<'d>) -> Vec<Rule<'d>> {
 }
 
 impl<'d> Location<'d> {
-    fn read(reader: &mut Reader, element: Element<'d>) -> Option<Location<'d>> {
-        let id = reader.required(element, "id");
+    fn read(reader: &mut Reader, xml: elements::RscLocation<'d>) -> Option<Location<'d>> {
+        let element = *xml;
+        let id = reader.id(element);
         let sets = ResourceSet::read_all(reader, element);
-        let subject = match (element.attribute("rsc"), element.attribute("rsc-pattern")) {
+        let subject = match (xml.rsc().text(), xml.rsc_pattern().text()) {
             (Some(resource), None) if sets.is_empty() => ConstraintSubject::Resource(resource),
             (None, Some(pattern)) if sets.is_empty() => ConstraintSubject::Pattern(pattern),
             (None, None) if !sets.is_empty() => ConstraintSubject::Sets(sets),
@@ -223,10 +234,10 @@ impl<'d> Location<'d> {
             }
         };
         let rules = Rule::read_all(reader, element);
-        let placement = match element.attribute("node") {
+        let placement = match xml.node().text() {
             Some(node) if rules.is_empty() => {
-                reader.required(element, "score");
-                Placement::Node { node, score: reader.value(element, "score")? }
+                reader.required(xml.score());
+                Placement::Node { node, score: reader.value(xml.score())? }
             }
             None if !rules.is_empty() => Placement::Rules(rules),
             _ => {
@@ -238,9 +249,9 @@ impl<'d> Location<'d> {
             element,
             id,
             subject,
-            role: reader.value(element, "role"),
+            role: reader.value(xml.role()),
             placement,
-            discovery: reader.value(element, "resource-discovery"),
+            discovery: reader.value(xml.resource_discovery()),
             lifetime: lifetime(reader, element),
         })
     }
@@ -251,12 +262,12 @@ impl<'d, Detail> Pair<'d, Detail> {
     fn read(
         reader: &mut Reader,
         element: Element<'d>,
-        names: [&str; 2],
+        names: [Attribute<'d>; 2],
         details: [Option<Detail>; 2],
         accepted: &'static str,
     ) -> Option<Pair<'d, Detail>> {
         let sets = ResourceSet::read_all(reader, element);
-        let [first, second] = names.map(|name| element.attribute(name));
+        let [first, second] = names.map(|name| name.text());
         let [first_detail, second_detail] = details;
         match (first, second) {
             (Some(first), Some(second)) if sets.is_empty() => Some(Pair::Resources {
@@ -273,17 +284,18 @@ impl<'d, Detail> Pair<'d, Detail> {
 }
 
 impl<'d> Colocation<'d> {
-    fn read(reader: &mut Reader, element: Element<'d>) -> Option<Colocation<'d>> {
-        let id = reader.required(element, "id");
-        let roles = ["rsc-role", "with-rsc-role"].map(|name| reader.value(element, name));
+    fn read(reader: &mut Reader, xml: elements::RscColocation<'d>) -> Option<Colocation<'d>> {
+        let element = *xml;
+        let id = reader.id(element);
+        let roles = [reader.value(xml.rsc_role()), reader.value(xml.with_rsc_role())];
         let accepted = "either rsc and with-rsc or resource sets";
-        let pair = Pair::read(reader, element, ["rsc", "with-rsc"], roles, accepted)?;
+        let pair = Pair::read(reader, element, [xml.rsc(), xml.with_rsc()], roles, accepted)?;
         Some(Colocation {
             element,
             id,
-            score: reader.value(element, "score"),
-            influence: element.attribute("influence"),
-            node_attribute: element.attribute("node-attribute"),
+            score: reader.value(xml.score()),
+            influence: xml.influence().text(),
+            node_attribute: xml.node_attribute().text(),
             pair,
             lifetime: lifetime(reader, element),
         })
@@ -291,27 +303,32 @@ impl<'d> Colocation<'d> {
 }
 
 impl OrderStrength {
-    fn read(reader: &mut Reader, element: Element<'_>) -> OrderStrength {
-        if let Some(kind) = reader.value(element, "kind") {
+    fn read(
+        reader: &mut Reader,
+        kind: Attribute<'_, OrderKind>,
+        score: Attribute<'_, Score>,
+    ) -> OrderStrength {
+        if let Some(kind) = reader.value(kind) {
             OrderStrength::Kind(kind)
         } else {
-            reader.value(element, "score").map_or(OrderStrength::Default, OrderStrength::Score)
+            reader.value(score).map_or(OrderStrength::Default, OrderStrength::Score)
         }
     }
 }
 
 impl<'d> Order<'d> {
-    fn read(reader: &mut Reader, element: Element<'d>) -> Option<Order<'d>> {
-        let id = reader.required(element, "id");
-        let actions = ["first-action", "then-action"].map(|name| reader.value(element, name));
+    fn read(reader: &mut Reader, xml: elements::RscOrder<'d>) -> Option<Order<'d>> {
+        let element = *xml;
+        let id = reader.id(element);
+        let actions = [reader.value(xml.first_action()), reader.value(xml.then_action())];
         let accepted = "either first and then or resource sets";
-        let pair = Pair::read(reader, element, ["first", "then"], actions, accepted)?;
+        let pair = Pair::read(reader, element, [xml.first(), xml.then()], actions, accepted)?;
         Some(Order {
             element,
             id,
-            strength: OrderStrength::read(reader, element),
-            symmetrical: reader.value(element, "symmetrical"),
-            require_all: reader.value(element, "require-all"),
+            strength: OrderStrength::read(reader, xml.kind(), xml.score()),
+            symmetrical: reader.value(xml.symmetrical()),
+            require_all: reader.value(xml.require_all()),
             pair,
             lifetime: lifetime(reader, element),
         })
@@ -319,10 +336,11 @@ impl<'d> Order<'d> {
 }
 
 impl<'d> Ticket<'d> {
-    fn read(reader: &mut Reader, element: Element<'d>) -> Option<Ticket<'d>> {
-        let id = reader.required(element, "id");
+    fn read(reader: &mut Reader, xml: elements::RscTicket<'d>) -> Option<Ticket<'d>> {
+        let element = *xml;
+        let id = reader.id(element);
         let sets = ResourceSet::read_all(reader, element);
-        let subject = match element.attribute("rsc") {
+        let subject = match xml.rsc().text() {
             Some(resource) if sets.is_empty() => ConstraintSubject::Resource(resource),
             None if !sets.is_empty() => ConstraintSubject::Sets(sets),
             _ => {
@@ -333,40 +351,38 @@ impl<'d> Ticket<'d> {
         Some(Ticket {
             element,
             id,
-            ticket: reader.required(element, "ticket"),
-            loss_policy: reader.value(element, "loss-policy"),
+            ticket: reader.required(xml.ticket()),
+            loss_policy: reader.value(xml.loss_policy()),
             subject,
-            role: reader.value(element, "rsc-role"),
+            role: reader.value(xml.rsc_role()),
         })
     }
 }
 
 impl<'d> ResourceSet<'d> {
     fn read_all(reader: &mut Reader, parent: Element<'d>) -> Vec<ResourceSet<'d>> {
-        parent.children_named("resource_set").map(|set| ResourceSet::read(reader, set)).collect()
+        elements::ResourceSet::of(parent).map(|set| ResourceSet::read(reader, *set)).collect()
     }
 
     fn read(reader: &mut Reader, element: Element<'d>) -> ResourceSet<'d> {
-        if let Some(id_ref) = element.attribute("id-ref") {
+        let xml = elements::ResourceSet(element);
+        if let Some(id_ref) = xml.id_ref().text() {
             return ResourceSet::Reference { element, id_ref };
         }
-        let id = reader.required(element, "id");
-        let members: Vec<&str> = element
-            .children_named("resource_ref")
-            .map(|member| reader.required(member, "id"))
-            .collect();
+        let id = reader.id(element);
+        let members: Vec<&str> = xml.members().map(|member| reader.id(*member)).collect();
         if members.is_empty() {
             reader.form(element, "at least one resource_ref in the set");
         }
         ResourceSet::Definition(ResourceSetBody {
             element,
             id,
-            sequential: reader.value(element, "sequential"),
-            require_all: reader.value(element, "require-all"),
-            ordering: reader.value(element, "ordering"),
-            action: reader.value(element, "action"),
-            role: reader.value(element, "role"),
-            strength: OrderStrength::read(reader, element),
+            sequential: reader.value(xml.sequential()),
+            require_all: reader.value(xml.require_all()),
+            ordering: reader.value(xml.ordering()),
+            action: reader.value(xml.action()),
+            role: reader.value(xml.role()),
+            strength: OrderStrength::read(reader, xml.kind(), xml.score()),
             members,
         })
     }

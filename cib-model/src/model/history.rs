@@ -1,10 +1,10 @@
-//! Results of operations (`lrm_rsc_op`) and the transition they belong to.
+//! Results of operations (`lrm_rsc_op`).
 
-use std::fmt;
 use std::time::Duration;
 
-use super::reader::{FromAttribute, Reader};
+use super::reader::Reader;
 use crate::document::Element;
+use crate::elements::{self, TransitionKey, TransitionMagic};
 use crate::scalar::Version;
 
 /// The result of one operation of a resource on a node (`lrm_rsc_op`).
@@ -62,120 +62,38 @@ pub struct HistoryEntry<'d> {
     pub last_run: Option<i64>,
 }
 
-/// `ACTION:TRANSITION:TARGET_RC:UUID`: the action of a transition, and the exit code it expects.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct TransitionKey {
-    /// The number of the action.
-    pub action: i32,
-    /// The number of the transition.
-    pub transition: i32,
-    /// The exit code with which the action counts as successful.
-    pub target_rc: i32,
-    /// The controller that made the transition.
-    pub uuid: String,
-}
-
-/// `STATUS:RC;KEY`: the result of an action.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct TransitionMagic {
-    /// The status of the execution.
-    pub op_status: i32,
-    /// The exit code of the agent.
-    pub rc: i32,
-    /// The action that had this result.
-    pub key: TransitionKey,
-}
-
-impl TransitionKey {
-    /// Reads the text form.
-    pub fn parse(text: &str) -> Option<TransitionKey> {
-        let mut parts = text.splitn(4, ':');
-        let mut number = || parts.next()?.parse().ok();
-        let (action, transition, target_rc) = (number()?, number()?, number()?);
-        let uuid = parts.next().filter(|uuid| !uuid.is_empty())?;
-        Some(TransitionKey { action, transition, target_rc, uuid: uuid.to_owned() })
-    }
-}
-
-impl fmt::Display for TransitionKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let TransitionKey { action, transition, target_rc, uuid } = self;
-        write!(f, "{action}:{transition}:{target_rc}:{uuid:<36}")
-    }
-}
-
-impl TransitionMagic {
-    /// Reads the text form.
-    pub fn parse(text: &str) -> Option<TransitionMagic> {
-        let (result, key) = text.split_once(';')?;
-        let (op_status, rc) = result.split_once(':')?;
-        Some(TransitionMagic {
-            op_status: op_status.parse().ok()?,
-            rc: rc.parse().ok()?,
-            key: TransitionKey::parse(key)?,
-        })
-    }
-}
-
-impl fmt::Display for TransitionMagic {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{};{}", self.op_status, self.rc, self.key)
-    }
-}
-
-impl FromAttribute for TransitionKey {
-    fn read(text: &str) -> Option<TransitionKey> {
-        TransitionKey::parse(text)
-    }
-
-    fn accepted() -> String {
-        "ACTION:TRANSITION:TARGET_RC:UUID".to_owned()
-    }
-}
-
-impl FromAttribute for TransitionMagic {
-    fn read(text: &str) -> Option<TransitionMagic> {
-        TransitionMagic::parse(text)
-    }
-
-    fn accepted() -> String {
-        "STATUS:RC;ACTION:TRANSITION:TARGET_RC:UUID".to_owned()
-    }
-}
-
 impl<'d> HistoryEntry<'d> {
     pub(super) fn read(reader: &mut Reader, element: Element<'d>) -> HistoryEntry<'d> {
+        let xml = elements::LrmRscOp(element);
         let r = reader;
-        let mut milliseconds =
-            |name| Duration::from_millis(r.value::<u64>(element, name).unwrap_or_default());
-        let times = ["interval", "exec-time", "queue-time"].map(&mut milliseconds);
-        let [interval, exec_time, queue_time] = times;
+        let [interval, exec_time, queue_time] = [xml.interval(), xml.exec_time(), xml.queue_time()]
+            .map(|ms| Duration::from_millis(r.value(ms).unwrap_or_default()));
         HistoryEntry {
             element,
-            id: r.required(element, "id"),
-            operation_key: element.attribute("operation_key"),
-            operation: r.required(element, "operation"),
-            origin: element.attribute("crm-debug-origin"),
-            feature_set: element.attribute("crm_feature_set").map(Version),
-            transition_key: r.value(element, "transition-key"),
-            transition_magic: r.value(element, "transition-magic"),
-            exit_reason: element.attribute("exit-reason"),
-            on_node: element.attribute("on_node"),
-            call_id: r.value(element, "call-id").unwrap_or_default(),
-            rc_code: r.value(element, "rc-code").unwrap_or(-1),
-            op_status: r.value(element, "op-status").unwrap_or(-1),
+            id: r.id(element),
+            operation_key: xml.operation_key().text(),
+            operation: r.required(xml.operation()),
+            origin: xml.crm_debug_origin().text(),
+            feature_set: xml.crm_feature_set().text().map(Version),
+            transition_key: r.value(xml.transition_key()),
+            transition_magic: r.value(xml.transition_magic()),
+            exit_reason: xml.exit_reason().text(),
+            on_node: xml.on_node().text(),
+            call_id: r.value(xml.call_id()).unwrap_or_default(),
+            rc_code: r.value(xml.rc_code()).unwrap_or(-1),
+            op_status: r.value(xml.op_status()).unwrap_or(-1),
             interval,
-            last_rc_change: r.value(element, "last-rc-change"),
+            last_rc_change: r.value(xml.last_rc_change()),
             exec_time,
             queue_time,
-            op_digest: element.attribute("op-digest"),
-            op_force_restart: element.attribute("op-force-restart"),
-            op_restart_digest: element.attribute("op-restart-digest"),
-            op_secure_params: element.attribute("op-secure-params"),
-            op_secure_digest: element.attribute("op-secure-digest"),
-            migrate_source: element.attribute("migrate_source"),
-            migrate_target: element.attribute("migrate_target"),
-            last_run: r.value(element, "last-run"),
+            op_digest: xml.op_digest().text(),
+            op_force_restart: xml.op_force_restart().text(),
+            op_restart_digest: xml.op_restart_digest().text(),
+            op_secure_params: xml.op_secure_params().text(),
+            op_secure_digest: xml.op_secure_digest().text(),
+            migrate_source: xml.migrate_source().text(),
+            migrate_target: xml.migrate_target().text(),
+            last_run: r.value(xml.last_run()),
         }
     }
 }

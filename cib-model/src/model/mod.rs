@@ -1,4 +1,5 @@
-//! The whole CIB as Rust types that borrow from the document.
+//! The whole CIB as Rust types that borrow from the document, read at once from its
+//! [`elements`](crate::elements).
 //!
 //! Reading never fails as a whole. Invalid parts are left out or treated as absent, and are
 //! reported with line, element and accepted values. What the types do not contain, such as unknown
@@ -28,7 +29,6 @@ mod configuration;
 mod constraints;
 mod error;
 mod history;
-mod keywords;
 mod reader;
 mod resources;
 mod rules;
@@ -36,6 +36,11 @@ mod sets;
 mod status;
 mod version;
 
+pub use crate::elements::{
+    Access, Action, BooleanOp, Comparison, ComparisonType, DateOperation, Discovery, LossPolicy,
+    NodeKind, OnFail, OrderKind, Presence, ResourceClass, Role, SetOrdering, TransitionKey,
+    TransitionMagic, ValueSource,
+};
 pub use access::{AccessControl, Permission, PermissionRole, Selector, Subject};
 pub use alerts::{Alert, AlertSelection, Recipient};
 pub use bundle::{Bundle, Container, ContainerKind, Network, PortMapping, Ports, StorageMapping};
@@ -45,17 +50,13 @@ pub use constraints::{
     Pair as ConstraintPair, Placement, ResourceSet, ResourceSetBody, Ticket,
 };
 pub use error::{ModelError, ModelProblem};
-pub use history::{HistoryEntry, TransitionKey, TransitionMagic};
-pub use keywords::{
-    Access, Action, BooleanOp, Comparison, ComparisonType, DateOperation, Discovery, LossPolicy,
-    NodeKind, OnFail, OrderKind, ResourceClass, Role, SetOrdering, ValueSource,
-};
+pub use history::HistoryEntry;
 pub use resources::{
     Agent, AgentSource, Clone, Group, Operation, Operations, Primitive, Resource, Template,
 };
 pub use rules::{Condition, DateFields, Rule, RuleBody, RuleScore};
 pub use sets::{NameValue, ValueSet};
-pub use status::{NodeState, Presence, ResourceHistory, Status, TicketState};
+pub use status::{NodeState, ResourceHistory, Status, TicketState};
 pub use version::CibVersion;
 
 #[cfg(test)]

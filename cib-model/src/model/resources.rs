@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use super::bundle::Bundle;
-use super::keywords::{OnFail, ResourceClass, Role};
 use super::reader::Reader;
 use super::sets::ValueSet;
 use crate::document::Element;
+use crate::elements::{self, OnFail, ResourceClass, Role};
 
 /// A resource at the top of the section.
 #[derive(Clone, Debug, PartialEq)]
@@ -199,12 +199,13 @@ impl<'d> Resource<'d> {
 impl<'d> Agent<'d> {
     /// Reads `class`, `provider` and `type`. None if the class is absent or not known.
     fn read(reader: &mut Reader, element: Element<'d>) -> Option<Agent<'d>> {
-        reader.required(element, "class");
-        let class = reader.value(element, "class")?;
-        let name = reader.required(element, "type");
+        let xml = elements::Primitive(element);
+        reader.required(xml.class());
+        let class = reader.value(xml.class())?;
+        let name = reader.required(xml.r#type());
         let provider = match class {
-            ResourceClass::Ocf => Some(reader.required(element, "provider")),
-            _ => element.attribute("provider"),
+            ResourceClass::Ocf => Some(reader.required(xml.provider())),
+            _ => xml.provider().text(),
         };
         Some(Agent { class, provider, name })
     }
@@ -212,67 +213,68 @@ impl<'d> Agent<'d> {
 
 impl<'d> Primitive<'d> {
     pub(super) fn read(reader: &mut Reader, element: Element<'d>) -> Option<Primitive<'d>> {
-        let agent = match element.attribute("template") {
+        let xml = elements::Primitive(element);
+        let agent = match xml.template().text() {
             Some(template) => AgentSource::Template(template),
             None => AgentSource::Agent(Agent::read(reader, element)?),
         };
         Some(Primitive {
             element,
-            id: reader.required(element, "id"),
+            id: reader.id(element),
             agent,
-            description: element.attribute("description"),
+            description: xml.description().text(),
             parameters: ValueSet::read_all(reader, element, "instance_attributes"),
             meta: ValueSet::read_all(reader, element, "meta_attributes"),
             utilization: ValueSet::read_all(reader, element, "utilization"),
-            operations: element.child("operations").map(|child| Operations::read(reader, child)),
+            operations: xml.operations().next().map(|child| Operations::read(reader, *child)),
         })
     }
 }
 
 impl<'d> Template<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> Option<Template<'d>> {
+        let xml = elements::Primitive(element);
         Some(Template {
             element,
-            id: reader.required(element, "id"),
+            id: reader.id(element),
             agent: Agent::read(reader, element)?,
-            description: element.attribute("description"),
+            description: xml.description().text(),
             parameters: ValueSet::read_all(reader, element, "instance_attributes"),
             meta: ValueSet::read_all(reader, element, "meta_attributes"),
             utilization: ValueSet::read_all(reader, element, "utilization"),
-            operations: element.child("operations").map(|child| Operations::read(reader, child)),
+            operations: xml.operations().next().map(|child| Operations::read(reader, *child)),
         })
     }
 }
 
 impl<'d> Operations<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> Operations<'d> {
+        let xml = elements::Operations(element);
         Operations {
             element,
-            id: element.attribute("id"),
-            id_ref: element.attribute("id-ref"),
-            operations: element
-                .children_named("op")
-                .map(|op| Operation::read(reader, op))
-                .collect(),
+            id: element.xml_id(),
+            id_ref: xml.id_ref().text(),
+            operations: xml.ops().map(|op| Operation::read(reader, *op)).collect(),
         }
     }
 }
 
 impl<'d> Operation<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> Operation<'d> {
+        let xml = elements::Op(element);
         Operation {
             element,
-            id: reader.required(element, "id"),
-            name: reader.required(element, "name"),
-            interval: reader.required_value(element, "interval"),
-            description: element.attribute("description"),
-            start_delay: reader.value(element, "start-delay"),
-            interval_origin: element.attribute("interval-origin"),
-            timeout: reader.value(element, "timeout"),
-            enabled: reader.value(element, "enabled"),
-            record_pending: reader.value(element, "record-pending"),
-            role: reader.value(element, "role"),
-            on_fail: reader.value(element, "on-fail"),
+            id: reader.id(element),
+            name: reader.required(xml.name()),
+            interval: reader.required_value(xml.interval()),
+            description: xml.description().text(),
+            start_delay: reader.value(xml.start_delay()),
+            interval_origin: xml.interval_origin().text(),
+            timeout: reader.value(xml.timeout()),
+            enabled: reader.value(xml.enabled()),
+            record_pending: reader.value(xml.record_pending()),
+            role: reader.value(xml.role()),
+            on_fail: reader.value(xml.on_fail()),
             parameters: ValueSet::read_all(reader, element, "instance_attributes"),
             meta: ValueSet::read_all(reader, element, "meta_attributes"),
         }
@@ -281,18 +283,19 @@ impl<'d> Operation<'d> {
 
 impl<'d> Group<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> Group<'d> {
-        let id = reader.required(element, "id");
+        let xml = elements::Collective(element);
+        let id = reader.id(element);
         let mut members = Vec::new();
-        for member in element.children_named("primitive") {
-            members.extend(Primitive::read(reader, member));
+        for member in xml.primitives() {
+            members.extend(Primitive::read(reader, *member));
         }
-        if element.child("primitive").is_none() {
+        if xml.primitives().next().is_none() {
             reader.form(element, "at least one primitive in the group");
         }
         Group {
             element,
             id,
-            description: element.attribute("description"),
+            description: xml.description().text(),
             parameters: ValueSet::read_all(reader, element, "instance_attributes"),
             meta: ValueSet::read_all(reader, element, "meta_attributes"),
             members,
@@ -302,7 +305,8 @@ impl<'d> Group<'d> {
 
 impl<'d> Clone<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> Option<Clone<'d>> {
-        let id = reader.required(element, "id");
+        let xml = elements::Collective(element);
+        let id = reader.id(element);
         let mut children =
             element.children().filter(|child| matches!(child.name(), "primitive" | "group"));
         let (Some(child), None) = (children.next(), children.next()) else {
@@ -313,7 +317,7 @@ impl<'d> Clone<'d> {
             element,
             id,
             is_master: element.name() == "master",
-            description: element.attribute("description"),
+            description: xml.description().text(),
             parameters: ValueSet::read_all(reader, element, "instance_attributes"),
             meta: ValueSet::read_all(reader, element, "meta_attributes"),
             child: Box::new(Resource::read(reader, child)?),

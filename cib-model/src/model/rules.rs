@@ -1,8 +1,8 @@
 //! Rules as they are written. For evaluating them see [`crate::rule`].
 
-use super::keywords::{BooleanOp, Comparison, ComparisonType, DateOperation, ValueSource};
 use super::reader::Reader;
 use crate::document::Element;
+use crate::elements::{self, BooleanOp, Comparison, ComparisonType, DateOperation, ValueSource};
 use crate::scalar::Score;
 use std::time::Duration;
 
@@ -127,20 +127,21 @@ const MAX_DEPTH: usize = 100;
 
 impl<'d> Rule<'d> {
     pub(super) fn read(reader: &mut Reader, element: Element<'d>, depth: usize) -> Rule<'d> {
-        if let Some(id_ref) = element.attribute("id-ref") {
+        let xml = elements::Rule(element);
+        if let Some(id_ref) = xml.id_ref().text() {
             return Rule::Reference { element, id_ref };
         }
-        let score = match element.attribute("score-attribute") {
+        let score = match xml.score_attribute().text() {
             Some(name) => Some(RuleScore::Attribute(name)),
-            None => reader.value(element, "score").map(RuleScore::Fixed),
+            None => reader.value(xml.score()).map(RuleScore::Fixed),
         };
-        let id = reader.required(element, "id");
-        let boolean_op = reader.value(element, "boolean-op").unwrap_or(BooleanOp::And);
+        let id = reader.id(element);
+        let boolean_op = reader.value(xml.boolean_op()).unwrap_or(BooleanOp::And);
         let mut conditions = Vec::new();
         for child in element.children() {
             conditions.extend(Condition::read(reader, child, depth));
         }
-        let role = element.attribute("role");
+        let role = xml.role().text();
         Rule::Definition(RuleBody { element, id, boolean_op, role, score, conditions })
     }
 
@@ -158,49 +159,55 @@ impl<'d> Condition<'d> {
             }
             "rule" => Some(Condition::Rule(Rule::read(reader, element, depth + 1))),
             "expression" => {
-                let id = reader.required(element, "id");
-                let attribute = reader.required(element, "attribute");
-                reader.required(element, "operation");
+                let xml = elements::Expression(element);
+                let id = reader.id(element);
+                let attribute = reader.required(xml.attribute());
+                reader.required(xml.operation());
                 Some(Condition::NodeAttribute {
                     element,
                     id,
                     attribute,
-                    operation: reader.value(element, "operation")?,
-                    value: element.attribute("value"),
-                    value_type: reader.value(element, "type"),
-                    value_source: reader
-                        .value(element, "value-source")
-                        .unwrap_or(ValueSource::Literal),
+                    operation: reader.value(xml.operation())?,
+                    value: xml.value().text(),
+                    value_type: reader.value(xml.r#type()),
+                    value_source: reader.value(xml.value_source()).unwrap_or(ValueSource::Literal),
                 })
             }
             "date_expression" => {
-                let id = reader.required(element, "id");
+                let xml = elements::DateExpression(element);
+                let id = reader.id(element);
                 let fields = |reader: &mut Reader, name| {
                     element.child(name).map(|child| DateFields::read(reader, child))
                 };
                 Some(Condition::Date {
                     element,
                     id,
-                    operation: reader.value(element, "operation").unwrap_or(DateOperation::InRange),
-                    start: element.attribute("start"),
-                    end: element.attribute("end"),
+                    operation: reader.value(xml.operation()).unwrap_or(DateOperation::InRange),
+                    start: xml.start().text(),
+                    end: xml.end().text(),
                     duration: fields(reader, "duration"),
                     date_spec: fields(reader, "date_spec"),
                 })
             }
-            "rsc_expression" => Some(Condition::Resource {
-                element,
-                id: reader.required(element, "id"),
-                class: element.attribute("class"),
-                provider: element.attribute("provider"),
-                agent: element.attribute("type"),
-            }),
-            "op_expression" => Some(Condition::Operation {
-                element,
-                id: reader.required(element, "id"),
-                name: reader.required(element, "name"),
-                interval: reader.value(element, "interval"),
-            }),
+            "rsc_expression" => {
+                let xml = elements::RscExpression(element);
+                Some(Condition::Resource {
+                    element,
+                    id: reader.id(element),
+                    class: xml.class().text(),
+                    provider: xml.provider().text(),
+                    agent: xml.r#type().text(),
+                })
+            }
+            "op_expression" => {
+                let xml = elements::OpExpression(element);
+                Some(Condition::Operation {
+                    element,
+                    id: reader.id(element),
+                    name: reader.required(xml.name()),
+                    interval: reader.value(xml.interval()),
+                })
+            }
             _ => {
                 reader.unknown(
                     element,
@@ -214,7 +221,7 @@ impl<'d> Condition<'d> {
 
 impl<'d> DateFields<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> DateFields<'d> {
-        let id = reader.required(element, "id");
+        let id = reader.id(element);
         let fields = element.attributes().filter(|(name, _)| *name != "id").collect();
         DateFields { element, id, fields }
     }

@@ -3,6 +3,7 @@
 use super::reader::Reader;
 use super::rules::Rule;
 use crate::document::Element;
+use crate::elements;
 use crate::scalar::Score;
 
 /// A `cluster_property_set`, `instance_attributes`, `meta_attributes` or `utilization`.
@@ -39,12 +40,12 @@ pub struct NameValue<'d> {
 
 impl<'d> ValueSet<'d> {
     pub(super) fn read(reader: &mut Reader, element: Element<'d>) -> ValueSet<'d> {
-        let id_ref = element.attribute("id-ref");
-        let id = if id_ref.is_some() { "" } else { reader.required(element, "id") };
-        let rule = element.child("rule").map(|rule| Rule::read(reader, rule, 0));
-        let score = reader.value(element, "score");
-        let pairs =
-            element.children_named("nvpair").map(|pair| NameValue::read(reader, pair)).collect();
+        let xml = elements::Block(element);
+        let id_ref = xml.id_ref().text();
+        let id = if id_ref.is_some() { "" } else { reader.id(element) };
+        let rule = xml.rules().next().map(|rule| Rule::read(reader, *rule, 0));
+        let score = reader.value(xml.score());
+        let pairs = xml.pairs().map(|pair| NameValue::read(reader, *pair)).collect();
         ValueSet { element, id, id_ref, score, rule, pairs }
     }
 
@@ -65,11 +66,12 @@ impl<'d> ValueSet<'d> {
 
 impl<'d> NameValue<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> NameValue<'d> {
-        let id_ref = element.attribute("id-ref");
+        let xml = elements::Nvpair(element);
+        let id_ref = xml.id_ref().text();
         let (id, name) = match id_ref {
-            Some(_) => ("", element.attribute("name")),
-            None => (reader.required(element, "id"), Some(reader.required(element, "name"))),
+            Some(_) => ("", xml.name().text()),
+            None => (reader.id(element), Some(reader.required(xml.name()))),
         };
-        NameValue { element, id, id_ref, name, value: element.attribute("value") }
+        NameValue { element, id, id_ref, name, value: xml.value().text() }
     }
 }

@@ -1,10 +1,10 @@
 //! The `status` section.
 
 use super::history::HistoryEntry;
-use super::reader::{FromAttribute, Reader};
+use super::reader::Reader;
 use super::sets::ValueSet;
 use crate::document::Element;
-use crate::scalar::{parse_boolean, parse_integer};
+use crate::elements::{self, Presence};
 
 /// What the cluster has recorded of its nodes and tickets (`status`).
 #[derive(Clone, Debug, Default)]
@@ -52,18 +52,6 @@ pub struct NodeState<'d> {
     pub resources: Vec<ResourceHistory<'d>>,
 }
 
-/// Whether something is present, and since when. Before feature set 3.18.0 this was written as a
-/// boolean (`online` and `offline` for the controller), now as seconds since the epoch.
-#[derive(Copy, Clone, Debug, PartialEq, Eq)]
-pub enum Presence {
-    /// Not present, or no longer.
-    Absent,
-    /// Present since a time that is not known.
-    Present,
-    /// Present since that time, in seconds since the epoch.
-    Since(i64),
-}
-
 /// An `lrm_resource`: the history of a resource on a node.
 #[derive(Clone, Debug)]
 pub struct ResourceHistory<'d> {
@@ -103,38 +91,14 @@ pub struct TicketState<'d> {
     pub attributes: Vec<(&'d str, &'d str)>,
 }
 
-impl Presence {
-    /// Returns true for both forms of presence.
-    pub fn is_present(self) -> bool {
-        self != Presence::Absent
-    }
-}
-
-impl FromAttribute for Presence {
-    fn read(text: &str) -> Option<Presence> {
-        match (parse_boolean(text), text) {
-            (Some(true), _) | (None, "online") => Some(Presence::Present),
-            (Some(false), _) | (None, "offline") => Some(Presence::Absent),
-            (None, number) => match parse_integer(number)? {
-                since if since > 0 => Some(Presence::Since(since)),
-                _ => Some(Presence::Absent),
-            },
-        }
-    }
-
-    fn accepted() -> String {
-        "seconds since the epoch, a boolean, online or offline".to_owned()
-    }
-}
-
 impl<'d> Status<'d> {
     pub(super) fn read(reader: &mut Reader, element: Element<'d>) -> Status<'d> {
-        let states = element.children_named("node_state");
-        let nodes = states.map(|state| NodeState::read(reader, state)).collect();
-        let tickets = element
-            .children_named("tickets")
-            .flat_map(|tickets| tickets.children_named("ticket_state"))
-            .map(|ticket| TicketState::read(reader, ticket))
+        let xml = elements::Status(element);
+        let nodes = xml.nodes().map(|state| NodeState::read(reader, *state)).collect();
+        let tickets = xml
+            .tickets()
+            .flat_map(elements::Tickets::states)
+            .map(|ticket| TicketState::read(reader, *ticket))
             .collect();
         Status { nodes, tickets }
     }
@@ -142,20 +106,21 @@ impl<'d> Status<'d> {
 
 impl<'d> NodeState<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> NodeState<'d> {
+        let xml = elements::NodeState(element);
         let mut state = NodeState {
             element,
-            id: reader.required(element, "id"),
-            uname: element.attribute("uname"),
-            in_ccm: reader.value(element, "in_ccm"),
-            crmd: reader.value(element, "crmd"),
-            join: element.attribute("join"),
-            expected: element.attribute("expected"),
-            origin: element.attribute("crm-debug-origin"),
-            remote: reader.value(element, "remote_node"),
-            fenced: element.attribute("node_fenced"),
-            in_maintenance: element.attribute("node_in_maintenance"),
-            ha: element.attribute("ha"),
-            shutdown: element.attribute("shutdown"),
+            id: reader.id(element),
+            uname: xml.uname().text(),
+            in_ccm: reader.value(xml.in_ccm()).map(|member| member.0),
+            crmd: reader.value(xml.crmd()).map(|online| online.0),
+            join: xml.join().text(),
+            expected: xml.expected().text(),
+            origin: xml.crm_debug_origin().text(),
+            remote: reader.value(xml.remote_node()),
+            fenced: xml.node_fenced().text(),
+            in_maintenance: xml.node_in_maintenance().text(),
+            ha: xml.ha().text(),
+            shutdown: xml.shutdown().text(),
             attributes: Vec::new(),
             utilization: Vec::new(),
             resources: Vec::new(),
@@ -164,42 +129,39 @@ impl<'d> NodeState<'d> {
             state.attributes.extend(ValueSet::read_all(reader, transient, "instance_attributes"));
             state.utilization.extend(ValueSet::read_all(reader, transient, "utilization"));
         }
-        let resources = element
-            .children_named("lrm")
-            .flat_map(|lrm| lrm.children_named("lrm_resources"))
-            .flat_map(|resources| resources.children_named("lrm_resource"));
-        state.resources.extend(resources.map(|resource| ResourceHistory::read(reader, resource)));
+        let lists = xml.executors().flat_map(elements::Lrm::lists);
+        let resources = lists.flat_map(elements::LrmResources::resources);
+        state.resources.extend(resources.map(|resource| ResourceHistory::read(reader, *resource)));
         state
     }
 }
 
 impl<'d> ResourceHistory<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> ResourceHistory<'d> {
+        let xml = elements::LrmResource(element);
         ResourceHistory {
             element,
-            id: reader.required(element, "id"),
-            class: element.attribute("class"),
-            provider: element.attribute("provider"),
-            agent: element.attribute("type"),
-            container: element.attribute("container"),
-            shutdown_lock: reader.value(element, "shutdown-lock"),
-            entries: element
-                .children_named("lrm_rsc_op")
-                .map(|entry| HistoryEntry::read(reader, entry))
-                .collect(),
+            id: reader.id(element),
+            class: xml.class().text(),
+            provider: xml.provider().text(),
+            agent: xml.r#type().text(),
+            container: xml.container().text(),
+            shutdown_lock: reader.value(xml.shutdown_lock()),
+            entries: xml.entries().map(|entry| HistoryEntry::read(reader, *entry)).collect(),
         }
     }
 }
 
 impl<'d> TicketState<'d> {
     fn read(reader: &mut Reader, element: Element<'d>) -> TicketState<'d> {
+        let xml = elements::TicketState(element);
         let own = |name: &str| matches!(name, "id" | "granted" | "standby" | "last-granted");
         TicketState {
             element,
-            id: reader.required(element, "id"),
-            granted: reader.value(element, "granted"),
-            standby: reader.value(element, "standby"),
-            last_granted: reader.value(element, "last-granted"),
+            id: reader.id(element),
+            granted: reader.value(xml.granted()),
+            standby: reader.value(xml.standby()),
+            last_granted: reader.value(xml.last_granted()),
             attributes: element.attributes().filter(|&(name, _)| !own(name)).collect(),
         }
     }

@@ -33,7 +33,8 @@ use std::ops::Range;
 use thiserror::Error;
 
 use crate::date::DateTime;
-use crate::document::{Element, Name, ReferenceError, References};
+use crate::document::{Element, ReferenceError, References};
+use crate::elements;
 use crate::rule::{NextChange, Rule, RuleError, RuleInput};
 use crate::scalar::Score;
 
@@ -82,8 +83,7 @@ impl<'d> Blocks<'d> {
             match references.resolve(child) {
                 Ok(block) => {
                     let is_first = first.is_some() && block.xml_id() == first;
-                    let score = block.attribute("score").map(Score::parse);
-                    let score = score.and_then(Result::ok).unwrap_or_default();
+                    let score = elements::Block(block).score().get().unwrap_or_default();
                     elements.push((is_first, score, block));
                 }
                 Err(error) => read.problems.push(error.into()),
@@ -98,7 +98,8 @@ impl<'d> Blocks<'d> {
     }
 
     fn add_block(&mut self, element: Element<'d>, references: &References<'d>, now: DateTime) {
-        let rule = match element.child("rule").map(|rule| Rule::read(rule, references, now)) {
+        let rule = elements::Block(element).rules().next();
+        let rule = match rule.map(|rule| Rule::read(*rule, references, now)) {
             None => None,
             Some(Ok(rule)) => {
                 self.problems.extend(rule.first_problem().cloned().map(BlockError::Rule));
@@ -112,9 +113,9 @@ impl<'d> Blocks<'d> {
         // Old documents wrap the pairs in an element of their own.
         let wrapper = element.children().next().filter(|child| child.name() == "attributes");
         let start = self.pairs.len();
-        for pair in wrapper.unwrap_or(element).children_named("nvpair") {
-            match references.resolve(pair) {
-                Ok(pair) => self.pairs.extend(pair.value(Name::NAME).zip(pair.value(Name::VALUE))),
+        for pair in elements::Block(wrapper.unwrap_or(element)).pairs() {
+            match references.resolve(*pair).map(elements::Nvpair) {
+                Ok(pair) => self.pairs.extend(pair.name().text().zip(pair.value().text())),
                 Err(error) => self.problems.push(error.into()),
             }
         }
@@ -129,10 +130,7 @@ impl<'d> Blocks<'d> {
         values: &mut NameValues<'d>,
         next_change: &mut NextChange,
     ) {
-        for block in &self.blocks {
-            if !block.applies(input, next_change) {
-                continue;
-            }
+        for block in self.blocks.iter().filter(|block| block.applies(input, next_change)) {
             for &(name, value) in &self.pairs[block.pairs.clone()] {
                 if is_default(value) {
                     values.remove(name);
@@ -151,10 +149,7 @@ impl<'d> Blocks<'d> {
         values: &mut NameValues<'d>,
         next_change: &mut NextChange,
     ) {
-        for block in self.blocks.iter().rev() {
-            if !block.applies(input, next_change) {
-                continue;
-            }
+        for block in self.blocks.iter().rev().filter(|block| block.applies(input, next_change)) {
             for &(name, value) in &self.pairs[block.pairs.clone()] {
                 if is_default(value) {
                     values.remove(name);

@@ -1,8 +1,9 @@
 //! Conditions on the time (`date_expression`).
 
-use super::{NextChange, Outcome, RuleError, RuleErrorKind, require};
+use super::{NextChange, Outcome, RuleError, RuleErrorKind, keyword, require_id};
 use crate::date::{DateTime, Duration};
 use crate::document::Element;
+use crate::elements::{self, Attribute, DateOperation};
 use crate::scalar::parse_integer;
 
 #[derive(Debug, Clone)]
@@ -20,21 +21,22 @@ pub(super) enum DateExpression {
 impl DateExpression {
     pub(super) fn read(element: Element<'_>, now: DateTime) -> Result<DateExpression, RuleError> {
         let error = |kind| RuleError::new(element, kind);
-        let date = |name| match element.attribute(name) {
+        let xml = elements::DateExpression(element);
+        let date = |attribute: Attribute<'_>| match attribute.text() {
             None => Ok(None),
             Some(text) => DateTime::parse(text, now).map(Some).map_err(|e| error(e.into())),
         };
-        let operation = element.attribute("operation").unwrap_or("in_range");
-        match operation.to_ascii_lowercase().as_str() {
-            "gt" => date("start")?
+        let operation = keyword(xml.operation(), "in_range, gt, lt or date_spec")?;
+        match operation.unwrap_or(DateOperation::InRange) {
+            DateOperation::Gt => date(xml.start())?
                 .map(DateExpression::After)
                 .ok_or(error(RuleErrorKind::Needs("start"))),
-            "lt" => {
-                date("end")?.map(DateExpression::Before).ok_or(error(RuleErrorKind::Needs("end")))
-            }
-            "in_range" => {
-                let start = date("start")?;
-                let mut end = date("end")?;
+            DateOperation::Lt => date(xml.end())?
+                .map(DateExpression::Before)
+                .ok_or(error(RuleErrorKind::Needs("end"))),
+            DateOperation::InRange => {
+                let start = date(xml.start())?;
+                let mut end = date(xml.end())?;
                 if end.is_none()
                     && let Some(duration) = element.child("duration")
                 {
@@ -47,14 +49,10 @@ impl DateExpression {
                 }
                 Ok(DateExpression::InRange { start, end })
             }
-            "date_spec" => {
+            DateOperation::DateSpec => {
                 let needs = RuleErrorKind::Needs("a date_spec child");
                 read_date_spec(element.child("date_spec").ok_or(error(needs))?)
                     .map(DateExpression::Calendar)
-            }
-            _ => {
-                let accepted = "in_range, gt, lt or date_spec";
-                Err(error(RuleErrorKind::unknown("operation", operation, accepted)))
             }
         }
     }
@@ -94,7 +92,7 @@ impl DateExpression {
 /// Years, months, weeks, days, hours, minutes and seconds as one duration. Days and seconds are
 /// gathered first, which comes to the same as adding them one after the other.
 fn read_duration(element: Element<'_>) -> Result<Duration, RuleError> {
-    require(element, "id")?;
+    require_id(element)?;
     let amount = |field: &'static str| match element.attribute(field) {
         None => Ok(0),
         Some(text) => parse_integer(text).filter(|n| i32::try_from(*n).is_ok()).ok_or_else(|| {
@@ -193,7 +191,7 @@ impl Range {
 }
 
 fn read_date_spec(element: Element<'_>) -> Result<Vec<(Field, Range)>, RuleError> {
-    require(element, "id")?;
+    require_id(element)?;
     let mut fields = Vec::new();
     for (name, field) in FIELDS {
         let Some(text) = element.attribute(name) else { continue };

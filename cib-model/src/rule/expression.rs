@@ -2,8 +2,11 @@
 
 use std::cmp::Ordering;
 
-use super::{Outcome, RuleError, RuleErrorKind, RuleInput, expand_submatches, require};
+use super::{
+    Outcome, RuleError, RuleErrorKind, RuleInput, expand_submatches, keyword, require, require_id,
+};
 use crate::document::Element;
+use crate::elements::{self, Comparison, ComparisonType, ValueSource};
 use crate::scalar::{Version, parse_integer};
 
 #[derive(Debug, Clone)]
@@ -16,7 +19,12 @@ pub(super) struct Expression<'d> {
 enum Test<'d> {
     Defined,
     NotDefined,
-    Compare { operator: Operator, value: &'d str, source: Source, as_type: Option<ValueType> },
+    Compare {
+        operator: Operator,
+        value: &'d str,
+        source: ValueSource,
+        as_type: Option<ComparisonType>,
+    },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,45 +37,28 @@ enum Operator {
     NotEqual,
 }
 
-/// What `value` refers to.
-#[derive(Debug, Clone, Copy)]
-enum Source {
-    Literal,
-    Parameter,
-    MetaAttribute,
-}
-
-#[derive(Debug, Clone, Copy)]
-enum ValueType {
-    String,
-    Integer,
-    Number,
-    Version,
-}
-
 impl<'d> Expression<'d> {
     pub(super) fn read(element: Element<'d>) -> Result<Expression<'d>, RuleError> {
-        require(element, "id")?;
-        let attribute = require(element, "attribute")?;
-        let operation = require(element, "operation")?;
-        let operator = match operation.to_ascii_lowercase().as_str() {
-            "defined" | "not_defined" => None,
-            "lt" => Some(Operator::Less),
-            "lte" => Some(Operator::LessOrEqual),
-            "gt" => Some(Operator::Greater),
-            "gte" => Some(Operator::GreaterOrEqual),
-            "eq" => Some(Operator::Equal),
-            "ne" => Some(Operator::NotEqual),
-            _ => {
-                let accepted = "defined, not_defined, eq, ne, lt, lte, gt or gte";
-                let kind = RuleErrorKind::unknown("operation", operation, accepted);
-                return Err(RuleError::new(element, kind));
-            }
-        };
-        let source = read_source(element)?;
-        let as_type = read_type(element)?;
-        let test = match (operator, element.attribute("value")) {
-            (None, None) if operation.eq_ignore_ascii_case("defined") => Test::Defined,
+        let xml = elements::Expression(element);
+        require_id(element)?;
+        let attribute = require(xml.attribute())?;
+        require(xml.operation())?;
+        let operation =
+            keyword(xml.operation(), "defined, not_defined, eq, ne, lt, lte, gt or gte")?;
+        let operator = operation.and_then(|operation| match operation {
+            Comparison::Defined | Comparison::NotDefined => None,
+            Comparison::Lt => Some(Operator::Less),
+            Comparison::Lte => Some(Operator::LessOrEqual),
+            Comparison::Gt => Some(Operator::Greater),
+            Comparison::Gte => Some(Operator::GreaterOrEqual),
+            Comparison::Eq => Some(Operator::Equal),
+            Comparison::Ne => Some(Operator::NotEqual),
+        });
+        let source =
+            keyword(xml.value_source(), "literal, param or meta")?.unwrap_or(ValueSource::Literal);
+        let as_type = keyword(xml.r#type(), "string, integer, number or version")?;
+        let test = match (operator, xml.value().text()) {
+            (None, None) if operation == Some(Comparison::Defined) => Test::Defined,
             (None, None) => Test::NotDefined,
             (Some(operator), Some(value)) => Test::Compare { operator, value, source, as_type },
             _ => return Err(RuleError::new(element, RuleErrorKind::Value)),
@@ -86,9 +77,9 @@ impl<'d> Expression<'d> {
             }
         };
         let reference = match source {
-            Source::Literal => Some(value),
-            Source::Parameter => input.parameters.and_then(|parameters| parameters.value(value)),
-            Source::MetaAttribute => input.meta_attributes.and_then(|meta| meta.value(value)),
+            ValueSource::Literal => Some(value),
+            ValueSource::Param => input.parameters.and_then(|parameters| parameters.value(value)),
+            ValueSource::Meta => input.meta_attributes.and_then(|meta| meta.value(value)),
         };
         let order = match (actual, reference) {
             (Some(actual), Some(reference)) => {
@@ -107,13 +98,13 @@ impl Operator {
         !matches!(self, Operator::Equal | Operator::NotEqual)
     }
 
-    fn default_type(self, actual: &str, reference: &str) -> ValueType {
+    fn default_type(self, actual: &str, reference: &str) -> ComparisonType {
         if !self.is_ordering() {
-            ValueType::String
+            ComparisonType::String
         } else if actual.contains('.') || reference.contains('.') {
-            ValueType::Number
+            ComparisonType::Number
         } else {
-            ValueType::Integer
+            ComparisonType::Integer
         }
     }
 
@@ -130,46 +121,19 @@ impl Operator {
     }
 }
 
-fn read_source(element: Element<'_>) -> Result<Source, RuleError> {
-    match element.attribute("value-source") {
-        None => Ok(Source::Literal),
-        Some(text) if text.eq_ignore_ascii_case("literal") => Ok(Source::Literal),
-        Some(text) if text.eq_ignore_ascii_case("param") => Ok(Source::Parameter),
-        Some(text) if text.eq_ignore_ascii_case("meta") => Ok(Source::MetaAttribute),
-        Some(text) => {
-            let kind = RuleErrorKind::unknown("value-source", text, "literal, param or meta");
-            Err(RuleError::new(element, kind))
-        }
-    }
-}
-
-fn read_type(element: Element<'_>) -> Result<Option<ValueType>, RuleError> {
-    let Some(text) = element.attribute("type") else { return Ok(None) };
-    match text.to_ascii_lowercase().as_str() {
-        "string" => Ok(Some(ValueType::String)),
-        "integer" => Ok(Some(ValueType::Integer)),
-        "number" => Ok(Some(ValueType::Number)),
-        "version" => Ok(Some(ValueType::Version)),
-        _ => {
-            let accepted = "string, integer, number or version";
-            Err(RuleError::new(element, RuleErrorKind::unknown("type", text, accepted)))
-        }
-    }
-}
-
 /// Compares two values; what is not a number where one is asked for compares as string.
-fn compare(as_type: ValueType, a: &str, b: &str) -> Ordering {
+fn compare(as_type: ComparisonType, a: &str, b: &str) -> Ordering {
     match as_type {
-        ValueType::String => compare_ignoring_case(a, b),
-        ValueType::Integer => match (parse_integer(a), parse_integer(b)) {
+        ComparisonType::String => compare_ignoring_case(a, b),
+        ComparisonType::Integer => match (parse_integer(a), parse_integer(b)) {
             (Some(a), Some(b)) => a.cmp(&b),
             _ => compare_ignoring_case(a, b),
         },
-        ValueType::Number => match (parse_number(a), parse_number(b)) {
+        ComparisonType::Number => match (parse_number(a), parse_number(b)) {
             (Some(a), Some(b)) => a.partial_cmp(&b).unwrap_or(Ordering::Equal),
             _ => compare_ignoring_case(a, b),
         },
-        ValueType::Version => Version(a).cmp(&Version(b)),
+        ComparisonType::Version => Version(a).cmp(&Version(b)),
     }
 }
 

@@ -37,6 +37,7 @@ pub use input::{
 
 use crate::date::DateTime;
 use crate::document::{Element, References};
+use crate::elements::{self, Attribute, BooleanOp, FromAttribute};
 use crate::scalar::parse_interval_ms;
 
 use date_expression::DateExpression;
@@ -45,15 +46,8 @@ use expression::Expression;
 /// A rule with its references resolved, ready to be evaluated.
 #[derive(Debug, Clone)]
 pub struct Rule<'d> {
-    combine: Combine,
+    combine: BooleanOp,
     conditions: Vec<Condition<'d>>,
-}
-
-/// How conditions combine (`boolean-op`).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Combine {
-    And,
-    Or,
 }
 
 #[derive(Debug, Clone)]
@@ -120,8 +114,8 @@ impl<'d> Rule<'d> {
         let mut outcomes =
             self.conditions.iter().map(|condition| condition.evaluate(input, next_change));
         match self.combine {
-            Combine::And => outcomes.all(|outcome| outcome == Outcome::Pass),
-            Combine::Or => {
+            BooleanOp::And => outcomes.all(|outcome| outcome == Outcome::Pass),
+            BooleanOp::Or => {
                 self.conditions.is_empty() || outcomes.any(|outcome| outcome == Outcome::Pass)
             }
         }
@@ -202,16 +196,9 @@ impl<'d> Reader<'_, 'd> {
             .references
             .resolve(element)
             .map_err(|reference| RuleError::new(element, RuleErrorKind::Reference(reference)))?;
-        require(element, "id")?;
-        let combine = match element.attribute("boolean-op") {
-            None => Combine::And,
-            Some(op) if op.eq_ignore_ascii_case("and") => Combine::And,
-            Some(op) if op.eq_ignore_ascii_case("or") => Combine::Or,
-            Some(op) => {
-                let kind = RuleErrorKind::unknown("boolean-op", op, "'and' or 'or'");
-                return Err(RuleError::new(element, kind));
-            }
-        };
+        require_id(element)?;
+        let combine = keyword(elements::Rule(element).boolean_op(), "'and' or 'or'")?
+            .unwrap_or(BooleanOp::And);
         if depth > MAX_DEPTH {
             return Err(RuleError::new(element, RuleErrorKind::TooDeep(MAX_DEPTH)));
         }
@@ -241,28 +228,48 @@ impl<'d> Reader<'_, 'd> {
             "rule" => Condition::Rule(self.rule(element, depth + 1)?),
             "expression" => Condition::NodeAttribute(Expression::read(element)?),
             "date_expression" => Condition::Date(DateExpression::read(element, self.now)?),
-            "rsc_expression" => Condition::Resource {
-                class: element.attribute("class"),
-                provider: element.attribute("provider"),
-                agent: element.attribute("type"),
-            },
-            "op_expression" => Condition::Operation {
-                name: require(element, "name")?,
-                interval_ms: element
-                    .attribute("interval")
-                    .map(parse_interval_ms)
-                    .transpose()
-                    .map_err(|error| RuleError::new(element, RuleErrorKind::Interval(error)))?,
-            },
+            "rsc_expression" => {
+                let xml = elements::RscExpression(element);
+                Condition::Resource {
+                    class: xml.class().text(),
+                    provider: xml.provider().text(),
+                    agent: xml.r#type().text(),
+                }
+            }
+            "op_expression" => {
+                let xml = elements::OpExpression(element);
+                Condition::Operation {
+                    name: require(xml.name())?,
+                    interval_ms: xml
+                        .interval()
+                        .text()
+                        .map(parse_interval_ms)
+                        .transpose()
+                        .map_err(|error| RuleError::new(element, RuleErrorKind::Interval(error)))?,
+                }
+            }
             _ => return Ok(None),
         }))
     }
 }
 
-/// An attribute that must be there.
-fn require<'d>(element: Element<'d>, name: &'static str) -> Result<&'d str, RuleError> {
-    let missing = || RuleError::new(element, RuleErrorKind::Missing(name));
-    element.attribute(name).ok_or_else(missing)
+fn require_id(element: Element<'_>) -> Result<&str, RuleError> {
+    element.xml_id().ok_or_else(|| RuleError::new(element, RuleErrorKind::Missing("id")))
+}
+
+fn require<'d, T>(attribute: Attribute<'d, T>) -> Result<&'d str, RuleError> {
+    let missing = RuleErrorKind::Missing(attribute.name());
+    attribute.text().ok_or_else(|| RuleError::new(attribute.element, missing))
+}
+
+/// An optional attribute that holds one of the `accepted` words.
+fn keyword<T: FromAttribute>(
+    attribute: Attribute<'_, T>,
+    accepted: &'static str,
+) -> Result<Option<T>, RuleError> {
+    attribute.checked().map_err(|text| {
+        RuleError::new(attribute.element, RuleErrorKind::unknown(attribute.name(), text, accepted))
+    })
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::{Key, Task};
+use cib_model::elements::Op;
 
 /// A recurring operation as configured. Without role it runs in every active role but the promoted
 /// one.
@@ -52,7 +53,7 @@ fn configured(graph: &mut Graph<'_, '_>, r: ResourceId) -> Vec<Recurring> {
             o.name == op.name && o.interval_ms == op.interval_ms
         };
         if op.interval_ms == 0
-            || op.element.attribute("id").is_none()
+            || op.element.xml_id().is_none()
             || matches!(
                 op.name,
                 "start"
@@ -68,7 +69,7 @@ fn configured(graph: &mut Graph<'_, '_>, r: ResourceId) -> Vec<Recurring> {
         {
             continue;
         }
-        let role = match op.element.attribute("role") {
+        let role = match Op(op.element).role().text() {
             None => None,
             Some(text) => match Role::parse(text) {
                 Some(role) if role != Role::Unknown => Some(role),

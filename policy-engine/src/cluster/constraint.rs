@@ -7,6 +7,7 @@ use crate::model::role::Role;
 use crate::model::table::ProbeMode;
 use crate::model::task::Task;
 use cib_model::Score;
+pub use cib_model::elements::OrderKind as Kind;
 use std::borrow::Cow;
 use std::cmp;
 
@@ -173,14 +174,6 @@ pub struct OrderedSet<'d> {
     /// `sequential` is written out. Only then one member stands for the set towards other sets.
     pub explicitly_sequential: bool,
     pub require_all: bool,
-}
-
-/// `kind` of an ordering.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
-    Mandatory,
-    Optional,
-    Serialize,
 }
 
 /// The direction of a relation: an ordering that is symmetrical has an inverse for the opposite

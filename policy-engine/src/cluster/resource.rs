@@ -375,25 +375,21 @@ impl<'d> Resource<'d> {
 
 /// A set of nodes, one bit each.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct NodeSet(Vec<u64>);
+pub struct NodeSet(fixedbitset::FixedBitSet);
 
 impl NodeSet {
     pub fn insert(&mut self, node: NodeId) {
-        let word = node.index() / 64;
-        if self.0.len() <= word {
-            self.0.resize(word + 1, 0);
-        }
-        self.0[word] |= 1 << (node.index() % 64);
+        self.0.grow_and_insert(node.index());
     }
 
     /// Is the node in?
     pub fn contains(&self, node: NodeId) -> bool {
-        self.0.get(node.index() / 64).is_some_and(|w| w & (1 << (node.index() % 64)) != 0)
+        self.0.contains(node.index())
     }
 
     /// Is no node in?
     pub fn is_empty(&self) -> bool {
-        self.0.iter().all(|w| *w == 0)
+        self.0.is_clear()
     }
 }
 

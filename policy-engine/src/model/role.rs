@@ -1,5 +1,6 @@
 //! Roles and their order.
 
+use cib_model::elements;
 use std::fmt;
 
 /// State of a resource on its node. Comparisons use this order.
@@ -21,14 +22,16 @@ pub enum Role {
 impl Role {
     /// Reads a role name, the legacy `Slave` and `Master` included; letter case does not matter.
     pub fn parse(text: &str) -> Option<Role> {
-        let is = |word: &str| text.eq_ignore_ascii_case(word);
-        match () {
-            _ if is("stopped") => Some(Role::Stopped),
-            _ if is("started") => Some(Role::Started),
-            _ if is("unpromoted") || is("slave") => Some(Role::Unpromoted),
-            _ if is("promoted") || is("master") => Some(Role::Promoted),
-            _ if is("unknown") => Some(Role::Unknown),
-            _ => None,
+        let unknown = || text.eq_ignore_ascii_case("unknown").then_some(Role::Unknown);
+        elements::Role::parse(text).map(Role::configured).or_else(unknown)
+    }
+
+    pub(crate) fn configured(role: elements::Role) -> Role {
+        match role {
+            elements::Role::Stopped => Role::Stopped,
+            elements::Role::Started => Role::Started,
+            elements::Role::Unpromoted => Role::Unpromoted,
+            elements::Role::Promoted => Role::Promoted,
         }
     }
 

@@ -1,6 +1,6 @@
 //! The `acls` section: the first syntax (until 1.3) and the present one.
 
-use super::super::grammar::{Alternative, Choice, ElementRule, many, opt, req};
+use super::super::grammar::{Alternative, ChildRule, Choice, ElementRule, many, opt, req};
 use super::super::value::Value;
 use super::ALWAYS;
 use crate::schema::{Schema, SchemaSet};
@@ -41,15 +41,7 @@ static ROLE: ElementRule = ElementRule {
             children: &[many("acl_permission", &PERMISSION)],
             ..Alternative::NOTHING
         },
-        Alternative {
-            schemas: FIRST,
-            children: &[
-                many("read", &FIRST_PERMISSION),
-                many("write", &FIRST_PERMISSION),
-                many("deny", &FIRST_PERMISSION),
-            ],
-            ..Alternative::NOTHING
-        },
+        Alternative { schemas: FIRST, children: &FIRST_PERMISSIONS, ..Alternative::NOTHING },
     ])],
     ..ElementRule::EMPTY
 };
@@ -75,17 +67,16 @@ static USER: ElementRule = ElementRule {
     attributes: &[req("id", Value::Id)],
     choices: &[Choice(&[
         Alternative { children: &[many("role_ref", &ROLE_REFERENCE)], ..Alternative::NOTHING },
-        Alternative {
-            children: &[
-                many("read", &FIRST_PERMISSION),
-                many("write", &FIRST_PERMISSION),
-                many("deny", &FIRST_PERMISSION),
-            ],
-            ..Alternative::NOTHING
-        },
+        Alternative { children: &FIRST_PERMISSIONS, ..Alternative::NOTHING },
     ])],
     ..ElementRule::EMPTY
 };
+
+static FIRST_PERMISSIONS: [ChildRule; 3] = [
+    many("read", &FIRST_PERMISSION),
+    many("write", &FIRST_PERMISSION),
+    many("deny", &FIRST_PERMISSION),
+];
 
 static FIRST_PERMISSION: ElementRule = ElementRule {
     attributes: &[req("id", Value::Id), opt("attribute", Value::Text)],

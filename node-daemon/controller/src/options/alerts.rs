@@ -4,7 +4,7 @@ use cib_model::document::References;
 use cib_model::nvpair::{Blocks, NameValues};
 use cib_model::rule::{NextChange, RuleInput};
 use cib_model::scalar::{parse_boolean, parse_interval_ms};
-use cib_model::{DateTime, Element};
+use cib_model::{DateTime, Element, elements};
 
 /// How the time is written where nothing else is asked for.
 pub const TIMESTAMP_FORMAT: &str = "%H:%M:%S.%06N";
@@ -53,7 +53,8 @@ pub fn read(configuration: Element<'_>, now: DateTime) -> Vec<Alert> {
     let mut alerts = Vec::new();
     let section = configuration.child("alerts");
     for element in section.into_iter().flat_map(|section| section.children_named("alert")) {
-        let (Some(id), Some(path)) = (element.xml_id(), element.attribute("path")) else {
+        let (Some(id), Some(path)) = (element.xml_id(), elements::Alert(element).path().text())
+        else {
             continue;
         };
         let select = element.child("select").filter(|select| !select.is_empty());
@@ -65,7 +66,8 @@ pub fn read(configuration: Element<'_>, now: DateTime) -> Vec<Alert> {
         });
         let attributes = selected("select_attributes").into_iter();
         let attributes = attributes.flat_map(|selected| selected.children_named("attribute"));
-        let attributes = attributes.filter_map(|a| a.attribute("name").map(str::to_owned));
+        let attributes =
+            attributes.filter_map(|a| elements::AlertAttribute(a).name().text().map(str::to_owned));
         let base = Alert {
             id: id.to_owned(),
             path: path.to_owned(),
@@ -80,7 +82,7 @@ pub fn read(configuration: Element<'_>, now: DateTime) -> Vec<Alert> {
         let before = alerts.len();
         for recipient in element.children_named("recipient") {
             let mut alert = base.clone();
-            alert.recipient = recipient.attribute("value").map(str::to_owned);
+            alert.recipient = elements::Recipient(recipient).value().text().map(str::to_owned);
             alerts.extend(alert.with(recipient, &references, now));
         }
         if alerts.len() == before && element.child("recipient").is_none() {

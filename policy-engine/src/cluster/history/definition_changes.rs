@@ -10,6 +10,7 @@ use crate::model::duration::duration_text;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::{Level, Notes};
 use cib_model::document::Name;
+use cib_model::elements::NodeState;
 use cib_model::{Element, Score};
 use foldhash::{HashMap, HashMapExt};
 use std::collections::BTreeSet;
@@ -85,7 +86,7 @@ pub fn of_connections<'d>(placed: &impl Situation<'d>, notes: &mut Notes) -> Vec
 fn work_list<'d>(cluster: &Cluster<'d>) -> Vec<(NodeId, Element<'d>, ResourceId)> {
     let mut states: HashMap<&str, Element<'d>> = HashMap::new();
     for state in status::node_states(cluster.document) {
-        if let Some(name) = state.attribute("uname") {
+        if let Some(name) = NodeState(state).uname().text() {
             states.entry(name).or_insert(state);
         }
     }

@@ -6,12 +6,12 @@ use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Notes;
 use cib_model::ElementId;
-use cib_model::digest::SECURE_DEFAULT;
+use cib_model::digest::{ParameterSet, SECURE_DEFAULT};
+use cib_model::elements::Cib;
 use cib_model::scalar::Version;
-use cib_text::digest::{META_TIMEOUT, is_digest_parameter, md5_hex, parameters_text};
+use cib_text::digest::{META_TIMEOUT, md5_hex, parameters_text};
 use foldhash::HashMap;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
 /// Result of comparing a recorded operation with its present definition.
@@ -63,14 +63,15 @@ impl<'d> Cache<'d> {
         if let Some(known) = self.operations.get(&key) {
             return Rc::clone(known);
         }
-        let set = ParameterSet::of(at, r, entry.task, entry.interval_ms, node, notes);
+        let sources = Sources::of(at, r, entry.task, entry.interval_ms, node, notes);
         let restart_digest = recorded_restart_digest(at.cluster(), entry);
 
+        let all = sources.parameters();
         let digests = Rc::new(Digests {
-            all: self.hash(&set.all),
-            restart: restart_digest.map(|_| self.hash(&set.restart(entry.force_restart()))),
+            all: self.hash(&all),
+            restart: restart_digest.map(|_| self.hash(&all.for_restart(entry.force_restart()))),
             first: entry.element.id(),
-            own_parameters: set.own_parameters,
+            own_parameters: sources.own_parameters,
         });
         self.operations.insert(key, Rc::clone(&digests));
         digests
@@ -113,13 +114,13 @@ impl<'d> Cache<'d> {
         let first = self.compute(at, r, node, entry, notes).first;
         let first = Entry::read(at.cluster().document.element(first));
         let feature_set = first.feature_set().unwrap_or("");
-        let secrets = names(first.secure_params().unwrap_or(""));
-        let set = ParameterSet::of(at, r, entry.task, entry.interval_ms, node, notes);
-        hash(&set.secure(at.cluster(), r, feature_set, &secrets)) == recorded
+        let secrets = first.secure_params().unwrap_or("");
+        let sources = Sources::of(at, r, entry.task, entry.interval_ms, node, notes);
+        sources.secure(at.cluster(), r, feature_set, secrets).all() == recorded
     }
 
-    fn hash(&mut self, parameters: &Parameters<'_>) -> Rc<str> {
-        let text = canonical(parameters);
+    fn hash(&mut self, parameters: &ParameterSet<'_>) -> Rc<str> {
+        let text = parameters_text(parameters.iter());
         if let Some(known) = self.texts.get(&text) {
             return Rc::clone(known);
         }
@@ -150,7 +151,8 @@ pub struct Shown {
     pub restart: Option<(String, Vec<(String, String)>)>,
 }
 
-type Parameters<'d> = BTreeMap<Cow<'d, str>, Cow<'d, str>>;
+/// Names and values; the first value of a name counts.
+type Pairs<'d> = Vec<(Cow<'d, str>, Cow<'d, str>)>;
 
 /// Literal that stands for the restart digest of an entry whose failure expired.
 const EXPIRED: &str = "calculated-failure-timeout";
@@ -165,11 +167,11 @@ pub fn unfencing<'d>(
     node: NodeId,
     notes: &mut Notes,
 ) -> UnfencingDigests {
-    let feature_set = at.cluster().document.root().attribute("crm_feature_set").unwrap_or("");
-    let set = ParameterSet::of(at, device, "stonith-on", 0, node, notes);
+    let feature_set = Cib(at.cluster().document.root()).crm_feature_set().text().unwrap_or("");
+    let sources = Sources::of(at, device, "stonith-on", 0, node, notes);
     UnfencingDigests {
-        all: hash(&set.all),
-        secure: hash(&set.secure(at.cluster(), device, feature_set, &names(SECURE_DEFAULT))),
+        all: sources.parameters().all(),
+        secure: sources.secure(at.cluster(), device, feature_set, SECURE_DEFAULT).all(),
     }
 }
 
@@ -183,24 +185,26 @@ pub fn shown<'d>(
     changed: &[(String, String)],
     notes: &mut Notes,
 ) -> Shown {
-    let mut set = ParameterSet::of(at, r, task, interval_ms, node, notes);
+    let mut sources = Sources::of(at, r, task, interval_ms, node, notes);
     for (name, value) in changed {
-        for parameters in [&mut set.all, &mut set.resource] {
-            parameters.insert(name.clone().into(), value.clone().into());
-        }
+        sources.resource.insert(0, (name.clone().into(), value.clone().into()));
     }
-    let secrets = names(entry.and_then(|entry| entry.secure_params()).unwrap_or(SECURE_DEFAULT));
+    let mut all = sources.parameters();
+    for (name, value) in changed {
+        all.insert(name, value);
+    }
+    let secrets = entry.and_then(|entry| entry.secure_params()).unwrap_or(SECURE_DEFAULT);
     let feature_set = entry.and_then(|entry| entry.feature_set()).unwrap_or("");
-    let covered = |parameters: &Parameters<'d>| {
+    let covered = |parameters: &ParameterSet<'_>| {
         let listed = parameters.iter().map(|(name, value)| (name.to_string(), value.to_string()));
-        (hash(parameters), listed.collect())
+        (parameters.all(), listed.collect())
     };
     Shown {
-        all: covered(&set.all),
-        secure: covered(&set.secure(at.cluster(), r, feature_set, &secrets)),
+        all: covered(&all),
+        secure: covered(&sources.secure(at.cluster(), r, feature_set, secrets)),
         restart: entry
             .filter(|entry| entry.restart_digest().is_some())
-            .map(|entry| covered(&set.restart(entry.force_restart()))),
+            .map(|entry| covered(&all.for_restart(entry.force_restart()))),
     }
 }
 
@@ -211,18 +215,16 @@ fn recorded_restart_digest<'d>(cluster: &Cluster<'d>, entry: &Entry<'d>) -> Opti
     if expired { entry.digest().map(|_| EXPIRED) } else { entry.restart_digest() }
 }
 
-/// Parameters of one operation.
-struct ParameterSet<'d> {
-    /// What the full digest covers.
-    all: Parameters<'d>,
-    /// What older secure digests cover: the resource's own.
-    resource: Parameters<'d>,
+/// The configured values from which the digests of one operation are taken.
+struct Sources<'d> {
+    resource: Pairs<'d>,
+    /// With the timeout, if the operation recurs.
+    operation: Pairs<'d>,
+    recurring: bool,
     own_parameters: bool,
 }
 
-impl<'d> ParameterSet<'d> {
-    /// Collects the parameters of the resource, then those of the operation. The first value of a
-    /// name wins.
+impl<'d> Sources<'d> {
     fn of(
         at: &impl Situation<'d>,
         r: ResourceId,
@@ -230,75 +232,46 @@ impl<'d> ParameterSet<'d> {
         interval_ms: u64,
         node: NodeId,
         notes: &mut Notes,
-    ) -> ParameterSet<'d> {
-        let mut resource = Parameters::new();
-        if let Some(host) = at.address_host(r) {
-            resource.insert("addr".into(), at.node(host).name.clone());
+    ) -> Sources<'d> {
+        let cluster = at.cluster();
+        let pair = |(name, value): (&'d str, &'d str)| (name.into(), value.into());
+        let address = at.address_host(r).map(|host| ("addr".into(), at.node(host).name.clone()));
+        let mut resource = Pairs::from_iter(address);
+        resource.extend(cluster.parameters(r, Some(node), notes).iter().map(pair));
+        let own = cluster.operation_parameters(r, task, interval_ms, Some(node), notes);
+        let mut operation: Pairs<'d> = own.iter().map(pair).collect();
+        let (recurring, own_parameters) = (interval_ms > 0, !operation.is_empty());
+        if recurring {
+            let mut meta = cluster.operation_meta(r, task, interval_ms, Some(node), false, notes);
+            operation.extend(meta.remove("timeout").map(|timeout| (META_TIMEOUT.into(), timeout)));
         }
-        for (name, value) in at.cluster().parameters(r, Some(node), notes).iter() {
-            resource.entry(name.into()).or_insert(value.into());
-        }
-        let operation = at.cluster().operation_parameters(r, task, interval_ms, Some(node), notes);
-        let mut all = resource.clone();
-        let mut own_parameters = false;
-        for (name, value) in operation.iter() {
-            own_parameters = true;
-            all.entry(name.into()).or_insert(value.into());
-        }
-        let timeout = (interval_ms > 0)
-            .then(|| {
-                all.remove(META_TIMEOUT).or_else(|| {
-                    at.cluster()
-                        .operation_meta(r, task, interval_ms, Some(node), false, notes)
-                        .remove("timeout")
-                })
-            })
-            .flatten();
-        filter(&mut all);
-        if let Some(timeout) = timeout {
-            all.insert(META_TIMEOUT.into(), timeout);
-        }
-        ParameterSet { all, resource, own_parameters }
+        Sources { resource, operation, recurring, own_parameters }
     }
 
-    /// The parameters whose change needs a restart. `list` has their names; without it all count.
-    fn restart(&self, list: Option<&str>) -> Parameters<'d> {
-        let mut out = self.all.clone();
-        if let Some(list) = list {
-            let names = names(list);
-            out.retain(|name, _| names.contains(&&**name));
-        }
-        out
+    fn parameters(&self) -> ParameterSet<'_> {
+        ParameterSet::new(texts(&self.resource).chain(texts(&self.operation)), self.recurring)
     }
 
-    /// The parameters without the secret ones. Entries of older feature sets cover fewer
-    /// parameters.
+    /// The parameters without the secret ones. Entries of older feature sets cover only those of
+    /// the resource.
     fn secure(
         &self,
         cluster: &Cluster<'d>,
         r: ResourceId,
         feature_set: &str,
-        secrets: &[&str],
-    ) -> Parameters<'d> {
-        let legacy =
-            !feature_set.is_empty() && Version(feature_set) < Version(SECURE_WITH_OPERATION);
-        let mut out = if legacy { self.resource.clone() } else { self.all.clone() };
-        if legacy && cluster.resource(r).flags.fence_device {
-            out.retain(|name, _| !is_fencing_parameter(name));
+        secrets: &str,
+    ) -> ParameterSet<'_> {
+        if feature_set.is_empty() || Version(feature_set) >= Version(SECURE_WITH_OPERATION) {
+            return self.parameters().without_secrets(secrets);
         }
-        out.retain(|name, _| !secrets.contains(&&**name));
-        filter(&mut out);
-        out
+        let device = cluster.resource(r).flags.fence_device;
+        let own = texts(&self.resource).filter(|(name, _)| !(device && is_fencing_parameter(name)));
+        ParameterSet::new(own, false).without_secrets(secrets)
     }
 }
 
-fn filter(parameters: &mut Parameters<'_>) {
-    parameters.retain(|name, _| is_digest_parameter(name));
-}
-
-/// The names in a list of parameters, as history entries have them.
-fn names(list: &str) -> Vec<&str> {
-    list.split_ascii_whitespace().collect()
+fn texts<'p>(pairs: &'p Pairs<'_>) -> impl Iterator<Item = (&'p str, &'p str)> {
+    pairs.iter().map(|(name, value)| (&**name, &**value))
 }
 
 /// Is it a parameter that the fencer uses itself and does not pass to the agent?
@@ -317,12 +290,4 @@ fn is_fencing_parameter(name: &str) -> bool {
     NAMES.contains(&name)
         || (name.starts_with("pcmk_")
             && ["_action", "_timeout", "_retries"].iter().any(|end| name.ends_with(end)))
-}
-
-fn hash(parameters: &Parameters<'_>) -> String {
-    md5_hex(canonical(parameters))
-}
-
-fn canonical(parameters: &Parameters<'_>) -> String {
-    parameters_text(parameters.iter().map(|(name, value)| (&**name, &**value)))
 }

@@ -1,8 +1,8 @@
 //! A history entry (`lrm_rsc_op`): the recorded result of one operation.
 
 use cib_model::Element;
-use cib_model::document::Name;
-use cib_model::scalar::{parse_integer, scan_integer};
+use cib_model::elements::{LrmResource, LrmRscOp, TransitionKeyRef};
+use cib_model::scalar::parse_integer;
 use smallvec::SmallVec;
 
 /// Execution status codes that history records.
@@ -87,9 +87,8 @@ macro_rules! texts {
     ($($method:ident = $name:ident,)*) => {
         impl<'d> Entry<'d> {
             $(
-                #[doc = concat!("The attribute [`", stringify!($name), "`](Name::", stringify!($name), ").")]
                 pub fn $method(&self) -> Option<&'d str> {
-                    self.element.value(Name::$name)
+                    LrmRscOp(self.element).$name().text()
                 }
             )*
         }
@@ -97,56 +96,38 @@ macro_rules! texts {
 }
 
 texts! {
-    call_id_text = CALL_ID,
-    rc_text = RC_CODE,
-    status_text = OP_STATUS,
-    magic = TRANSITION_MAGIC,
-    on_node = ON_NODE,
-    migrate_source = MIGRATE_SOURCE,
-    migrate_target = MIGRATE_TARGET,
-    exit_reason = EXIT_REASON,
-    digest = OP_DIGEST,
-    restart_digest = OP_RESTART_DIGEST,
-    force_restart = OP_FORCE_RESTART,
-    secure_digest = OP_SECURE_DIGEST,
-    secure_params = OP_SECURE_PARAMS,
-    feature_set = CRM_FEATURE_SET,
+    call_id_text = call_id,
+    rc_text = rc_code,
+    status_text = op_status,
+    magic = transition_magic,
+    on_node = on_node,
+    migrate_source = migrate_source,
+    migrate_target = migrate_target,
+    exit_reason = exit_reason,
+    digest = op_digest,
+    restart_digest = op_restart_digest,
+    force_restart = op_force_restart,
+    secure_digest = op_secure_digest,
+    secure_params = op_secure_params,
+    feature_set = crm_feature_set,
 }
 
 impl<'d> Entry<'d> {
-    /// Reads an element in one pass over its attributes.
     pub fn read(element: Element<'d>) -> Entry<'d> {
-        let mut entry = Entry {
+        let op = LrmRscOp(element);
+        let id = op.xml_id().unwrap_or_default();
+        let transition = op.transition_key().text().and_then(TransitionKeyRef::parse);
+        let transition = transition.filter(|key| !key.uuid.trim_start().is_empty());
+        Entry {
             element,
-            id: "",
-            key: "",
-            task: "",
-            interval_ms: 0,
-            rc: None,
-            status: None,
-            expected_rc: -1,
-        };
-        for (name, value) in element.slots() {
-            match name {
-                Name::ID => entry.id = value.text(),
-                Name::OPERATION_KEY => entry.key = value.text(),
-                Name::OPERATION => entry.task = value.text(),
-                Name::INTERVAL => {
-                    let interval = parse_integer(value.text()).unwrap_or(0);
-                    entry.interval_ms = interval.max(0).unsigned_abs();
-                }
-                Name::RC_CODE => entry.rc = small(value.text()),
-                Name::OP_STATUS => entry.status = small(value.text()),
-                Name::TRANSITION_KEY => {
-                    entry.expected_rc = TransitionKey::expected_rc_of(value.text());
-                }
-                _ => {}
-            }
+            id,
+            key: op.operation_key().text().filter(|key| !key.is_empty()).unwrap_or(id),
+            task: op.operation().text().unwrap_or_default(),
+            interval_ms: op.interval().get().unwrap_or(0),
+            rc: op.rc_code().saturated(),
+            status: op.op_status().saturated(),
+            expected_rc: transition.map_or(-1, |key| key.target_rc as i32),
         }
-        if entry.key.is_empty() {
-            entry.key = entry.id;
-        }
-        entry
     }
 
     /// `call-id`; −1 while pending.
@@ -156,12 +137,12 @@ impl<'d> Entry<'d> {
 
     /// `last-rc-change`, epoch seconds.
     pub fn last_change(&self) -> Option<i64> {
-        self.element.value(Name::LAST_RC_CHANGE).and_then(parse_integer)
+        LrmRscOp(self.element).last_rc_change().get()
     }
 
     /// All entries of an `lrm_resource`, in document order.
     pub fn all(lrm_resource: Element<'d>) -> Entries<'d> {
-        lrm_resource.children().filter(|e| e.is(Name::LRM_RSC_OP)).map(Entry::read).collect()
+        LrmResource(lrm_resource).entries().map(|op| Entry::read(*op)).collect()
     }
 
     /// A monitor that does not recur.
@@ -185,79 +166,5 @@ impl<'d> Entry<'d> {
     /// Finished with exit code 0.
     pub fn succeeded(&self) -> bool {
         self.rc == Some(rc::OK) && self.status == Some(status::DONE)
-    }
-}
-
-fn small(text: &str) -> Option<i32> {
-    parse_integer(text).map(|v| v.clamp(i64::from(i32::MIN), i64::from(i32::MAX)) as i32)
-}
-
-/// A `transition-key`: `ACTION:TRANSITION:EXPECTEDRC:UUID`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TransitionKey<'d> {
-    /// Number of the transition.
-    pub transition: i64,
-    /// Expected exit code.
-    pub expected_rc: i32,
-    /// Who made the transition: up to 36 non-blank characters.
-    pub uuid: &'d str,
-}
-
-impl<'d> TransitionKey<'d> {
-    /// Reads a key; `None` if a part is missing.
-    pub fn parse(text: &'d str) -> Option<TransitionKey<'d>> {
-        let (transition, expected_rc, rest) = TransitionKey::numbers(text)?;
-        let end = rest
-            .char_indices()
-            .take(36)
-            .take_while(|(_, c)| !c.is_ascii_whitespace())
-            .map(|(i, c)| i + c.len_utf8())
-            .last()?;
-        Some(TransitionKey { transition, expected_rc, uuid: &rest[..end] })
-    }
-
-    /// The expected exit code of a key; −1 if a part of the key is missing.
-    fn expected_rc_of(text: &str) -> i32 {
-        match TransitionKey::numbers(text) {
-            Some((_, expected_rc, rest)) if !rest.is_empty() => expected_rc,
-            _ => -1,
-        }
-    }
-
-    /// Transition, expected exit code, and what follows them without leading blanks.
-    fn numbers(text: &str) -> Option<(i64, i32, &str)> {
-        let (_, rest) = number(text, ':')?;
-        let (transition, rest) = number(rest, ':')?;
-        let (expected, rest) = number(rest, ':')?;
-        Some((transition, expected as i32, rest.trim_start()))
-    }
-
-    /// Reads the key inside a `transition-magic`: `OPSTATUS:RC;KEY`.
-    pub fn from_magic(text: &'d str) -> Option<TransitionKey<'d>> {
-        let (_, rest) = number(text, ':')?;
-        let (_, rest) = number(rest, ';')?;
-        TransitionKey::parse(rest)
-    }
-}
-
-fn number(text: &str, separator: char) -> Option<(i64, &str)> {
-    let scan = scan_integer(text)?;
-    Some((scan.value, scan.rest.strip_prefix(separator)?))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn transition_keys_need_all_four_parts() {
-        let key = TransitionKey::parse("4:12:7:some-uuid").unwrap();
-        assert_eq!((key.transition, key.expected_rc, key.uuid), (12, 7, "some-uuid"));
-        for bad in ["", "4:12:7", "4:12:7:", "4:12:x:u", "0:0:3d4c8f7e-uuid"] {
-            assert_eq!(TransitionKey::parse(bad), None, "{bad}");
-        }
-        let magic = TransitionKey::from_magic("0:7;4:-1:7:u").unwrap();
-        assert_eq!((magic.transition, magic.uuid), (-1, "u"));
-        assert_eq!(TransitionKey::from_magic("0:0:uuid"), None);
     }
 }

@@ -6,6 +6,7 @@ use super::status;
 use crate::cluster::Cluster;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Level;
+use cib_model::elements::Op;
 use cib_model::scalar::{ms_to_seconds, parse_integer};
 use cib_model::{Element, Score};
 use std::ops::Bound;
@@ -154,7 +155,7 @@ fn blocks<'d>(
     let mut blocking = definition
         .operations
         .iter()
-        .filter(|op| op.element.attribute("on-fail") == Some("block"))
+        .filter(|op| Op(op.element).on_fail().text() == Some("block"))
         .peekable();
     if blocking.peek().is_none() {
         return false;

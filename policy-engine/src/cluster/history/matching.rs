@@ -5,6 +5,7 @@ use crate::cluster::Cluster;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Level;
 use cib_model::Element;
+use cib_model::elements::LrmResource;
 
 /// The id without instance number.
 pub(super) fn without_number(id: &str) -> &str {
@@ -153,7 +154,7 @@ fn is_unwanted(cluster: &Cluster<'_>, clone: ResourceId, r: ResourceId, node: No
 
 /// Links the removed connection of a guest with its launcher.
 pub(super) fn link_removed_launched(cluster: &mut Cluster<'_>, lrm_resource: Element<'_>) {
-    let Some(container) = lrm_resource.attribute("container") else { return };
+    let Some(container) = LrmResource(lrm_resource).container().text() else { return };
     let Some(launcher) = cluster.find_resource(container) else { return };
     let Some(r) = lrm_resource.xml_id().and_then(|id| cluster.find_resource(id)) else { return };
     let resource = cluster.resource_mut(r);

@@ -8,6 +8,7 @@ use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::Task;
 use cib_model::Element;
+use cib_model::elements::NodeState;
 
 /// What is collected until all node states are read.
 #[derive(Debug, Default)]
@@ -39,7 +40,9 @@ fn pass<'d>(
 ) -> bool {
     let mut progress = false;
     for state in states {
-        let (Some(id), Some(name)) = (state.xml_id(), state.attribute("uname")) else { continue };
+        let (Some(id), Some(name)) = (state.xml_id(), NodeState(*state).uname().text()) else {
+            continue;
+        };
         let Some(node) = cluster.find_node(Some(id), Some(name)) else { continue };
         if cluster.node(node).unpacked || !(everything || is_due(cluster, node)) {
             continue;

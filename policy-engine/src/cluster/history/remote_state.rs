@@ -6,7 +6,8 @@ use crate::model::ids::NodeId;
 use crate::model::notes::Level;
 use crate::model::role::Role;
 use cib_model::Element;
-use cib_model::scalar::{parse_boolean, parse_integer};
+use cib_model::elements::NodeState;
+use cib_model::scalar::parse_boolean;
 
 /// Decides whether the node is online, from the state of its connection and launcher.
 pub(super) fn determine_online(cluster: &mut Cluster<'_>, node: NodeId) {
@@ -42,7 +43,7 @@ pub(super) fn determine_online(cluster: &mut Cluster<'_>, node: NodeId) {
 
 /// Applies the recorded state and attributes of the node.
 pub(super) fn read<'d>(cluster: &mut Cluster<'d>, node: NodeId, state: Element<'d>) {
-    let recorded = state.attribute("node_in_maintenance").and_then(parse_integer).unwrap_or(0);
+    let recorded = NodeState(state).node_in_maintenance().get().unwrap_or(0);
     let n = cluster.node_mut(node);
     n.was_in_maintenance |= recorded != 0;
     if !n.remote_reset {

@@ -5,6 +5,7 @@ use crate::cluster::node::{Node, NodeKind};
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Level;
 use crate::model::score_trace::Cause;
+use cib_model::elements::LrmResource;
 use cib_model::{Element, Score};
 
 /// Creates a removed resource from its `lrm_resource`. It is stopped on all nodes, or left alone
@@ -43,7 +44,7 @@ fn adopt_connection<'d>(cluster: &mut Cluster<'d>, r: ResourceId, lrm_resource: 
     });
     cluster.link_connection(r);
     cluster.node_mut(remote).shutdown = true;
-    if lrm_resource.attribute("container").is_some() {
+    if LrmResource(lrm_resource).container().text().is_some() {
         cluster.resource_mut(r).flags.removed_launched = true;
     }
 }

@@ -1,7 +1,8 @@
 //! Sorts history entries by age.
 
-use super::entry::{Entries, Entry, TransitionKey};
+use super::entry::{Entries, Entry};
 use crate::model::merge_sort::merge_sort;
+use cib_model::elements::TransitionKeyRef;
 use std::cmp::Ordering;
 
 /// Entries of one `lrm_resource`, oldest first.
@@ -51,9 +52,10 @@ fn later_number(a: i64, b: i64) -> Option<Ordering> {
 /// Compares a pending entry with a finished one, by the transitions to which they belong.
 fn compare_pending(a: &Entry<'_>, b: &Entry<'_>, calls: (i64, i64)) -> Ordering {
     let key = |e: &Entry<'_>| {
-        e.magic()
-            .and_then(TransitionKey::from_magic)
-            .map(|k| (k.transition, k.uuid.to_ascii_lowercase()))
+        let key = TransitionKeyRef::from_magic(e.magic()?)?;
+        // A UUID has 36 characters; shorter names are padded.
+        let uuid: String = key.uuid.split_ascii_whitespace().next()?.chars().take(36).collect();
+        Some((key.transition, uuid.to_ascii_lowercase()))
     };
     let (Some((ta, ua)), Some((tb, ub))) = (key(a), key(b)) else {
         return Ordering::Equal;

@@ -11,7 +11,8 @@ use crate::model::notes::Level;
 use crate::model::role::Role;
 use crate::model::score_trace::Cause;
 use crate::model::task::Task;
-use cib_model::scalar::{ms_to_seconds, parse_integer};
+use cib_model::elements::LrmResource;
+use cib_model::scalar::ms_to_seconds;
 use cib_model::{Element, Score};
 
 /// What is known while the entries of one resource on one node are read.
@@ -62,7 +63,7 @@ fn read_shutdown_lock(
     node: NodeId,
     lrm_resource: Element<'_>,
 ) {
-    let since = lrm_resource.attribute("shutdown-lock").and_then(parse_integer).unwrap_or(0);
+    let since = LrmResource(lrm_resource).shutdown_lock().get().unwrap_or(0);
     if since == 0 {
         return;
     }

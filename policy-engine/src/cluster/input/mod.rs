@@ -29,7 +29,8 @@ pub use options::present_name;
 
 use crate::cluster::Cluster;
 use crate::model::notes::Level;
-use cib_model::scalar::{Version, is_true};
+use cib_model::elements::{Cib, NodeState};
+use cib_model::scalar::Version;
 use sections::Sections;
 
 /// Pacemaker feature set whose behaviour this crate reproduces.
@@ -38,7 +39,7 @@ pub const FEATURE_SET: &str = "3.20.5";
 /// Options, nodes, resources and tags. False, and nothing, for a CIB of a later version than ours.
 pub(super) fn configuration(cluster: &mut Cluster<'_>) -> bool {
     let document = cluster.document;
-    let theirs = document.root().attribute("crm_feature_set").unwrap_or_default();
+    let theirs = Cib(document.root()).crm_feature_set().text().unwrap_or_default();
     if Version(theirs) > Version(FEATURE_SET) {
         let text = format!(
             "Can't process CIB with feature set '{theirs}' greater than our own '{FEATURE_SET}'"
@@ -48,7 +49,7 @@ pub(super) fn configuration(cluster: &mut Cluster<'_>) -> bool {
     }
     let sections = Sections::find(document);
     cluster.lookups.sections = sections;
-    cluster.quorate = is_true(document.root().attribute("have-quorum"));
+    cluster.quorate = Cib(document.root()).have_quorum().get() == Some(true);
     cluster.resource_defaults = sections.rsc_defaults;
     cluster.operation_defaults = sections.op_defaults;
     cluster.operation_rules =
@@ -68,7 +69,7 @@ pub(super) fn status(cluster: &mut Cluster<'_>) -> bool {
     for element in status.children() {
         match element.name() {
             "tickets" => tickets::unpack(cluster, element),
-            "node_state" => node_state::unpack(cluster, element),
+            "node_state" => node_state::unpack(cluster, NodeState(element)),
             _ => {}
         }
     }

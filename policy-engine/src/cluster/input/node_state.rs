@@ -5,16 +5,17 @@ use crate::cluster::options::NoQuorumPolicy;
 use crate::cluster::situation::Situation;
 use crate::model::ids::NodeId;
 use crate::model::notes::Level;
+use cib_model::Score;
+use cib_model::elements::{NodeState, Presence};
 use cib_model::scalar::{ms_to_seconds, parse_boolean, parse_integer};
-use cib_model::{Element, Score};
 
 /// Reads one `node_state`.
-pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, state: Element<'d>) {
+pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, state: NodeState<'d>) {
     let Some(id) = state.xml_id().filter(|id| !id.is_empty()) else {
         cluster.message(Level::Error, "Ignoring invalid node_state entry without id");
         return;
     };
-    let name = state.attribute("uname");
+    let name = state.uname().text();
     let Some(node) = cluster.find_node(Some(id), name) else {
         let shown = name.unwrap_or(id);
         let text =
@@ -23,10 +24,10 @@ pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, state: Element<'d>) {
         return;
     };
     if cluster.node(node).is_pacemaker_remote() {
-        cluster.node_mut(node).remote_fenced = nonzero(state.attribute("node_fenced"));
+        cluster.node_mut(node).remote_fenced = state.node_fenced().get().is_some_and(|at| at != 0);
         return;
     }
-    cluster.apply_transient_attributes(node, state);
+    cluster.apply_transient_attributes(node, *state);
     apply_switches(cluster, node);
     let n = cluster.node_mut(node);
     n.unclean = false;
@@ -38,10 +39,6 @@ pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, state: Element<'d>) {
     if lost_quorum {
         cluster.mark_for_fencing(node, "cluster does not have quorum", false);
     }
-}
-
-fn nonzero(text: Option<&str>) -> bool {
-    text.and_then(parse_integer).is_some_and(|n| n != 0)
 }
 
 /// Sets standby and maintenance as the node attributes say.
@@ -75,27 +72,19 @@ struct Membership<'a> {
 }
 
 impl<'a> Membership<'a> {
-    fn read(state: Element<'a>, now: i64) -> Membership<'a> {
-        let epoch = |text: &str| parse_integer(text).filter(|n| *n >= 0);
-        let member_since = match state.attribute("in_ccm") {
-            None => -1,
-            Some(text) => match parse_boolean(text) {
-                Some(true) => now.max(1),
-                Some(false) => 0,
-                None => epoch(text).unwrap_or(-1),
-            },
+    fn read(state: NodeState<'a>, now: i64) -> Membership<'a> {
+        let since = |presence, undated| match presence {
+            Presence::Absent => 0,
+            Presence::Present => undated,
+            Presence::Since(epoch) => epoch,
         };
-        let online_since = match state.attribute("crmd") {
-            None => 0,
-            Some(text) if text.eq_ignore_ascii_case("offline") => 0,
-            Some(text) if text.eq_ignore_ascii_case("online") => 1,
-            Some(text) => epoch(text).unwrap_or(0),
-        };
+        let member_since = state.in_ccm().get().map_or(-1, |member| since(member.0, now.max(1)));
+        let online_since = state.crmd().get().map_or(0, |online| since(online.0, 1));
         Membership {
             member_since,
             online_since,
-            join: state.attribute("join").unwrap_or(""),
-            expected: state.attribute("expected").unwrap_or("down"),
+            join: state.join().text().unwrap_or(""),
+            expected: state.expected().text().unwrap_or("down"),
         }
     }
 }
@@ -103,7 +92,7 @@ impl<'a> Membership<'a> {
 /// Decides whether the node is online, and marks it for fencing if its state is not the expected
 /// one. A node that is offline or shutting down gets a base score of −INFINITY, which only entries
 /// created from now on show.
-fn determine_online(cluster: &mut Cluster<'_>, node: NodeId, state: Element<'_>) {
+fn determine_online(cluster: &mut Cluster<'_>, node: NodeId, state: NodeState<'_>) {
     let membership = Membership::read(state, cluster.now_epoch());
     if is_shutting_down(cluster, node) {
         cluster.node_mut(node).shutdown = true;

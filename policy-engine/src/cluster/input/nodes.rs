@@ -7,24 +7,25 @@ use crate::cluster::node::{Node, NodeKind};
 use crate::cluster::situation::Situation;
 use crate::model::ids::NodeId;
 use crate::model::notes::Level;
+use cib_model::elements;
 use cib_model::nvpair::NameValues;
-use cib_model::scalar::{integer_at_least, parse_integer};
+use cib_model::scalar::parse_integer;
 use cib_model::{Element, Score};
 use std::borrow::Cow;
 
 /// Reads the `nodes` section.
 pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, sections: &Sections<'d>) {
     let Some(section) = sections.nodes else { return };
-    for element in section.children_named("node") {
+    for element in section.children_named("node").map(elements::Node) {
         let Some(id) = element.xml_id() else {
             cluster.message(Level::Error, "Ignoring <node> entry in configuration without id");
             continue;
         };
-        let name = element.attribute("uname").unwrap_or(id);
-        let kind = match element.attribute("type") {
-            None | Some("member") => NodeKind::Cluster,
-            Some("remote") => NodeKind::Remote,
-            Some(other) => {
+        let name = element.uname().text().unwrap_or(id);
+        let kind = match (element.r#type().exact(), element.r#type().text()) {
+            (Some(elements::NodeKind::Member), _) | (_, None) => NodeKind::Cluster,
+            (Some(elements::NodeKind::Remote), _) => NodeKind::Remote,
+            (_, Some(other)) => {
                 let text = format!(
                     "Ignoring nodes section from '{name}' on because of unknown type '{other}'"
                 );
@@ -32,13 +33,13 @@ pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, sections: &Sections<'d>) {
                 return;
             }
         };
-        let score = element.attribute("score").and_then(|s| cluster.parse_score(s));
+        let score = element.score().text().and_then(|s| cluster.parse_score(s));
         let node = create(cluster, id.into(), name.into(), kind, score.unwrap_or(Score::ZERO));
         if kind == NodeKind::Cluster {
             startup_fencing(cluster, node);
         }
-        add_attributes(cluster, node, element, false);
-        add_utilization(cluster, node, element);
+        add_attributes(cluster, node, *element, false);
+        add_utilization(cluster, node, *element);
     }
 }
 
@@ -76,10 +77,9 @@ fn add_attributes<'d>(
     owner: Element<'d>,
     overwrite: bool,
 ) {
-    let is_dc = cluster
-        .document
-        .root()
-        .attribute("dc-uuid")
+    let is_dc = elements::Cib(cluster.document.root())
+        .dc_uuid()
+        .text()
         .is_some_and(|dc| cluster.node(node).id.eq_ignore_ascii_case(dc));
     let is_dc = is_dc && cluster.dc.is_none_or(|dc| dc == node);
     if is_dc {
@@ -146,16 +146,15 @@ impl<'d> Cluster<'d> {
 /// Warns of fencing levels without id or with an invalid index.
 pub(super) fn check_topology(cluster: &mut Cluster<'_>, sections: &Sections<'_>) {
     let Some(topology) = sections.fencing_topology else { return };
-    for level in topology.children_named("fencing-level") {
+    for level in topology.children_named("fencing-level").map(elements::FencingLevel) {
         let id = level.xml_id().unwrap_or("");
         let problem = if id.is_empty() {
             Some("Ignoring fencing level without ID".to_owned())
-        } else if level.attribute("index").and_then(parse_integer).is_none() {
-            Some(format!("Ignoring fencing level '{id}' with invalid index"))
-        } else {
-            let index = integer_at_least(i32::MIN, level.attribute("index"));
+        } else if let Some(index) = level.index().saturated() {
             (!(1..=9).contains(&index))
                 .then(|| format!("Ignoring fencing level '{id}' with out-of-range index '{index}'"))
+        } else {
+            Some(format!("Ignoring fencing level '{id}' with invalid index"))
         };
         if let Some(text) = problem {
             cluster.message(Level::Warning, text);

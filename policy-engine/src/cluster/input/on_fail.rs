@@ -8,6 +8,7 @@ use crate::model::notes::{Level, Notes};
 use crate::model::role::Role;
 use crate::model::texts::Texts;
 use cib_model::Element;
+use cib_model::elements::Op;
 
 /// How a failure is handled, from the mildest to the most severe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -42,9 +43,9 @@ fn is_promoted(role: Option<&str>) -> bool {
 /// Returns true for the operations that may have `on-fail=demote`: promote, and recurring monitors
 /// of the promoted role.
 fn may_demote(op: Element<'_>, interval_ms: u64) -> bool {
-    match op.attribute("name") {
+    match Op(op).name().text() {
         Some("promote") => true,
-        Some("monitor") => interval_ms > 0 && is_promoted(op.attribute("role")),
+        Some("monitor") => interval_ms > 0 && is_promoted(Op(op).role().text()),
         _ => false,
     }
 }
@@ -102,8 +103,8 @@ impl<'d> Cluster<'d> {
         operations
             .iter()
             .filter(|o| o.name == "monitor" && o.interval_ms > 0 && o.enabled)
-            .filter(|o| is_promoted(o.element.attribute("role")))
-            .filter_map(|o| o.element.attribute("on-fail"))
+            .filter(|o| is_promoted(Op(o.element).role().text()))
+            .filter_map(|o| Op(o.element).on_fail().text())
             .rfind(|v| !v.eq_ignore_ascii_case("demote"))
     }
 

@@ -7,6 +7,7 @@ use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::{Level, Notes};
 use crate::model::texts::Texts;
 use cib_model::DateTime;
+use cib_model::elements::Op;
 use cib_model::nvpair::NameValues;
 use cib_model::rule::{OperationInput, ResourceInput};
 use cib_model::scalar::parse_timeout_ms;
@@ -102,7 +103,7 @@ impl<'d> Cluster<'d> {
             .iter()
             .filter(|o| o.name == "monitor" && o.interval_ms > 0 && o.enabled)
             .min_by_key(|o| o.interval_ms)
-            .and_then(|o| o.element.attribute("timeout"))
+            .and_then(|o| Op(o.element).timeout().text())
     }
 
     fn set_start_delay(&self, interval_ms: u64, meta: &mut Texts<'d>, notes: &mut Notes) {

@@ -5,6 +5,7 @@ use super::sections::Sections;
 use crate::cluster::Cluster;
 use crate::cluster::options::{HealthStrategy, NoQuorumPolicy, Options, PlacementStrategy};
 use crate::model::notes::Level;
+use cib_model::elements::{Cib, Nvpair};
 use cib_model::nvpair::{BOOTSTRAP_OPTIONS, Blocks, NameValues};
 use cib_model::scalar::{HealthScores, is_true, parse_boolean, parse_integer, parse_interval_ms};
 use cib_model::{Element, Score};
@@ -246,8 +247,7 @@ fn no_quorum_policy(
             NoQuorumPolicy::Stop
         }
         "fence" | "suicide" => {
-            let panicking =
-                root.attribute("no-quorum-panic").and_then(parse_integer).is_some_and(|n| n != 0);
+            let panicking = Cib(root).no_quorum_panic().saturated().is_some_and(|n| n != 0);
             if panicking || quorate {
                 NoQuorumPolicy::Fence
             } else {
@@ -286,8 +286,8 @@ fn unfencing_in_use(sections: &Sections<'_>) -> bool {
     let speaks = |block: Element<'_>| {
         block.descendants().any(|pair| {
             pair.name() == "nvpair"
-                && matches!(pair.attribute("name"), Some("provides" | "requires"))
-                && pair.attribute("value") == Some("unfencing")
+                && matches!(Nvpair(pair).name().text(), Some("provides" | "requires"))
+                && Nvpair(pair).value().text() == Some("unfencing")
         })
     };
     let in_resources = sections.resources.is_some_and(|resources| {

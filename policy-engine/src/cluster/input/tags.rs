@@ -3,6 +3,7 @@
 use super::sections::Sections;
 use crate::cluster::Cluster;
 use crate::model::notes::Level;
+use cib_model::elements::Tag;
 
 pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, sections: &Sections<'d>) {
     let Some(section) = sections.tags else { return };
@@ -11,7 +12,7 @@ pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, sections: &Sections<'d>) {
             cluster.message(Level::Error, "Ignoring <tag> without id");
             continue;
         };
-        for reference in tag.children_named("obj_ref") {
+        for reference in Tag(tag).members() {
             let Some(member) = reference.xml_id() else {
                 let text = format!("Ignoring <obj_ref> for tag '{id}' without id");
                 cluster.message(Level::Error, text);

@@ -4,17 +4,17 @@ use crate::cluster::Cluster;
 use crate::cluster::constraint::Ticket;
 use crate::model::ids::TicketId;
 use cib_model::Element;
-use cib_model::scalar::{is_true, parse_integer};
+use cib_model::elements::Tickets;
 
 pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, section: Element<'d>) {
-    for state in section.children_named("ticket_state") {
+    for state in Tickets(section).states() {
         let Some(id) = state.xml_id().filter(|id| !id.is_empty()) else { continue };
         let ticket = ensure(cluster, id);
         let ticket = &mut cluster.tickets[ticket.index()];
         ticket.attributes.extend(state.attributes().filter(|(name, _)| *name != "id"));
-        ticket.granted = is_true(state.attribute("granted"));
-        ticket.standby = is_true(state.attribute("standby"));
-        if let Some(epoch) = state.attribute("last-granted").and_then(parse_integer) {
+        ticket.granted = state.granted().get() == Some(true);
+        ticket.standby = state.standby().get() == Some(true);
+        if let Some(epoch) = state.last_granted().get() {
             ticket.last_granted = epoch;
         }
     }

@@ -1,68 +1,55 @@
 //! Colocation constraints: resources that run together or apart.
 
-use super::references::{Reference, ResourceSet, Side};
-use super::role_filter;
+use super::references::{Reference, ResourceSet};
+use super::{ignored, role_filter};
 use crate::cluster::Cluster;
 use crate::cluster::constraint::Colocation;
 use crate::model::ids::ResourceId;
 use crate::model::notes::Level;
 use crate::model::role::Role;
-use cib_model::scalar::parse_boolean;
-use cib_model::{Element, Score};
-
-const DEPENDENT: Side = Side { names: "rsc", detail: "rsc-role", set_detail: "role" };
-const PRIMARY: Side = Side { names: "with-rsc", detail: "with-rsc-role", set_detail: "role" };
+use cib_model::Score;
+use cib_model::elements::{self, Attribute, RscColocation, SetOrdering};
 
 /// Reads one `rsc_colocation`.
-pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, constraint: Element<'d>) {
+pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, constraint: RscColocation<'d>) {
     let id = constraint.xml_id().unwrap_or_default();
-    let score = match constraint.attribute("score").map(|text| cluster.parse_score(text)) {
+    let score = match constraint.score().text().map(|text| cluster.parse_score(text)) {
         None => Score::ZERO,
         Some(Some(score)) => score,
         Some(None) => return ignored(cluster, id, "its score is invalid"),
     };
-    let influence = constraint.attribute("influence").and_then(|text| {
-        let read = parse_boolean(text);
-        if read.is_none() {
-            let text = format!("Ignoring invalid value '{text}' for influence of '{id}'");
-            cluster.message(Level::Error, text);
-        }
-        read
+    let influence = constraint.influence().checked().unwrap_or_else(|text| {
+        let text = format!("Ignoring invalid value '{text}' for influence of '{id}'");
+        cluster.message(Level::Error, text);
+        None
     });
     let maker = Maker { constraint, score, influence };
-    if constraint.child("resource_set").is_some() {
-        let sets = cluster.resource_sets(constraint);
+    if elements::ResourceSet::of(*constraint).next().is_some() {
+        let sets = cluster.resource_sets(*constraint);
         maker.add_from_sets(cluster, &sets);
         return;
     }
-    let Some(dependent) = side(cluster, id, constraint, DEPENDENT) else { return };
-    let Some(primary) = side(cluster, id, constraint, PRIMARY) else { return };
+    let Some(dependent) = side(cluster, id, constraint.rsc()) else { return };
+    let Some(primary) = side(cluster, id, constraint.with_rsc()) else { return };
     match (&dependent, &primary) {
         (Reference::Resource(d), Reference::Resource(p)) => maker.simple(cluster, *d, *p),
         (Reference::Members(_), Reference::Members(_)) => {
             ignored(cluster, id, "two templates or tags cannot be colocated");
         }
         _ => {
-            let sets = [
-                cluster.side_as_set(constraint, DEPENDENT, &dependent),
-                cluster.side_as_set(constraint, PRIMARY, &primary),
+            let mut sets = [
+                ResourceSet::of_side(constraint.rsc(), dependent),
+                ResourceSet::of_side(constraint.with_rsc(), primary),
             ];
+            sets[0].role = constraint.rsc_role().text();
+            sets[1].role = constraint.with_rsc_role().text();
             maker.add_from_sets(cluster, &sets);
         }
     }
 }
 
-fn ignored(cluster: &mut Cluster<'_>, id: &str, because: &str) {
-    cluster.message(Level::Error, format!("Ignoring constraint '{id}' because {because}"));
-}
-
-fn side<'d>(
-    cluster: &mut Cluster<'d>,
-    id: &str,
-    constraint: Element<'d>,
-    side: Side,
-) -> Option<Reference<'d>> {
-    let name = constraint.attribute(side.names).unwrap_or_default();
+fn side<'d>(cluster: &mut Cluster<'d>, id: &str, named: Attribute<'d>) -> Option<Reference<'d>> {
+    let name = named.text().unwrap_or_default();
     let found = cluster.reference(name);
     if found.is_none() {
         ignored(cluster, id, &format!("'{name}' is not a valid resource or tag"));
@@ -72,7 +59,7 @@ fn side<'d>(
 
 /// Makes the colocations of one constraint.
 struct Maker<'d> {
-    constraint: Element<'d>,
+    constraint: RscColocation<'d>,
     score: Score,
     influence: Option<bool>,
 }
@@ -90,11 +77,12 @@ struct Kind<'d> {
 impl<'d> Maker<'d> {
     fn simple(&self, cluster: &mut Cluster<'d>, dependent: ResourceId, primary: ResourceId) {
         let id = self.constraint.xml_id().unwrap_or_default();
-        let role = |side: Side| role_filter(self.constraint.attribute(side.detail));
-        let (Some(dependent_role), Some(primary_role)) = (role(DEPENDENT), role(PRIMARY)) else {
+        let roles = [self.constraint.rsc_role(), self.constraint.with_rsc_role()]
+            .map(|role| role_filter(role.text()));
+        let [Some(dependent_role), Some(primary_role)] = roles else {
             return ignored(cluster, id, "a role is invalid");
         };
-        let node_attribute = self.constraint.attribute("node-attribute").unwrap_or("#uname");
+        let node_attribute = self.constraint.node_attribute().text().unwrap_or("#uname");
         let kind = Kind { id, score: self.score, dependent_role, primary_role, node_attribute };
         self.add(cluster, kind, dependent, primary, dependent);
     }
@@ -131,7 +119,7 @@ impl<'d> Maker<'d> {
     fn add_from_sets(&self, cluster: &mut Cluster<'d>, sets: &[ResourceSet<'d>]) {
         let mut previous: Option<&ResourceSet<'d>> = None;
         for set in sets {
-            let Some(id) = set.id() else {
+            let Some(id) = set.id else {
                 let id = self.constraint.xml_id().unwrap_or_default();
                 ignored(cluster, id, "one of its sets has no id");
                 continue;
@@ -145,12 +133,12 @@ impl<'d> Maker<'d> {
     }
 
     fn within(&self, cluster: &mut Cluster<'d>, set: &ResourceSet<'d>, id: &'d str) {
-        let score = match set.attribute("score").map(|text| cluster.parse_score(text)) {
+        let score = match set.score().map(|text| cluster.parse_score(text)) {
             None => self.score,
             Some(Some(score)) => score,
             Some(None) => return ignored(cluster, id, "its score is invalid"),
         };
-        let Some(role) = role_filter(set.attribute("role")) else {
+        let Some(role) = role_filter(set.role) else {
             return ignored(cluster, id, "its role is invalid");
         };
         if score == Score::ZERO || !set.is_sequential() {
@@ -168,7 +156,8 @@ impl<'d> Maker<'d> {
     /// Places each member with the one before it; with the legacy attribute `ordering`, the earlier
     /// with the later.
     fn chain(&self, cluster: &mut Cluster<'d>, set: &ResourceSet<'d>, kind: Kind<'d>) {
-        let reversed = set.attribute("ordering").is_some_and(|o| o != "group");
+        let ordering = set.element.map(|set| set.ordering()).filter(|o| o.text().is_some());
+        let reversed = ordering.is_some_and(|o| o.exact() != Some(SetOrdering::Group));
         let mut previous: Option<ResourceId> = None;
         for member in &set.members {
             let Some(this) = self.member(cluster, member) else { return };
@@ -209,7 +198,7 @@ impl<'d> Maker<'d> {
     /// used, to which the others are colocated anyway.
     fn between(&self, cluster: &mut Cluster<'d>, s: &ResourceSet<'d>, t: &ResourceSet<'d>) {
         let id = self.constraint.xml_id().unwrap_or_default();
-        let roles = (role_filter(s.attribute("role")), role_filter(t.attribute("role")));
+        let roles = (role_filter(s.role), role_filter(t.role));
         let (Some(dependent_role), Some(primary_role)) = roles else {
             return ignored(cluster, id, "the role of a set is invalid");
         };

@@ -1,7 +1,7 @@
 //! Location constraints: scores of nodes for resources.
 
-use super::references::{Reference, Side};
-use super::role_filter;
+use super::references::Reference;
+use super::{ignored, role_filter};
 use crate::cluster::Cluster;
 use crate::cluster::constraint::Location;
 use crate::cluster::situation::{HostKind, Situation};
@@ -9,23 +9,24 @@ use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Level;
 use crate::model::role::Role;
 use crate::model::table::ProbeMode;
+use cib_model::elements::{self, Discovery, RscLocation, ValueSource};
 use cib_model::rule::{Lookup, NextChange, Rule, RuleInput, Submatches, expand_submatches};
 use cib_model::{Element, Score};
 use regex::Regex;
 
 /// Reads one `rsc_location`.
-pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, constraint: Element<'d>) {
+pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, constraint: RscLocation<'d>) {
     let simple = Wish {
         constraint,
-        role: constraint.attribute("role"),
-        score: constraint.attribute("score"),
+        role: constraint.role().text(),
+        score: constraint.score().text(),
         submatches: None,
     };
-    if constraint.child("resource_set").is_some() {
-        let sets = cluster.resource_sets(constraint);
+    if elements::ResourceSet::of(*constraint).next().is_some() {
+        let sets = cluster.resource_sets(*constraint);
         for set in sets {
-            let role = set.attribute("role").or(simple.role);
-            let score = set.attribute("score").or(simple.score);
+            let role = set.role.or(simple.role);
+            let score = set.score().or(simple.score);
             for id in &set.members {
                 if !wish_for(cluster, id, Wish { role, score, ..simple }) {
                     return;
@@ -34,13 +35,11 @@ pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, constraint: Element<'d>) {
         }
         return;
     }
-    if let Some(id) = constraint.attribute("rsc") {
-        let side = Side { names: "rsc", detail: "role", set_detail: "role" };
+    if let Some(id) = constraint.rsc().text() {
         match cluster.reference(id) {
             Some(Reference::Resource(resource)) => apply(cluster, resource, simple),
-            Some(reference) => {
-                let set = cluster.side_as_set(constraint, side, &reference);
-                for id in &set.members {
+            Some(Reference::Members(members)) => {
+                for id in &members {
                     if !wish_for(cluster, id, simple) {
                         return;
                     }
@@ -49,7 +48,7 @@ pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, constraint: Element<'d>) {
             None => complain(cluster, constraint, id),
         }
     }
-    if let Some(pattern) = constraint.attribute("rsc-pattern") {
+    if let Some(pattern) = constraint.rsc_pattern().text() {
         apply_to_matching(cluster, pattern, simple);
     }
 }
@@ -57,7 +56,7 @@ pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, constraint: Element<'d>) {
 /// What a location constraint, or one of its sets, says about a resource.
 #[derive(Clone, Copy)]
 struct Wish<'a, 'd> {
-    constraint: Element<'d>,
+    constraint: RscLocation<'d>,
     /// Role of the set or constraint; a rule has its own.
     role: Option<&'d str>,
     /// Score of the set or constraint; a rule has its own.
@@ -66,7 +65,7 @@ struct Wish<'a, 'd> {
     submatches: Option<Submatches<'a>>,
 }
 
-fn complain(cluster: &mut Cluster<'_>, constraint: Element<'_>, id: &str) {
+fn complain(cluster: &mut Cluster<'_>, constraint: RscLocation<'_>, id: &str) {
     let text = format!(
         "Ignoring location constraint '{}' because '{id}' is not a valid resource or tag",
         constraint.xml_id().unwrap_or_default()
@@ -122,18 +121,14 @@ fn apply_to_matching<'d>(cluster: &mut Cluster<'d>, pattern: &str, wish: Wish<'_
 
 fn apply<'d>(cluster: &mut Cluster<'d>, resource: ResourceId, wish: Wish<'_, 'd>) {
     let constraint = wish.constraint;
-    match (constraint.attribute("node"), wish.score) {
+    match (constraint.node().text(), wish.score) {
         (Some(node), Some(score)) => apply_to_node(cluster, resource, wish, node, score),
         _ => {
-            if let Some(rule) = constraint.child("rule") {
-                apply_rule(cluster, resource, wish, rule);
+            if let Some(rule) = constraint.rules().next() {
+                apply_rule(cluster, resource, wish, *rule);
             }
         }
     }
-}
-
-fn ignored(cluster: &mut Cluster<'_>, id: &str, because: &str) {
-    cluster.message(Level::Error, format!("Ignoring constraint '{id}' because {because}"));
 }
 
 /// Reads a role as filter. Only Stopped and Promoted restrict a location; Started and Unpromoted
@@ -181,18 +176,18 @@ fn apply_rule<'d>(
     let read = cluster.lookups.references.resolve(element).map_err(|e| e.to_string());
     let read = read.and_then(|element| {
         let rule = Rule::read(element, &cluster.lookups.references, cluster.now);
-        Ok((element, rule.map_err(|e| e.to_string())?))
+        Ok((elements::Rule(element), rule.map_err(|e| e.to_string())?))
     });
     let (element, rule) = match read {
         Ok(read) => read,
         Err(because) => return ignored(cluster, constraint_id, &because),
     };
     let id = element.xml_id().unwrap_or_default();
-    let Some(role) = location_role(element.attribute("role")) else {
+    let Some(role) = location_role(element.role().text()) else {
         let because = format!("rule {id} has an invalid role");
         return ignored(cluster, constraint_id, &because);
     };
-    let source = match (element.attribute("score-attribute"), element.attribute("score")) {
+    let source = match (element.score_attribute().text(), element.score().text()) {
         (Some(name), _) => ScoreSource::Attribute(expand_submatches(name, wish.submatches)),
         (None, Some(text)) => match cluster.parse_score(text) {
             Some(score) => ScoreSource::Fixed(score),
@@ -208,7 +203,7 @@ fn apply_rule<'d>(
     };
     let mut nodes = Vec::new();
     let mut next_change = NextChange::default();
-    let with_parameters = uses_parameters(element);
+    let with_parameters = uses_parameters(*element);
     for i in 0..cluster.node_order.len() {
         let node = cluster.node_order[i];
         if passes(cluster, resource, node, &rule, wish, with_parameters, &mut next_change)
@@ -228,8 +223,8 @@ fn apply_rule<'d>(
 /// yes.
 fn uses_parameters(rule: Element<'_>) -> bool {
     rule.descendants().any(|e| {
-        e.attribute("id-ref").is_some()
-            || e.attribute("value-source").is_some_and(|s| s.eq_ignore_ascii_case("param"))
+        elements::Rule(e).id_ref().text().is_some()
+            || elements::Expression(e).value_source().get() == Some(ValueSource::Param)
     })
 }
 
@@ -272,23 +267,23 @@ fn score_on(
 fn add<'d>(
     cluster: &mut Cluster<'d>,
     id: &'d str,
-    constraint: Element<'d>,
+    constraint: RscLocation<'d>,
     resource: ResourceId,
     role: Role,
     nodes: Vec<(NodeId, Score)>,
 ) {
-    let text = constraint.attribute("resource-discovery").unwrap_or("always");
-    let probe = if text.eq_ignore_ascii_case("exclusive") {
-        cluster.resource_mut(resource).flags.exclusive_discovery = true;
-        ProbeMode::Exclusive
-    } else if text.eq_ignore_ascii_case("never") {
-        ProbeMode::Never
-    } else {
-        if !text.eq_ignore_ascii_case("always") {
+    let probe = match constraint.resource_discovery().checked() {
+        Ok(Some(Discovery::Exclusive)) => {
+            cluster.resource_mut(resource).flags.exclusive_discovery = true;
+            ProbeMode::Exclusive
+        }
+        Ok(Some(Discovery::Never)) => ProbeMode::Never,
+        Ok(Some(Discovery::Always) | None) => ProbeMode::Always,
+        Err(text) => {
             let text = format!("Invalid resource-discovery value '{text}' in location constraint");
             cluster.message(Level::Error, text);
+            ProbeMode::Always
         }
-        ProbeMode::Always
     };
     cluster.add_location(Location { id: id.into(), resource, role, probe, nodes });
 }

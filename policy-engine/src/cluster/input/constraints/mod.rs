@@ -10,6 +10,7 @@ use crate::cluster::Cluster;
 use crate::cluster::demand::Demand;
 use crate::model::notes::Level;
 use crate::model::role::Role;
+use cib_model::elements::{self, Constraint, RscLocation};
 
 /// Reads all constraints in document order.
 pub(super) fn unpack(cluster: &mut Cluster<'_>) {
@@ -20,16 +21,16 @@ pub(super) fn unpack(cluster: &mut Cluster<'_>) {
             cluster.message(Level::Error, format!("Ignoring <{name}> constraint without id"));
             continue;
         }
-        match name {
-            "rsc_location" => location::unpack(cluster, constraint),
-            "rsc_colocation" => {
+        match Constraint::of(constraint) {
+            Some(Constraint::Location(constraint)) => location::unpack(cluster, constraint),
+            Some(Constraint::Colocation(constraint)) => {
                 let from = cluster.colocations.len();
                 colocation::unpack(cluster, constraint);
                 cluster.demands.push(Demand::Colocations(from..cluster.colocations.len()));
             }
-            "rsc_order" => order::unpack(cluster, constraint),
-            "rsc_ticket" => ticket::unpack(cluster, constraint),
-            _ => cluster.message(Level::Error, format!("Unsupported constraint type: {name}")),
+            Some(Constraint::Order(constraint)) => order::unpack(cluster, constraint),
+            Some(Constraint::Ticket(constraint)) => ticket::unpack(cluster, constraint),
+            None => cluster.message(Level::Error, format!("Unsupported constraint type: {name}")),
         }
     }
 }
@@ -38,18 +39,18 @@ pub(super) fn unpack(cluster: &mut Cluster<'_>) {
 pub(super) fn unpack_locations(cluster: &mut Cluster<'_>) {
     let Some(section) = cluster.lookups.sections.constraints else { return };
     for constraint in section.children_named("rsc_location").filter(|c| c.xml_id().is_some()) {
-        location::unpack(cluster, constraint);
+        location::unpack(cluster, RscLocation(constraint));
     }
 }
 
-/// Reads a role as filter: `Unknown` if every role passes, `None` if the text is not a role.
+/// A role as filter: `Unknown` if every role passes, `None` if the text is not a role.
 fn role_filter(text: Option<&str>) -> Option<Role> {
-    match text {
-        None => Some(Role::Unknown),
-        Some(text) => match Role::parse(text)? {
-            Role::Unknown => None,
-            Role::Started => Some(Role::Unknown),
-            role => Some(role),
-        },
+    match text.map_or(Some(elements::Role::Started), elements::Role::parse)? {
+        elements::Role::Started => Some(Role::Unknown),
+        role => Some(Role::configured(role)),
     }
+}
+
+fn ignored(cluster: &mut Cluster<'_>, id: &str, because: &str) {
+    cluster.message(Level::Error, format!("Ignoring constraint '{id}' because {because}"));
 }

@@ -1,38 +1,37 @@
 //! Ordering constraints.
 
-use super::references::{Reference, ResourceSet, Side};
+use super::references::{Reference, ResourceSet};
 use crate::cluster::Cluster;
 use crate::cluster::constraint::{Kind, Ordered, OrderedSet, Ordering, Symmetry};
 use crate::cluster::demand::Demand;
 use crate::model::ids::ResourceId;
 use crate::model::notes::Level;
-use cib_model::Element;
-use cib_model::scalar::parse_boolean;
+use cib_model::Score;
+use cib_model::elements::{Attribute, RscOrder};
 
 /// Reads one `rsc_order`.
-pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, element: Element<'d>) {
-    let mut sets = cluster.resource_sets(element);
+pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, element: RscOrder<'d>) {
+    let mut sets = cluster.resource_sets(*element);
     let mut resources = None;
     if sets.is_empty() {
         let (Some(first), Some(then)) =
-            (side(cluster, element, "first"), side(cluster, element, "then"))
+            (side(cluster, element, element.first()), side(cluster, element, element.then()))
         else {
             return;
         };
         if let (Reference::Resource(f), Reference::Resource(t)) = (&first, &then) {
             resources = Some((*f, *t));
         } else {
-            for (names, detail, reference) in
-                [("first", "first-action", first), ("then", "then-action", then)]
-            {
-                let side = Side { names, detail, set_detail: "action" };
-                sets.push(cluster.side_as_set(element, side, &reference));
-            }
+            sets = vec![
+                ResourceSet::of_side(element.first(), first),
+                ResourceSet::of_side(element.then(), then),
+            ];
+            sets[0].action = element.first_action().text();
+            sets[1].action = element.then_action().text();
         }
     }
-    let kind = kind_of(cluster, element.attribute("kind"), element.attribute("score"))
-        .unwrap_or(Kind::Mandatory);
-    let symmetry = symmetry(kind, element.attribute("symmetrical"));
+    let kind = kind_of(cluster, element.kind(), element.score()).unwrap_or(Kind::Mandatory);
+    let symmetry = symmetry(kind, element.symmetrical());
     let ordered = match resources {
         Some(resources) => pair(cluster, element, resources, symmetry),
         // The sets before an invalid one count.
@@ -46,13 +45,13 @@ pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, element: Element<'d>) {
 
 fn pair<'d>(
     cluster: &mut Cluster<'d>,
-    element: Element<'d>,
+    element: RscOrder<'d>,
     (first, then): (ResourceId, ResourceId),
     symmetry: Symmetry,
 ) -> Ordered<'d> {
-    let first_name = element.attribute("first-action").unwrap_or("start");
+    let first_name = element.first_action().text().unwrap_or("start");
     let first_task = cluster.names.task(first_name);
-    let then_task = cluster.names.task(element.attribute("then-action").unwrap_or(first_name));
+    let then_task = cluster.names.task(element.then_action().text().unwrap_or(first_name));
     if symmetry == Symmetry::Symmetric && first_task.inverse().and(then_task.inverse()).is_none() {
         let text = format!(
             "Cannot invert constraint '{}' (please specify inverse manually)",
@@ -64,9 +63,14 @@ fn pair<'d>(
     Ordered::Pair { first: (first, first_task), then: (then, then_task), minimum }
 }
 
-fn side<'d>(cluster: &mut Cluster<'d>, element: Element<'d>, name: &str) -> Option<Reference<'d>> {
+fn side<'d>(
+    cluster: &mut Cluster<'d>,
+    element: RscOrder<'d>,
+    named: Attribute<'d>,
+) -> Option<Reference<'d>> {
     let constraint = element.xml_id().unwrap_or_default();
-    let Some(id) = element.attribute(name) else {
+    let Some(id) = named.text() else {
+        let name = named.name();
         let text = format!("Ignoring constraint '{constraint}': no '{name}' resource given");
         cluster.message(Level::Error, text);
         return None;
@@ -82,11 +86,13 @@ fn side<'d>(cluster: &mut Cluster<'d>, element: Element<'d>, name: &str) -> Opti
 }
 
 /// `kind` of a constraint or set, or what the older `score` means; none if it has neither.
-fn kind_of(cluster: &mut Cluster<'_>, kind: Option<&str>, score: Option<&str>) -> Option<Kind> {
-    match (kind, score) {
-        (Some("Mandatory"), _) => Some(Kind::Mandatory),
-        (Some("Optional"), _) => Some(Kind::Optional),
-        (Some("Serialize"), _) => Some(Kind::Serialize),
+fn kind_of(
+    cluster: &mut Cluster<'_>,
+    kind: Attribute<'_, Kind>,
+    score: Attribute<'_, Score>,
+) -> Option<Kind> {
+    match (kind.text(), score.text()) {
+        (Some(_), _) if kind.exact().is_some() => kind.exact(),
         (Some(other), _) => {
             let text = format!("Resetting 'kind' to 'Mandatory' because '{other}' is not valid");
             cluster.message(Level::Error, text);
@@ -100,8 +106,8 @@ fn kind_of(cluster: &mut Cluster<'_>, kind: Option<&str>, score: Option<&str>) -
     }
 }
 
-fn symmetry(kind: Kind, symmetrical: Option<&str>) -> Symmetry {
-    let symmetric = match symmetrical.and_then(parse_boolean) {
+fn symmetry(kind: Kind, symmetrical: Attribute<'_, bool>) -> Symmetry {
+    let symmetric = match symmetrical.get() {
         Some(wanted) => wanted && kind != Kind::Serialize,
         None => kind != Kind::Serialize,
     };
@@ -110,7 +116,7 @@ fn symmetry(kind: Kind, symmetrical: Option<&str>) -> Symmetry {
 
 /// How many instances of the first clone must run: `clone-min`, or 1 for the deprecated
 /// `require-all=false`. 0: no minimum.
-fn minimum_instances(cluster: &Cluster<'_>, element: Element<'_>, first: ResourceId) -> u32 {
+fn minimum_instances(cluster: &Cluster<'_>, element: RscOrder<'_>, first: ResourceId) -> u32 {
     let r = cluster.resource(first);
     if !r.is_clone() {
         return 0;
@@ -119,20 +125,20 @@ fn minimum_instances(cluster: &Cluster<'_>, element: Element<'_>, first: Resourc
         let minimum = cib_model::scalar::parse_integer(text).unwrap_or(0);
         return u32::try_from(minimum.clamp(0, i64::from(i32::MAX))).unwrap_or(0);
     }
-    match element.attribute("require-all") {
-        Some(text) if parse_boolean(text) != Some(true) => 1,
-        _ => 0,
-    }
+    let require_all = element.require_all().checked();
+    u32::from(matches!(require_all, Ok(Some(false)) | Err(_)))
 }
 
 fn resolve<'d>(
     cluster: &mut Cluster<'d>,
-    element: Element<'d>,
+    element: RscOrder<'d>,
     set: &ResourceSet<'d>,
     kind: Kind,
 ) -> Option<OrderedSet<'d>> {
-    let kind = kind_of(cluster, set.attribute("kind"), set.attribute("score")).unwrap_or(kind);
-    let symmetrical = set.attribute("symmetrical").or(element.attribute("symmetrical"));
+    let kind =
+        set.element.and_then(|set| kind_of(cluster, set.kind(), set.score())).unwrap_or(kind);
+    let own = set.element.map(|set| set.symmetrical()).filter(|own| own.text().is_some());
+    let symmetrical = own.unwrap_or(element.symmetrical());
     let mut members = Vec::with_capacity(set.members.len());
     for id in &set.members {
         match cluster.constrained_resource(id) {
@@ -147,13 +153,13 @@ fn resolve<'d>(
             }
         }
     }
-    let require_all = set.attribute("require-all").and_then(parse_boolean).unwrap_or(true);
+    let require_all = set.element.and_then(|set| set.require_all().get()).unwrap_or(true);
     Some(OrderedSet {
-        id: set.id().unwrap_or_default(),
+        id: set.id.unwrap_or_default(),
         kind,
         symmetry: symmetry(kind, symmetrical),
         members,
-        task: cluster.names.task(set.attribute("action").unwrap_or("start")),
+        task: cluster.names.task(set.action.unwrap_or("start")),
         sequential: set.is_sequential(),
         explicitly_sequential: set.is_explicitly_sequential(),
         require_all,

@@ -4,7 +4,7 @@ use crate::cluster::Cluster;
 use crate::model::ids::ResourceId;
 use crate::model::notes::Level;
 use cib_model::Element;
-use cib_model::scalar::{is_true, parse_boolean};
+use cib_model::elements::{self, Attribute};
 use std::borrow::Cow;
 
 /// What an id in a constraint stands for.
@@ -18,43 +18,52 @@ pub enum Reference<'d> {
 /// A `resource_set`, configured or made from a simple constraint that names a template or tag.
 #[derive(Debug, Clone)]
 pub struct ResourceSet<'d> {
-    element: Option<Element<'d>>,
-    made: Vec<(&'static str, &'d str)>,
+    /// None if it was made.
+    pub element: Option<elements::ResourceSet<'d>>,
+    pub id: Option<&'d str>,
+    pub role: Option<&'d str>,
+    pub action: Option<&'d str>,
+    sequential: Option<bool>,
     /// Ids in order, templates and tags replaced by what they stand for.
     pub members: Vec<Cow<'d, str>>,
 }
 
 impl<'d> ResourceSet<'d> {
-    /// An attribute of the set.
-    pub fn attribute(&self, name: &str) -> Option<&'d str> {
-        let made = self.made.iter().find(|(n, _)| *n == name).map(|(_, value)| *value);
-        made.or_else(|| self.element.and_then(|e| e.attribute(name)))
+    fn configured(set: elements::ResourceSet<'d>) -> ResourceSet<'d> {
+        ResourceSet {
+            element: Some(set),
+            id: set.xml_id(),
+            role: set.role().text(),
+            action: set.action().text(),
+            sequential: set.sequential().get(),
+            members: set.members().map(|r| r.xml_id().unwrap_or_default().into()).collect(),
+        }
     }
 
-    pub fn id(&self) -> Option<&'d str> {
-        self.attribute("id")
+    /// One side of a simple constraint as a set. The members of a template or tag do not depend on
+    /// each other.
+    pub fn of_side(named: Attribute<'d>, reference: Reference<'d>) -> ResourceSet<'d> {
+        let id = named.text().unwrap_or_default();
+        let (sequential, members) = match reference {
+            Reference::Resource(_) => (None, vec![Cow::Borrowed(id)]),
+            Reference::Members(members) => (Some(false), members),
+        };
+        ResourceSet { element: None, id: Some(id), role: None, action: None, sequential, members }
+    }
+
+    pub fn score(&self) -> Option<&'d str> {
+        self.element?.score().text()
     }
 
     /// Members depend on one another in their order, unless `sequential` is false.
     pub fn is_sequential(&self) -> bool {
-        self.attribute("sequential").and_then(parse_boolean) != Some(false)
+        self.sequential != Some(false)
     }
 
     /// `sequential` is set, and true. Orderings between two sets tell this from the default.
     pub fn is_explicitly_sequential(&self) -> bool {
-        is_true(self.attribute("sequential"))
+        self.sequential == Some(true)
     }
-}
-
-/// Attributes that describe one side of a simple constraint, for its conversion to a set.
-#[derive(Debug, Clone, Copy)]
-pub struct Side {
-    /// The attribute that names the resource, such as `with-rsc`.
-    pub names: &'static str,
-    /// The attribute with the role or action of this side.
-    pub detail: &'static str,
-    /// The name of that attribute in a set.
-    pub set_detail: &'static str,
 }
 
 /// Limit for the members of a set once tags are expanded, since tags may refer to each other.
@@ -94,14 +103,11 @@ impl<'d> Cluster<'d> {
     ) -> Vec<ResourceSet<'d>> {
         let mut sets = Vec::new();
         let mut direct = Vec::new();
-        for child in constraint.children_named("resource_set") {
-            match self.lookups.references.resolve(child) {
+        for child in elements::ResourceSet::of(constraint) {
+            match self.lookups.references.resolve(*child) {
                 Ok(element) => {
-                    let refs = element.children_named("resource_ref");
-                    let members = refs.map(|r| Cow::Borrowed(r.xml_id().unwrap_or_default()));
-                    let members = members.collect();
-                    direct.push(element == child);
-                    sets.push(ResourceSet { element: Some(element), made: Vec::new(), members });
+                    direct.push(element == *child);
+                    sets.push(ResourceSet::configured(elements::ResourceSet(element)));
                 }
                 Err(error) => self.message(Level::Error, error.to_string()),
             }
@@ -149,27 +155,6 @@ impl<'d> Cluster<'d> {
             }
         }
         Ok(out)
-    }
-
-    /// Converts one side of a simple constraint to a set. The members of a template or tag do not
-    /// depend on each other.
-    pub fn side_as_set(
-        &self,
-        constraint: Element<'d>,
-        side: Side,
-        reference: &Reference<'d>,
-    ) -> ResourceSet<'d> {
-        let id = constraint.attribute(side.names).unwrap_or_default();
-        let mut made = vec![("id", id)];
-        let members = match reference {
-            Reference::Resource(_) => vec![Cow::Borrowed(id)],
-            Reference::Members(members) => {
-                made.push(("sequential", "false"));
-                members.clone()
-            }
-        };
-        made.extend(constraint.attribute(side.detail).map(|detail| (side.set_detail, detail)));
-        ResourceSet { element: None, made, members }
     }
 }
 

@@ -1,8 +1,8 @@
 //! Ticket constraints. If the ticket is not granted, the resources are banned or their nodes fenced
 //! as soon as the constraint is read.
 
-use super::references::{Reference, Side};
-use super::role_filter;
+use super::references::Reference;
+use super::{ignored, role_filter};
 use crate::cluster::Cluster;
 use crate::cluster::input::tickets;
 use crate::cluster::resource::TicketDependency;
@@ -11,56 +11,42 @@ use crate::model::ids::{ResourceId, TicketId};
 use crate::model::notes::Level;
 use crate::model::role::Role;
 use crate::model::score_trace::Cause;
-use cib_model::{Element, Score};
-
-/// What happens to resources whose ticket is lost.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum LossPolicy {
-    Stop,
-    Demote,
-    Fence,
-    Freeze,
-}
+use cib_model::Score;
+use cib_model::elements::{self, LossPolicy, RscTicket};
 
 /// Reads one `rsc_ticket`.
-pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, constraint: Element<'d>) {
+pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, constraint: RscTicket<'d>) {
     let id = constraint.xml_id().unwrap_or_default();
-    let Some(name) = constraint.attribute("ticket").filter(|t| !t.is_empty()) else {
+    let Some(name) = constraint.ticket().text().filter(|t| !t.is_empty()) else {
         return ignored(cluster, id, "it names no ticket");
     };
     let ticket = tickets::ensure(cluster, name);
-    if constraint.child("resource_set").is_some() {
-        for set in cluster.resource_sets(constraint) {
-            let role = set.attribute("role");
+    if elements::ResourceSet::of(*constraint).next().is_some() {
+        for set in cluster.resource_sets(*constraint) {
+            let role = set.role;
             if !all_depend(cluster, constraint, ticket, role, &set.members) {
                 return;
             }
         }
         return;
     }
-    let rsc = constraint.attribute("rsc").unwrap_or_default();
-    let side = Side { names: "rsc", detail: "rsc-role", set_detail: "role" };
+    let rsc = constraint.rsc().text().unwrap_or_default();
     match cluster.reference(rsc) {
         Some(Reference::Resource(resource)) => {
-            depend(cluster, constraint, ticket, constraint.attribute("rsc-role"), resource);
+            depend(cluster, constraint, ticket, constraint.rsc_role().text(), resource);
         }
-        Some(reference) => {
-            let set = cluster.side_as_set(constraint, side, &reference);
-            all_depend(cluster, constraint, ticket, set.attribute("role"), &set.members);
+        Some(Reference::Members(members)) => {
+            all_depend(cluster, constraint, ticket, constraint.rsc_role().text(), &members);
         }
         None => ignored(cluster, id, &format!("'{rsc}' is not a valid resource or tag")),
     }
-}
-
-fn ignored(cluster: &mut Cluster<'_>, id: &str, because: &str) {
-    cluster.message(Level::Error, format!("Ignoring constraint '{id}' because {because}"));
 }
 
 /// Makes all members of a set depend on the ticket. Returns false if one does not exist, which ends
 /// the constraint.
 fn all_depend<'d>(
     cluster: &mut Cluster<'d>,
-    constraint: Element<'d>,
+    constraint: RscTicket<'d>,
     ticket: TicketId,
     role: Option<&str>,
     members: &[std::borrow::Cow<'d, str>],
@@ -78,11 +64,9 @@ fn all_depend<'d>(
     true
 }
 
-fn loss_policy(cluster: &mut Cluster<'_>, constraint: Element<'_>, role: Role) -> LossPolicy {
-    let text = constraint.attribute("loss-policy").unwrap_or_default().to_ascii_lowercase();
-    match text.as_str() {
-        "fence" if cluster.options.fencing_enabled => LossPolicy::Fence,
-        "fence" => {
+fn loss_policy(cluster: &mut Cluster<'_>, constraint: RscTicket<'_>, role: Role) -> LossPolicy {
+    match constraint.loss_policy().get() {
+        Some(LossPolicy::Fence) if !cluster.options.fencing_enabled => {
             let id = constraint.xml_id().unwrap_or_default();
             let text = format!(
                 "Resetting 'loss-policy' of '{id}' to 'stop' because fencing is not configured"
@@ -90,17 +74,15 @@ fn loss_policy(cluster: &mut Cluster<'_>, constraint: Element<'_>, role: Role) -
             cluster.message(Level::Error, text);
             LossPolicy::Stop
         }
-        "freeze" => LossPolicy::Freeze,
-        "demote" => LossPolicy::Demote,
-        "stop" => LossPolicy::Stop,
-        _ if role == Role::Promoted => LossPolicy::Demote,
-        _ => LossPolicy::Stop,
+        Some(policy) => policy,
+        None if role == Role::Promoted => LossPolicy::Demote,
+        None => LossPolicy::Stop,
     }
 }
 
 fn depend<'d>(
     cluster: &mut Cluster<'d>,
-    constraint: Element<'d>,
+    constraint: RscTicket<'d>,
     ticket: TicketId,
     role: Option<&str>,
     resource: ResourceId,

@@ -2,6 +2,7 @@
 //! resource imply.
 
 use cib_model::document::Name;
+use cib_model::elements::Nvpair;
 use cib_model::{Document, Element, ElementId};
 
 /// What a primitive says about the guest node that it launches.
@@ -23,8 +24,8 @@ impl<'a> Guest<'a> {
         let mut guest = Guest::default();
         let blocks = primitive.children_named("meta_attributes");
         for pair in blocks.flat_map(|b| b.children()).filter(|p| p.name() == "nvpair") {
-            let value = pair.attribute("value");
-            match pair.attribute("name") {
+            let value = Nvpair(pair).value().text();
+            match Nvpair(pair).name().text() {
                 Some("remote-node") => guest.name = value.unwrap_or_default(),
                 Some("remote-addr") => guest.address = value,
                 Some("remote-port") => guest.port = value,

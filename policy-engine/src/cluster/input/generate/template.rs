@@ -1,5 +1,6 @@
 //! Primitives that are based on a template.
 
+use cib_model::elements::{Op, Primitive};
 use cib_model::{Document, Element, ElementId};
 use foldhash::{HashMap, HashMapExt, HashSet};
 
@@ -21,7 +22,7 @@ fn template_of<'d>(
     templates: &HashMap<&str, Element<'d>>,
     primitive: Element<'d>,
 ) -> Option<Element<'d>> {
-    let name = primitive.attribute("template").filter(|t| Some(*t) != primitive.xml_id())?;
+    let name = Primitive(primitive).template().text().filter(|t| Some(*t) != primitive.xml_id())?;
     templates.get(name).copied()
 }
 
@@ -67,11 +68,11 @@ fn add_missing_operations(
 /// Identifies an operation for the merge by name and role, whatever its interval.
 fn key(op: Element<'_>) -> String {
     let plain = ["started", "unpromoted", "slave"];
-    let role = match op.attribute("role") {
+    let role = match Op(op).role().text() {
         Some(role) if !plain.iter().any(|p| role.eq_ignore_ascii_case(p)) => role,
         _ => "Unknown",
     };
-    format!("{}-{role}", op.attribute("name").unwrap_or_default())
+    format!("{}-{role}", Op(op).name().text().unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -2,7 +2,8 @@
 
 use crate::cluster::resource::ContainerAgent;
 use cib_model::Element;
-use cib_model::scalar::{integer_at_least, parse_boolean};
+use cib_model::elements::{Bundle, Container, Network, Storage};
+use cib_model::scalar::integer_at_least;
 
 /// Limit for the number of replicas. Every container is told the addresses of all others, so the
 /// generated text grows with the square of the number.
@@ -47,37 +48,37 @@ pub(in crate::cluster::input) struct BundleDescription<'a> {
 impl<'a> BundleDescription<'a> {
     /// Reads the element. The error says why the bundle cannot be used.
     pub fn read(bundle: Element<'a>) -> Result<BundleDescription<'a>, String> {
+        let bundle = Bundle(bundle);
         let id = bundle.xml_id().unwrap_or_default();
         let (agent, container) = [ContainerAgent::Docker, ContainerAgent::Podman]
             .into_iter()
-            .find_map(|agent| Some((agent, bundle.child(agent.name())?)))
+            .find_map(|agent| Some((agent, Container(bundle.child(agent.name())?))))
             .ok_or_else(|| format!("bundle '{id}' has neither <docker> nor <podman>"))?;
-        let promoted_max = integer_at_least(0, container.attribute("promoted-max"));
-        let replicas = match container.attribute("replicas") {
+        let promoted_max = integer_at_least(0, container.promoted_max().text());
+        let replicas = match container.replicas().text() {
             None if promoted_max > 0 => promoted_max,
             text => integer_at_least(1, text),
         };
-        let per_host = integer_at_least(1, container.attribute("replicas-per-host"));
-        let network = bundle.child("network");
-        let of_network = |name: &str| network.and_then(|n| n.attribute(name));
+        let per_host = integer_at_least(1, container.replicas_per_host().text());
+        let network = bundle.networks().next();
         let mut description = BundleDescription {
             agent,
             promoted_max: promoted_max as u32,
             replicas: replicas.min(MAX_REPLICAS) as u32,
             replicas_per_host: per_host as u32,
             unique: per_host > 1,
-            run_command: container.attribute("run-command"),
-            options: container.attribute("options"),
-            image: container.attribute("image").unwrap_or_default(),
-            network: container.attribute("network"),
-            ip_range_start: of_network("ip-range-start"),
-            netmask: of_network("host-netmask"),
-            interface: of_network("host-interface"),
-            control_port: of_network("control-port"),
-            add_host: of_network("add-host").and_then(parse_boolean).unwrap_or(true),
+            run_command: container.run_command().text(),
+            options: container.options().text(),
+            image: container.image().text().unwrap_or_default(),
+            network: container.network().text(),
+            ip_range_start: network.and_then(|n| n.ip_range_start().text()),
+            netmask: network.and_then(|n| n.host_netmask().text()),
+            interface: network.and_then(|n| n.host_interface().text()),
+            control_port: network.and_then(|n| n.control_port().text()),
+            add_host: network.and_then(|n| n.add_host().get()).unwrap_or(true),
             ports: network.map(ports).unwrap_or_default(),
-            mounts: bundle.child("storage").map(mounts).unwrap_or_default(),
-            primitive: bundle.child("primitive"),
+            mounts: bundle.storages().next().map(mounts).unwrap_or_default(),
+            primitive: bundle.primitives().next().map(|primitive| *primitive),
             complaint: (replicas > MAX_REPLICAS)
                 .then(|| format!("Using {MAX_REPLICAS} as number of replicas of {id}")),
         };
@@ -144,31 +145,25 @@ impl<'a> BundleDescription<'a> {
     }
 }
 
-fn ports(network: Element<'_>) -> Vec<(&str, &str)> {
+fn ports(network: Network<'_>) -> Vec<(&str, &str)> {
     let mut out = Vec::new();
-    for mapping in network.children() {
-        if mapping.name() != "port-mapping" {
-            continue;
-        }
-        let pair = match mapping.attribute("port") {
-            Some(port) => Some((port, mapping.attribute("internal-port").unwrap_or(port))),
-            None => mapping.attribute("range").map(|range| (range, range)),
+    for mapping in network.mappings() {
+        let pair = match mapping.port().text() {
+            Some(port) => Some((port, mapping.internal_port().text().unwrap_or(port))),
+            None => mapping.range().text().map(|range| (range, range)),
         };
         out.extend(pair.filter(|(source, _)| !source.is_empty()));
     }
     out
 }
 
-fn mounts(storage: Element<'_>) -> Vec<Mount<'_>> {
+fn mounts(storage: Storage<'_>) -> Vec<Mount<'_>> {
     let mut out = Vec::new();
-    for mapping in storage.children() {
-        if mapping.name() != "storage-mapping" {
-            continue;
-        }
-        let directory = mapping.attribute("source-dir");
-        let source = directory.or(mapping.attribute("source-dir-root"));
-        if let (Some(source), Some(target)) = (source, mapping.attribute("target-dir")) {
-            let options = mapping.attribute("options");
+    for mapping in storage.mappings() {
+        let directory = mapping.source_dir().text();
+        let source = directory.or(mapping.source_dir_root().text());
+        if let (Some(source), Some(target)) = (source, mapping.target_dir().text()) {
+            let options = mapping.options().text();
             out.push(Mount { source, target, options, per_replica: directory.is_none() });
         }
     }

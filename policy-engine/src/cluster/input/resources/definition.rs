@@ -5,8 +5,7 @@ use crate::cluster::Cluster;
 use crate::cluster::resource::{Definition, OperationDefinition};
 use crate::model::ids::{DefinitionId, ResourceId};
 use cib_model::Element;
-use cib_model::document::Name;
-use cib_model::scalar::{parse_boolean, parse_interval_ms};
+use cib_model::elements::{Op, Operations, Primitive};
 
 /// The definition of an element, which is created at first use.
 pub(super) fn of<'d>(
@@ -19,9 +18,10 @@ pub(super) fn of<'d>(
         return Ok(*known);
     }
     let (element, template) = expanded(cluster, configured)?;
-    let operations = element.child("operations").map_or_else(Vec::new, |operations| {
-        let operations = cluster.lookups.references.resolve(operations).unwrap_or(operations);
-        operations.children_named("op").map(operation).collect()
+    let operations = Primitive(element).operations().next().map_or_else(Vec::new, |operations| {
+        let operations =
+            cluster.lookups.references.resolve(*operations).map_or(operations, Operations);
+        operations.ops().map(operation).collect()
     });
     let plain_parameters = cluster.plain_parameters(element, parent);
     let id = DefinitionId::from(cluster.definitions.len());
@@ -34,13 +34,12 @@ pub(super) fn of<'d>(
     Ok(id)
 }
 
-fn operation(element: Element<'_>) -> OperationDefinition<'_> {
-    let interval = element.value(Name::INTERVAL).map(parse_interval_ms);
+fn operation(op: Op<'_>) -> OperationDefinition<'_> {
     OperationDefinition {
-        element,
-        name: element.value(Name::NAME).unwrap_or_default(),
-        interval_ms: interval.and_then(Result::ok).unwrap_or(0),
-        enabled: element.attribute("enabled").and_then(parse_boolean) != Some(false),
+        element: *op,
+        name: op.name().text().unwrap_or_default(),
+        interval_ms: op.interval().get().map_or(0, |interval| interval.as_millis() as u64),
+        enabled: op.enabled().get() != Some(false),
     }
 }
 
@@ -49,7 +48,8 @@ fn expanded<'d>(
     cluster: &Cluster<'d>,
     configured: Element<'d>,
 ) -> Result<(Element<'d>, Option<Element<'d>>), String> {
-    let Some(name) = configured.attribute("template").filter(|_| configured.name() == "primitive")
+    let Some(name) =
+        Primitive(configured).template().text().filter(|_| configured.name() == "primitive")
     else {
         return Ok((configured, None));
     };

@@ -21,7 +21,7 @@ use crate::model::ids::{DefinitionId, ResourceId};
 use crate::model::notes::Level;
 use crate::model::role::Role;
 use crate::model::table::NodeTable;
-use cib_model::document::Name;
+use cib_model::elements::Primitive;
 use cib_model::nvpair::NameValues;
 use cib_model::{Element, Score};
 use smallvec::SmallVec;
@@ -158,9 +158,9 @@ fn blank<'d>(cluster: &Cluster<'d>, definition: DefinitionId, place: Place<'d>) 
         children: Vec::new(),
         launcher: None,
         launched: Vec::new(),
-        class: element.value(Name::CLASS).unwrap_or_default(),
-        provider: element.value(Name::PROVIDER),
-        agent: element.value(Name::TYPE).unwrap_or_default(),
+        class: Primitive(element).class().text().unwrap_or_default(),
+        provider: Primitive(element).provider().text(),
+        agent: Primitive(element).r#type().text().unwrap_or_default(),
         meta: Default::default(),
         flags: Flags { in_bundle: place.parent.is_some_and(is_in_bundle), ..Flags::default() },
         priority: Score::ZERO,

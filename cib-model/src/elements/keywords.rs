@@ -1,6 +1,6 @@
 //! Attributes that hold one of a few words.
 
-use super::reader::FromAttribute;
+use super::attribute::{Attribute, FromAttribute};
 
 /// An enumeration of words. The first word of each variant is its present spelling; those after it
 /// are understood, too.
@@ -34,6 +34,13 @@ macro_rules! keywords {
         impl std::fmt::Display for $name {
             fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                 f.write_str(self.as_str())
+            }
+        }
+
+        impl Attribute<'_, $name> {
+            /// The value, if it is written with its present name and in the same case.
+            pub fn exact(self) -> Option<$name> {
+                self.get().filter(|word| self.text() == Some(word.as_str()))
             }
         }
 
