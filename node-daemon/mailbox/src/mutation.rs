@@ -64,3 +64,61 @@ pub fn planted(mutation: Mutation) -> bool {
 pub const fn planted(_: Mutation) -> bool {
     false
 }
+
+/// More such mistakes. Unlike [`Mutation`], which programs may match exhaustively, this list can grow.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Mistake {
+    /// A new CIB file takes the place of the old one before it is synced.
+    RenameBeforeSync,
+    /// The CIB is replaced before its journal exists.
+    ReplaceBeforeJournal,
+    /// A record of the journal counts as durable before it is synced.
+    JournalNotSynced,
+    /// A new CIB file counts as durable before its name is synced.
+    DirectoryNotSynced,
+    /// A record of the journal is applied whatever its digest says.
+    TrustTornRecord,
+    /// The result of an earlier transition confirms the action of the same number.
+    ConfirmByOldResult,
+    /// An abort has a priority that holds nothing back.
+    AbortTooLow,
+    /// The DC goes on waiting for fencing that has ended, also in later transitions.
+    KeepFencingTokens,
+    /// A stop counts as done as soon as it is ordered.
+    ConfirmWhenSent,
+    /// At a join, what a node ran before it was restarted stays in the CIB.
+    JoinWithoutRemoval,
+}
+
+thread_local! {
+    static MISTAKE: std::cell::Cell<Option<Mistake>> = const { std::cell::Cell::new(None) };
+}
+
+impl Mistake {
+    /// Every mistake, for tests that plant them all.
+    pub const ALL: &[Mistake] = &[
+        Mistake::RenameBeforeSync,
+        Mistake::ReplaceBeforeJournal,
+        Mistake::JournalNotSynced,
+        Mistake::DirectoryNotSynced,
+        Mistake::TrustTornRecord,
+        Mistake::ConfirmByOldResult,
+        Mistake::AbortTooLow,
+        Mistake::KeepFencingTokens,
+        Mistake::ConfirmWhenSent,
+        Mistake::JoinWithoutRemoval,
+    ];
+
+    /// Plants a mistake in this thread, or takes the planted one away.
+    #[cfg(feature = "mutations")]
+    pub fn plant(mistake: Option<Mistake>) {
+        MISTAKE.set(mistake);
+    }
+
+    /// Whether this mistake is planted. Never without the feature.
+    #[inline]
+    pub fn is_planted(self) -> bool {
+        cfg!(feature = "mutations") && MISTAKE.get() == Some(self)
+    }
+}

@@ -9,16 +9,14 @@
 //! that the file has already spares the file system's own journal: a record is durable in half the time. What
 //! was in them before is told from records by the header's salt.
 
-use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
-use std::path::Path;
 
 use cib_model::patch::{Change, Patch};
 use cib_model::{Document, digest};
 use cluster_mailbox::Certificate;
+use cluster_mailbox::mutation::Mistake;
 
-use crate::ownership::share;
+use super::directory::{Directory, OpenFile};
 
 /// Two files are written in turn, so that a crash leaves one of them whole.
 const NAMES: [&str; 2] = ["cib.journal", "cib.journal.2"];
@@ -29,7 +27,7 @@ const MAGIC: &str = "understudy-cib-journal-3";
 /// What those of all versions begin with.
 const ANY_MAGIC: &str = "understudy-cib-journal-";
 
-/// What one change adds.
+/// What one change adds to the journal.
 #[derive(Debug, Clone)]
 pub struct Record {
     /// The patch, empty if there is none.
@@ -74,39 +72,36 @@ pub struct Turn {
 
 /// A journal that is added to.
 #[derive(Debug)]
-pub struct Journal {
-    file: File,
+pub struct Journal<F> {
+    file: F,
     end: usize,
     salt: String,
 }
 
-impl Journal {
+impl<F: OpenFile> Journal<F> {
     /// An empty journal that continues `base`, which is about to take the place of the CIB on disk, whose
     /// journal has the turn `before`.
     ///
     /// # Errors
     /// As the system says.
     pub fn begin(
-        directory: &Path,
+        directory: &impl Directory<File = F>,
         base: &Document,
         certificate: Certificate,
         before: Turn,
-    ) -> io::Result<(Journal, Turn)> {
+    ) -> io::Result<(Self, Turn)> {
         let turn = Turn { file: 1 - before.file, number: before.number + 1 };
-        let path = directory.join(NAMES[turn.file]);
-        let mut options = OpenOptions::new();
-        let file = options.write(true).create(true).truncate(false).mode(0o600).open(path)?;
-        share(&file, directory)?;
-        if file.metadata()?.len() != SIZE as u64 {
-            file.set_len(0)?;
-            file.write_all_at(&vec![0; SIZE], 0)?;
-            file.sync_all()?;
-            File::open(directory)?.sync_all()?;
+        let mut file = directory.open(NAMES[turn.file], false)?;
+        if file.size()? != SIZE as u64 {
+            file = directory.open(NAMES[turn.file], true)?;
+            file.write(&vec![0; SIZE], 0)?;
+            file.sync()?;
+            directory.sync()?;
         }
         let salt = format!("{:016x}", fastrand::u64(..));
         let header = format!("{}{} {salt} {certificate}\n", header(base), turn.number);
-        file.write_all_at(header.as_bytes(), 0)?;
-        file.sync_data()?;
+        file.write(header.as_bytes(), 0)?;
+        file.sync()?;
         Ok((Journal { file, end: header.len(), salt }, turn))
     }
 
@@ -127,8 +122,10 @@ impl Journal {
         if bytes.len() > self.room() {
             return Ok(false);
         }
-        self.file.write_all_at(&bytes, self.end as u64)?;
-        self.file.sync_data()?;
+        self.file.write(&bytes, self.end as u64)?;
+        if !Mistake::JournalNotSynced.is_planted() {
+            self.file.sync()?;
+        }
         self.end += bytes.len();
         Ok(true)
     }
@@ -181,9 +178,9 @@ struct Found {
     records: Vec<u8>,
 }
 
-fn read(directory: &Path, file: usize) -> Option<Vec<u8>> {
-    let path = directory.join(NAMES[file]);
-    let bytes = match fs::read(&path) {
+fn read(directory: &impl Directory, file: usize) -> Option<Vec<u8>> {
+    let path = directory.path().join(NAMES[file]);
+    let bytes = match directory.read(NAMES[file]) {
         Ok(bytes) => bytes,
         Err(error) => {
             if error.kind() != io::ErrorKind::NotFound {
@@ -219,7 +216,7 @@ fn continued(bytes: &[u8], header: &str, file: usize) -> Option<Found> {
 
 /// A CIB with what its journal in `directory` says has changed since, as far as it can be read, its
 /// certificate, and the journal's turn.
-pub fn replay(directory: &Path, base: Document) -> (Document, Certificate, Turn) {
+pub fn replay(directory: &impl Directory, base: Document) -> (Document, Certificate, Turn) {
     let files = [0, 1].map(|file| read(directory, file).unwrap_or_default());
     let highest = files.iter().filter_map(|bytes| number(bytes)).max().unwrap_or(0);
     let header = header(&base);
@@ -231,7 +228,7 @@ pub fn replay(directory: &Path, base: Document) -> (Document, Certificate, Turn)
                 "cib: {}: it was changed while this node was stopped, and is taken as it is. At a join the CIB of \
                  nodes that have been in the cluster since goes before it: if the change is missing then, make it \
                  again with cibadmin",
-                directory.join("cib.xml").display()
+                directory.path().join("cib.xml").display()
             );
         }
         return (base, Certificate::default(), Turn { file: 0, number: highest });
@@ -269,7 +266,7 @@ fn next<'b>(bytes: &'b [u8], salt: &str) -> Option<(Record, &'b [u8])> {
     let length: usize = length.parse().ok()?;
     let patch = std::str::from_utf8(behind.get(..length)?).ok()?;
     let behind = behind[length..].strip_prefix(b"\n")?;
-    if sum(salt, patch, certificate) != expected {
+    if sum(salt, patch, certificate) != expected && !Mistake::TrustTornRecord.is_planted() {
         return None;
     }
     let certificate = certificate.parse().ok()?;

@@ -1,13 +1,16 @@
 //! The CIB manager of a node: [`cib_model::manager`], connected to a mailbox and to a [`Store`].
 
 pub mod apply;
+mod directory;
 mod host;
 mod journal;
 mod store;
 mod writer;
 
 pub use cib_model::manager::{Certificate, MAX_UNDER_WAY, NoCertificate};
+pub use directory::{Directory, OpenFile, SystemDirectory};
 pub use host::{GroupsOf, concerns_one_node};
+pub use journal::Record;
 pub use store::{CibFiles, Health, LoadError, Loaded, Store};
 pub use writer::BackgroundStore;
 

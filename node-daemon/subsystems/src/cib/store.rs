@@ -1,8 +1,6 @@
 //! The CIB on disk: a crash at any instant leaves the old one or the new one.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -10,9 +8,10 @@ pub use cib_model::manager::Health;
 use cib_model::{Document, digest};
 use cluster_mailbox::Certificate;
 use cluster_mailbox::SharedPatch;
+use cluster_mailbox::mutation::Mistake;
 
+use super::directory::{Directory, OpenFile, SystemDirectory};
 use super::journal::{self, Journal, Record, Turn};
-use crate::ownership::share;
 
 /// How many former versions are kept.
 const BACKUPS: u32 = 100;
@@ -84,10 +83,10 @@ pub trait Store: Send {
 
 /// A directory of CIB files: the whole CIB, former ones, and a journal of what changed since the last one.
 #[derive(Debug)]
-pub struct CibFiles {
-    directory: PathBuf,
+pub struct CibFiles<D: Directory = SystemDirectory> {
+    directory: D,
     /// Continues what the whole CIB on disk says; nothing until there is one that was written here.
-    journal: Option<Journal>,
+    journal: Option<Journal<D::File>>,
     /// That of the journal on disk, once it was looked at.
     turn: Option<Turn>,
 }
@@ -98,13 +97,23 @@ impl CibFiles {
     /// # Errors
     /// When it cannot be made.
     pub fn new(directory: &Path) -> io::Result<CibFiles> {
-        DirBuilder::new().recursive(true).mode(0o750).create(directory)?;
-        Ok(CibFiles { directory: directory.to_owned(), journal: None, turn: None })
+        SystemDirectory::create(directory).map(CibFiles::in_directory)
+    }
+}
+
+impl<D: Directory> CibFiles<D> {
+    /// Files in a directory of any file system.
+    pub fn in_directory(directory: D) -> Self {
+        CibFiles { directory, journal: None, turn: None }
+    }
+
+    fn read_text(&self, name: &str) -> io::Result<String> {
+        Ok(String::from_utf8_lossy(&self.directory.read(name)?).into_owned())
     }
 
     fn read(&self, name: &str) -> Result<Option<Document>, LoadError> {
-        let path = self.directory.join(name);
-        let bytes = match fs::read(&path) {
+        let path = self.directory.path().join(name);
+        let bytes = match self.directory.read(name) {
             Ok(bytes) => bytes,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(source) => return Err(LoadError::Io { path, source }),
@@ -113,8 +122,8 @@ impl CibFiles {
             path: path.clone(),
             reason: error.to_string(),
         })?;
-        let signature = self.directory.join(format!("{name}.sig"));
-        match fs::read_to_string(&signature) {
+        let signature = format!("{name}.sig");
+        match self.read_text(&signature) {
             Ok(text) if text.trim().eq_ignore_ascii_case(&digest::on_disk(document.root())) => {
                 Ok(Some(document))
             }
@@ -126,51 +135,43 @@ impl CibFiles {
                 );
                 Ok(Some(document))
             }
-            Err(source) => Err(LoadError::Io { path: signature, source }),
+            Err(source) => Err(LoadError::Io { path: path.with_file_name(signature), source }),
         }
     }
 
     /// Former versions, the latest first.
     fn backups(&self) -> Vec<String> {
-        let mut found: Vec<(std::time::SystemTime, String)> = Vec::new();
-        for entry in fs::read_dir(&self.directory).into_iter().flatten().flatten() {
-            let name = entry.file_name().to_string_lossy().into_owned();
-            let wanted = name.starts_with("cib-") && name.ends_with(".raw");
-            if let (true, Ok(changed)) = (wanted, entry.metadata().and_then(|m| m.modified())) {
-                found.push((changed, name));
-            }
-        }
-        found.sort();
-        found.into_iter().rev().map(|(_, name)| name).collect()
+        let mut names = self.directory.latest_first();
+        names.retain(|name| name.starts_with("cib-") && name.ends_with(".raw"));
+        names
     }
 
     /// Moves a pair that cannot be used out of the way, so that it can be looked at.
     fn set_aside(&self) {
         for number in 0..u32::MAX {
-            let aside = self.directory.join(format!("cib.auto.{number:06}"));
-            if DirBuilder::new().mode(0o750).create(&aside).is_err() {
-                if aside.exists() {
-                    continue;
-                }
-                return;
+            let aside = format!("cib.auto.{number:06}");
+            match self.directory.create_folder(&aside) {
+                Ok(()) => {}
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => continue,
+                Err(_) => return,
             }
             for name in ["cib.xml", "cib.xml.sig"] {
-                if let Err(error) = fs::rename(self.directory.join(name), aside.join(name)) {
+                if let Err(error) = self.directory.rename(name, &format!("{aside}/{name}")) {
                     log::warn!("cib: {name} stays where it is: {error}");
                 }
             }
             log::error!(
                 "cib: what was on disk is now in {}. If it was changed by hand and is to be used: stop this node, \
                  copy cib.xml from there to {}, remove cib.xml.sig there, and start again",
-                aside.display(),
-                self.directory.display()
+                self.directory.path().join(aside).display(),
+                self.directory.path().display()
             );
             return;
         }
     }
 
     fn next_backup(&self) -> u32 {
-        let text = fs::read_to_string(self.directory.join("cib.last"));
+        let text = self.read_text("cib.last");
         text.ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0) % BACKUPS
     }
 
@@ -178,34 +179,26 @@ impl CibFiles {
     fn back_up(&self) -> io::Result<()> {
         let number = self.next_backup();
         for suffix in ["", ".sig"] {
-            let source = self.directory.join(format!("cib.xml{suffix}"));
-            let copy = self.directory.join(format!("cib-{number}.raw{suffix}"));
-            match fs::remove_file(&copy) {
+            let (source, copy) = (format!("cib.xml{suffix}"), format!("cib-{number}.raw{suffix}"));
+            match self.directory.remove(&copy) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                 _ => {}
             }
-            match fs::hard_link(source, copy) {
+            match self.directory.link(&source, &copy) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                 _ => {}
             }
         }
         // A full disk must not leave an empty file.
-        let new = self.directory.join("cib.last.new");
-        fs::write(&new, ((number + 1) % BACKUPS).to_string())?;
-        share(&File::open(&new)?, &self.directory)?;
-        fs::rename(new, self.directory.join("cib.last"))
+        let next = ((number + 1) % BACKUPS).to_string();
+        self.directory.open("cib.last.new", true)?.write(next.as_bytes(), 0)?;
+        self.directory.rename("cib.last.new", "cib.last")
     }
 
     fn write(&self, name: &str, content: &str) -> io::Result<()> {
-        let mut file = OpenOptions::new()
-            .write(true)
-            .create(true)
-            .truncate(true)
-            .mode(0o600)
-            .open(self.directory.join(name))?;
-        share(&file, &self.directory)?;
-        file.write_all(content.as_bytes())?;
-        file.sync_data()
+        let file = self.directory.open(name, true)?;
+        file.write(content.as_bytes(), 0)?;
+        if Mistake::RenameBeforeSync.is_planted() { Ok(()) } else { file.sync() }
     }
 
     /// Writes a new CIB beside the present one, which stays as it is.
@@ -216,7 +209,7 @@ impl CibFiles {
         if written.is_err() {
             // On a full disk others need the room.
             for name in ["cib.new", "cib.new.sig"] {
-                let _ = fs::remove_file(self.directory.join(name));
+                let _ = self.directory.remove(name);
             }
         }
         written
@@ -228,25 +221,27 @@ impl CibFiles {
             log::warn!("cib: the former version is not kept: {error}");
         }
         // Between the two renames the digest is the former one's: then the new pair is completed.
-        fs::rename(self.directory.join("cib.new"), self.directory.join("cib.xml"))?;
-        fs::rename(self.directory.join("cib.new.sig"), self.directory.join("cib.xml.sig"))?;
-        File::open(&self.directory)?.sync_all()
+        self.directory.rename("cib.new", "cib.xml")?;
+        self.directory.rename("cib.new.sig", "cib.xml.sig")?;
+        if Mistake::DirectoryNotSynced.is_planted() { Ok(()) } else { self.directory.sync() }
     }
 
-    /// Completes a replacement that was cut off between its two renames.
-    fn complete(&self) -> Option<Document> {
-        let text = fs::read_to_string(self.directory.join("cib.new.sig")).ok()?;
-        let document =
-            Document::parse_bytes(&fs::read(self.directory.join("cib.xml")).ok()?).ok()?;
-        if !text.trim().eq_ignore_ascii_case(&digest::on_disk(document.root())) {
-            return None;
+    /// The CIB of a replacement that was cut off between its two renames.
+    fn half_replaced(&self) -> Option<Document> {
+        let text = self.read_text("cib.new.sig").ok()?;
+        let document = Document::parse_bytes(&self.directory.read("cib.xml").ok()?).ok()?;
+        text.trim().eq_ignore_ascii_case(&digest::on_disk(document.root())).then_some(document)
+    }
+
+    /// Completes a replacement that a crash or an error has cut off, durably: the next one writes over the new digest,
+    /// and over the journal of the CIB before.
+    fn complete(&self) -> io::Result<()> {
+        if self.half_replaced().is_some() && self.read("cib.xml").is_err() {
+            self.directory.rename("cib.new.sig", "cib.xml.sig")?;
         }
-        fs::rename(self.directory.join("cib.new.sig"), self.directory.join("cib.xml.sig")).ok()?;
-        Some(document)
+        self.directory.sync()
     }
-}
 
-impl CibFiles {
     /// What is kept: the whole CIB with the changes of the journal.
     pub fn load(&mut self) -> Loaded {
         match self.load_whole() {
@@ -269,7 +264,10 @@ impl CibFiles {
             Ok(None) => None,
             Err(error) => Some(error),
         };
-        if let Some(document) = self.complete() {
+        if let Some(document) = self.half_replaced() {
+            if let Err(error) = self.complete() {
+                log::warn!("cib: {}", self.named(&error));
+            }
             return found(document);
         }
         if let Some(error) = &error {
@@ -305,7 +303,7 @@ impl CibFiles {
     }
 
     fn named(&self, error: &io::Error) -> io::Error {
-        io::Error::new(error.kind(), format!("{}: {error}", self.directory.display()))
+        io::Error::new(error.kind(), format!("{}: {error}", self.directory.path().display()))
     }
 
     /// Keeps a whole CIB and its certificate, durably; its status is left out. Its journal is empty.
@@ -325,16 +323,23 @@ impl CibFiles {
     fn write_lean(&mut self, document: &Document, certificate: Certificate) -> io::Result<()> {
         if self.turn.is_none() {
             self.load();
-            // The journal that is begun next may be that of the CIB before this one.
-            File::open(&self.directory)?.sync_all()?;
+        }
+        if self.journal.is_none() {
+            self.complete()?;
         }
         // What needs room comes first: while there is none, the present journal goes on.
         self.prepare(document)?;
         // If it fails from here on, either of the two may be the CIB on disk.
         let before = self.turn.take().unwrap_or_default();
         self.journal = None;
+        let too_early = Mistake::ReplaceBeforeJournal.is_planted();
+        if too_early {
+            self.replace()?;
+        }
         let (journal, turn) = Journal::begin(&self.directory, document, certificate, before)?;
-        self.replace()?;
+        if !too_early {
+            self.replace()?;
+        }
         (self.journal, self.turn) = (Some(journal), Some(turn));
         Ok(())
     }
@@ -342,6 +347,8 @@ impl CibFiles {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
     use crate::cib::apply::empty;
     use cib_model::patch::{AttributeOrder, Patch};
