@@ -10,6 +10,15 @@ use cluster_mailbox::{
 use crate::attributes;
 use crate::context::{Call, Context, Expected};
 
+/// The offer of a DC to let this node in.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Offer {
+    pub dc: NodeId,
+    pub round: u32,
+    /// The DC wants to leave the cluster.
+    pub leaving: bool,
+}
+
 /// A node that is being let in. The DC joins itself in the same way.
 #[derive(Debug, Default)]
 pub(crate) struct Joiner {
@@ -19,7 +28,7 @@ pub(crate) struct Joiner {
 
 impl Joiner {
     /// Follows the DC that has made an offer.
-    pub fn accept(&mut self, cx: &mut Context, dc: NodeId, round: u32, leaving: bool) {
+    pub fn accept(&mut self, cx: &mut Context, Offer { dc, round, leaving }: Offer) {
         (cx.dc, self.let_in) = (Some(dc), None);
         expect_of_dc(cx, dc, leaving);
         cx.cib(CibOperation::Generation, Some(Call::Generation { dc, round }));

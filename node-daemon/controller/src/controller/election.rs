@@ -5,7 +5,7 @@ use cluster_mailbox::{ControllerPeer, ElectionBallot, Ending, NodeId, Services};
 use quorum::election::{Input, Output};
 
 use super::Controller;
-use crate::joiner::compatible;
+use crate::joiner::{Offer, compatible};
 use crate::leader::Leader;
 use crate::resources::Confirmation;
 use crate::role::{Pending, Role};
@@ -97,6 +97,7 @@ impl Controller {
 
     fn take_over(&mut self) {
         if self.state() == State::Election {
+            self.early_offer = None;
             let fenced = std::mem::take(&mut self.fenced_to_record);
             // Not by `take_role`: a DC that is elected again releases nothing.
             self.role = Role::Leader(Box::new(Leader::take_over(&mut self.cx, fenced)));
@@ -156,14 +157,21 @@ impl Controller {
             );
             return self.cx.out.end(Ending::Fatal);
         }
-        if !self.cx.peers.is_active(from) {
+        self.early_offer = Some(Offer { dc: from, round, leaving });
+        self.accept_offer();
+    }
+
+    /// An offer can overtake the news of the ring in which it was made, and the DC does not repeat it.
+    pub(super) fn accept_offer(&mut self) {
+        let Some(offer) = self.early_offer.take_if(|offer| self.cx.peers.is_active(offer.dc))
+        else {
             return;
-        }
+        };
         if !self.leads() {
             self.take_role(Role::Pending(Pending::new(&self.cx)));
         }
         if let Some(joiner) = self.role.joiner() {
-            joiner.accept(&mut self.cx, from, round, leaving);
+            joiner.accept(&mut self.cx, offer);
         }
     }
 

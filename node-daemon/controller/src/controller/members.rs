@@ -30,6 +30,7 @@ impl Controller {
                 self.node_lost(node);
             }
         }
+        self.accept_offer();
         if self.cx.is_ring_settled() {
             if self.cx.is_quorate() {
                 self.cx.ever_quorate = true;
@@ -89,6 +90,7 @@ impl Controller {
         if node == self.cx.me {
             return;
         }
+        self.early_offer.take_if(|offer| offer.dc == node);
         let peer = self.cx.peers.entry(node);
         peer.phase = Phase::None;
         let wished = matches!(peer.expected, Some(Expected::Leaving | Expected::Down));

@@ -16,6 +16,7 @@ use cluster_mailbox::{
 use quorum::election::{Candidate, Election, FeatureSetError};
 
 use crate::context::{Context, Meter, Peers, Phase};
+use crate::joiner::Offer;
 use crate::leader::{Leader, Next};
 use crate::options::Options;
 use crate::requests::Clients;
@@ -43,6 +44,8 @@ pub struct Controller {
     cx: Context,
     role: Role,
     election: Election,
+    /// Of a DC that is not in the ring as this node knows it so far.
+    early_offer: Option<Offer>,
     resources: Resources,
     clients: Clients,
     timers: Timers<Timer>,
@@ -65,6 +68,7 @@ impl Controller {
             resources: Resources::default(),
             clients: Clients::default(),
             timers: Timers::default(),
+            early_offer: None,
             panics_without_quorum: false,
             gives_up: false,
             serving: BTreeSet::new(),
@@ -161,6 +165,7 @@ impl Controller {
 
     fn take_role(&mut self, role: Role) {
         let before = self.state();
+        self.early_offer = None;
         if let Role::Leader(leader) = std::mem::replace(&mut self.role, role) {
             leader.release(&mut self.cx);
         }

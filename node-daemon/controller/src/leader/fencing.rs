@@ -1,6 +1,6 @@
 //! What the DC makes of fencing, its own and that of others.
 
-use cluster_mailbox::mutation::{Mutation, planted};
+use cluster_mailbox::mutation::{Mistake, Mutation, planted};
 use cluster_mailbox::{FenceAnswer, FenceVerb, FencerNotice};
 use policy_engine::transition::GraphAction;
 use policy_engine::transition::executor::{CompletionAction, INFINITY};
@@ -16,6 +16,9 @@ impl Leader {
         let FenceAnswer::Ended { token, result } = answer else { return };
         let Some(run) = &mut self.run else { return };
         let Some((number, target)) = run.fences.remove(&token) else { return };
+        if Mistake::KeepFencingTokens.is_planted() {
+            run.fences.insert(token, (number, target.clone()));
+        }
         if result.ok || planted(Mutation::TrustFailedFencing) {
             cx.fence_failures.remove(&target);
             let unfencing = run.action(number).filter(|action| {

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use cluster_mailbox::mutation::Mistake;
 use cluster_mailbox::{
     CibError, CibUpdate, ControllerPeer, JoinGeneration, NodeId, SharedDocument,
 };
@@ -49,7 +50,8 @@ impl Leader {
     /// A node wants in: offer to it, and to this node, whose history is to be as fresh.
     pub fn announced(&mut self, cx: &mut Context, from: NodeId) {
         let waiting = cx.peers.get(from).is_some_and(|peer| peer.phase <= Phase::None);
-        if !cx.peers.is_active(from) || !waiting {
+        // Whoever wins an election makes offers to all.
+        if !cx.peers.is_active(from) || !waiting || matches!(self.stage, Stage::Contested) {
             return;
         }
         self.halt_transition();
@@ -196,6 +198,9 @@ impl Leader {
         self.join.written.insert(from, false);
         let name = cx.peers.name(from).to_owned();
         let mut updates = status::history_removal(cx, &name);
+        if Mistake::JoinWithoutRemoval.is_planted() {
+            updates.clear();
+        }
         for node in &connected {
             updates.push(removal_of_unheard_of(node, &under_way(node, &remote)));
         }

@@ -5,6 +5,7 @@ mod absent;
 mod actions;
 mod fencing;
 mod join;
+mod precautions;
 mod results;
 mod run;
 mod schedule;

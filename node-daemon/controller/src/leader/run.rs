@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cib_model::scalar::parse_interval_ms;
 use cluster_mailbox::is_connection;
+use cluster_mailbox::mutation::Mistake;
 use fencing::clock::Timers;
 use policy_engine::transition::executor::{Driver, Outcome, TransitionExecutor};
 use policy_engine::transition::{ActionKind, GraphAction, Synapse, Transition};
@@ -43,8 +44,7 @@ pub(super) struct Run {
 }
 
 impl Run {
-    pub fn new(mut transition: Transition, source: Option<String>) -> Run {
-        wait_for_probes(&mut transition);
+    pub fn new(transition: Transition, source: Option<String>) -> Run {
         let time = |name: &str| {
             let text = transition.attribute(name)?;
             parse_interval_ms(text).ok().map(Duration::from_millis)
@@ -132,56 +132,16 @@ impl Run {
     }
 }
 
-/// A node whose executor crashed does not know what it runs, and neither does the plan. So
-///
-/// - a node is let go only when all probes there have found what the plan was made for: it has no stops for what
-///   they are yet to find;
-/// - a resource is promoted only when no other node can be found to have it promoted: one in maintenance is
-///   probed and nothing else, so the plan itself would not wait.
-fn wait_for_probes(transition: &mut Transition) {
-    let runnable = |synapse: &&Synapse| synapse.inputs.is_empty() && is_probe(&synapse.action);
-    let probes: Vec<&GraphAction> = transition
-        .synapses()
-        .iter()
-        .filter(|synapse| is_probe(&synapse.action))
-        .map(|synapse| &synapse.action)
-        .collect();
-    // What waits for something itself, perhaps for this very promotion, cannot be waited for.
-    let at_once: Vec<&GraphAction> =
-        transition.synapses().iter().filter(runnable).map(|synapse| &synapse.action).collect();
-    let mut awaited = Vec::new();
-    for (position, synapse) in transition.synapses().iter().enumerate() {
-        let head = &synapse.action.head;
-        let of: Vec<_> = match (head.kind, task(&synapse.action)) {
-            (ActionKind::Cluster, Task::ShutDown) => {
-                probes.iter().filter(|probe| probe.head.node == head.node).collect()
-            }
-            (ActionKind::Resource, Task::Promote) => {
-                let same = |probe: &&&GraphAction| base(probe) == base(&synapse.action);
-                at_once.iter().filter(same).collect()
-            }
-            _ => continue,
-        };
-        awaited.push((position, of.iter().map(|probe| probe.head.clone()).collect::<Vec<_>>()));
-    }
-    for (position, probes) in awaited {
-        let inputs = &mut transition.synapses_mut()[position].inputs;
-        inputs.extend(probes);
-        inputs.sort_by_key(|input| input.id);
-        inputs.dedup_by_key(|input| input.id);
-    }
-}
-
 pub(super) fn task(action: &GraphAction) -> Task {
     Task::named(&action.head.operation)
 }
 
 /// The name that all instances of a resource share.
-fn base(action: &GraphAction) -> Option<&str> {
+pub(super) fn base(action: &GraphAction) -> Option<&str> {
     action.resource.as_ref().map(|resource| resource.id.split(':').next().unwrap_or_default())
 }
 
-fn is_probe(action: &GraphAction) -> bool {
+pub(super) fn is_probe(action: &GraphAction) -> bool {
     let interval = action.attributes.get("CRM_meta_interval").unwrap_or("0");
     action.head.kind == ActionKind::Resource && task(action) == Task::Monitor && interval == "0"
 }
@@ -256,7 +216,8 @@ impl Driver for Collector<'_> {
             *self.shutdown = true;
             return Outcome::Confirmed;
         }
-        let waits = is_awaited(action);
+        let waits = is_awaited(action)
+            && !(Mistake::ConfirmWhenSent.is_planted() && task(action) == Task::Stop);
         if waits && burdens_nobody(action) {
             self.idle.insert(head.id);
         }

@@ -129,7 +129,7 @@ impl Leader {
         match answer.transition {
             Ok(transition) => {
                 self.enter(cx, Stage::Executing);
-                self.load(transition.into_transition(), answer.input);
+                self.load(cx, transition.into_transition(), answer.input);
             }
             Err(error) => {
                 log::error!("controller: no plan: {error}");

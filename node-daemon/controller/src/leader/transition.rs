@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::mutation::{Mutation, planted};
+use cluster_mailbox::mutation::{Mistake, Mutation, planted};
 use cluster_mailbox::{CibUpdate, NodeId};
 use policy_engine::transition::Transition;
 use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 
+use super::precautions::{hold_back_arrivals, wait_for_probes};
 use super::results::record_lost;
 use super::run::{Collector, Run};
 use super::stage::Stage;
@@ -21,8 +22,18 @@ const CONTROLLER_RETURNS: Duration = Duration::from_secs(1);
 
 impl Leader {
     /// Takes a transition; its first pass comes with the next [`Leader::pass`].
-    pub(super) fn load(&mut self, transition: Transition, source: Option<String>) {
-        let run = Run::new(transition, source);
+    pub(super) fn load(
+        &mut self,
+        cx: &Context,
+        mut transition: Transition,
+        source: Option<String>,
+    ) {
+        wait_for_probes(&mut transition);
+        hold_back_arrivals(&mut transition, |node| cx.remotes.host(node).is_some());
+        let mut run = Run::new(transition, source);
+        if let Some(last) = self.run.take_if(|_| Mistake::KeepFencingTokens.is_planted()) {
+            run.fences = last.fences;
+        }
         // In the words, and with the name of the controller, by which `crm history` finds transitions.
         log::info!(
             "crmd: Processing graph {} with {} steps, derived from {}",
@@ -145,6 +156,7 @@ impl Leader {
         let running = self.run.as_mut().filter(|run| !run.over);
         if let Some(run) = running {
             log::info!("controller: transition {} aborted: {reason}", run.id);
+            let priority = if Mistake::AbortTooLow.is_planted() { 0 } else { priority };
             run.executor.abort(priority, completion, reason);
             if planning {
                 self.wanted = true;

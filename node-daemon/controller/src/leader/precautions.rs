@@ -1,0 +1,75 @@
+//! Waits that the DC adds to a plan. The planner decides as the reference does, which has none of them.
+
+use std::collections::BTreeMap;
+
+use policy_engine::transition::{ActionKind, GraphAction, Synapse, Transition};
+
+use super::run::{base, is_probe, task};
+use crate::task::Task;
+
+/// A node whose executor crashed does not know what it runs, and neither does the plan. So
+///
+/// - a node is let go only when all probes there have found what the plan was made for: it has no stops for what
+///   they are yet to find;
+/// - nothing is stopped there before they are over: what they find may have to be stopped first;
+/// - a resource is promoted only when no other node can be found to have it promoted: one in maintenance is
+///   probed and nothing else, so the plan itself would not wait.
+pub(super) fn wait_for_probes(transition: &mut Transition) {
+    let runnable = |synapse: &&Synapse| synapse.inputs.is_empty() && is_probe(&synapse.action);
+    let probes: Vec<&GraphAction> = transition
+        .synapses()
+        .iter()
+        .filter(|synapse| is_probe(&synapse.action))
+        .map(|synapse| &synapse.action)
+        .collect();
+    // What waits for something itself, perhaps for this very promotion, cannot be waited for.
+    let at_once: Vec<&GraphAction> =
+        transition.synapses().iter().filter(runnable).map(|synapse| &synapse.action).collect();
+    let mut at_once_on: BTreeMap<_, Vec<&GraphAction>> = BTreeMap::new();
+    for probe in &at_once {
+        at_once_on.entry(&probe.head.node).or_default().push(probe);
+    }
+    let mut awaited = Vec::new();
+    for (position, synapse) in transition.synapses().iter().enumerate() {
+        let head = &synapse.action.head;
+        let of: Vec<_> = match (head.kind, task(&synapse.action)) {
+            (ActionKind::Cluster, Task::ShutDown) => {
+                probes.iter().filter(|probe| probe.head.node == head.node).collect()
+            }
+            (ActionKind::Resource, Task::Stop) => {
+                at_once_on.get(&head.node).into_iter().flatten().collect()
+            }
+            (ActionKind::Resource, Task::Promote) => {
+                let same = |probe: &&&GraphAction| base(probe) == base(&synapse.action);
+                at_once.iter().filter(same).collect()
+            }
+            _ => continue,
+        };
+        awaited.push((position, of.iter().map(|probe| probe.head.clone()).collect::<Vec<_>>()));
+    }
+    for (position, probes) in awaited {
+        let inputs = &mut transition.synapses_mut()[position].inputs;
+        inputs.extend(probes);
+        inputs.sort_by_key(|input| input.id);
+        inputs.dedup_by_key(|input| input.id);
+    }
+}
+
+/// When the start of a connection has failed and is tried elsewhere, a plan may have the second half of a migration to
+/// that node before the stop of the connection, and no first half. It would fail in every transition. So it is held
+/// back, and the connection is recovered without it; a new plan follows once the node is there.
+pub(super) fn hold_back_arrivals(transition: &mut Transition, is_connected: impl Fn(&str) -> bool) {
+    let mut held = BTreeMap::new();
+    for Synapse { action, inputs, .. } in transition.synapses_mut() {
+        let Some((node, _)) = action.head.node.as_deref() else { continue };
+        let is_unreachable = action.head.router_node.is_some() && !is_connected(node);
+        if task(action) == Task::MigrateFrom && inputs.is_empty() && is_unreachable {
+            // What waits for itself never runs.
+            inputs.push(action.head.clone());
+            held.insert(action.head.id, node.clone());
+        }
+    }
+    for Synapse { action, inputs, .. } in transition.synapses_mut() {
+        inputs.retain(|input| held.get(&input.id).is_none_or(|node| base(action) != Some(node)));
+    }
+}
