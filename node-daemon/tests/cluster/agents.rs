@@ -20,6 +20,8 @@ use node_daemon::executor::LocalExecutor;
 use node_daemon::fencer::FenceAgents;
 use node_daemon::subsystem::{NodeId, Now};
 
+use crate::dependencies::Dependencies;
+
 const RESOURCE_METADATA: &str = r#"<resource-agent name="Virtual" version="1.0"><version>1.1</version>
 <parameters><parameter name="state"><content type="string"/></parameter></parameters>
 <actions><action name="start" timeout="20s"/><action name="stop" timeout="20s"/>
@@ -79,6 +81,11 @@ pub struct Reality {
     pub broken: BTreeMap<(NodeId, String, String), i32>,
     /// Actions that take so long.
     pub slow: BTreeMap<(String, String), Duration>,
+    /// Actions that run until they are killed.
+    pub endless: BTreeSet<(NodeId, String, String)>,
+    pub dependencies: Dependencies,
+    /// A fence device has lied: no cluster can keep a service from running twice then.
+    pub deceived: bool,
     /// One action in eight takes seconds.
     pub sluggish: bool,
     /// What fence devices do.
@@ -122,6 +129,10 @@ impl Reality {
             action: action.to_owned(),
             interval,
         });
+        let is_active = |other: &str| self.active.get(&node).is_some_and(|set| set.contains(other));
+        if let Some((first, then)) = self.dependencies.begin(node, resource, action, is_active) {
+            self.violations.push(format!("{at:?}: order broken by {action} of {resource} on node {node}: {then} needs {first}"));
+        }
         if !matches!(action, "start" | "promote") {
             return;
         }
@@ -157,6 +168,11 @@ impl Reality {
     /// The exit code of an action that ends.
     fn end(&mut self, node: NodeId, resource: &str, action: &str) -> i32 {
         let code = self.effect(node, resource, action);
+        if code == 0 && matches!(action, "start" | "monitor") {
+            self.dependencies.started(node, resource);
+        } else if action == "stop" {
+            self.dependencies.stopped(node, resource);
+        }
         if is_promotable(resource)
             && matches!(action, "start" | "stop" | "promote" | "demote" | "monitor")
         {
@@ -171,7 +187,8 @@ impl Reality {
     }
 
     fn effect(&mut self, node: NodeId, resource: &str, action: &str) -> i32 {
-        if let (Some(guest), "start" | "stop") = (self.guests.get(resource), action) {
+        let is_here = self.active.get(&node).is_some_and(|set| set.contains(resource));
+        if is_here && let (Some(guest), "start" | "stop") = (self.guests.get(resource), action) {
             self.switched.push((*guest, action == "start"));
         }
         let broken = (node, resource.to_owned(), action.to_owned());
@@ -220,6 +237,7 @@ impl Reality {
     /// A node has lost its power; what ran on it does so no more, and nobody knows.
     pub fn power_lost(&mut self, node: NodeId) {
         self.promoted.remove(&node);
+        self.dependencies.power_lost(node);
         let active = self.active.remove(&node).unwrap_or_default();
         let guests = active.iter().filter_map(|resource| self.guests.get(resource));
         self.switched.extend(guests.map(|guest| (*guest, false)));
@@ -318,6 +336,9 @@ impl VirtualExecutor {
                         reality.begin(now.elapsed, self.node, resource, action, interval);
                         let slow = (resource.to_owned(), action.to_owned());
                         takes = reality.slow.get(&slow).copied().unwrap_or(takes);
+                        if reality.endless.contains(&(self.node, slow.0, slow.1)) {
+                            takes = Duration::from_secs(86_400);
+                        }
                     }
                     drop(reality);
                     let run = invocation.run;
@@ -490,6 +511,7 @@ impl FenceAgents for VirtualFence {
                     reality.power.push((target.clone(), run.action == FenceAction::Reboot));
                     reality.fenced.push(target);
                 }
+                reality.deceived |= cuts && reality.fencing == FenceMode::Lies;
                 FenceOutcome::ok()
             };
             let report = AgentReport { outcome, pid: Some(1), error_output: String::new() };

@@ -1,12 +1,18 @@
 //! What the nodes log, with the virtual time and the node it is logged at.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use log::{LevelFilter, Log, Metadata, Record};
 use node_daemon::subsystem::NodeId;
 
+/// A line of the source that logs.
+type Place = (&'static str, u32);
+
 thread_local! {
+    static PRINTS: Cell<bool> = const { Cell::new(false) };
+    static TRAIL: RefCell<Option<Vec<(u32, Place)>>> = const { RefCell::new(None) };
     static NOW: Cell<(Duration, u32)> = const { Cell::new((Duration::ZERO, 0)) };
 }
 
@@ -24,7 +30,11 @@ impl Log for Chronicle {
 
     fn log(&self, record: &Record<'_>) {
         let (now, node) = NOW.get();
-        println!("{:12.6} node{node} {}", now.as_secs_f64(), record.args());
+        let place = (record.file_static().unwrap_or_default(), record.line().unwrap_or(0));
+        TRAIL.with_borrow_mut(|trail| trail.as_mut().map(|trail| trail.push((node, place))));
+        if PRINTS.get() {
+            println!("{:12.6} node{node} {}", now.as_secs_f64(), record.args());
+        }
     }
 
     fn flush(&self) {}
@@ -32,6 +42,29 @@ impl Log for Chronicle {
 
 /// Prints everything logged from now on.
 pub fn start() {
+    PRINTS.set(true);
+    listen();
+}
+
+/// Prints what happens to the world among what the nodes log.
+pub fn note(now: Duration, text: &str) {
+    if PRINTS.get() {
+        println!("{:12.6} world {text}", now.as_secs_f64());
+    }
+}
+
+/// What some work reaches: all pairs of places from which one node has logged in a row.
+pub fn steps_of<R>(work: impl FnOnce() -> R) -> (R, BTreeSet<(Place, Place)>) {
+    listen();
+    TRAIL.set(Some(Vec::new()));
+    let result = work();
+    let mut trail = TRAIL.take().unwrap_or_default();
+    trail.sort_by_key(|(node, _)| *node);
+    let steps = trail.windows(2).filter(|pair| pair[0].0 == pair[1].0);
+    (result, steps.map(|pair| (pair[0].1, pair[1].1)).collect())
+}
+
+fn listen() {
     if log::set_logger(&Chronicle).is_ok() {
         log::set_max_level(LevelFilter::Debug);
     }

@@ -134,9 +134,7 @@ fn all_end_in_order(history: fn(u64) -> World) {
     if let Some(seed) = variable("CLUSTER_SEED") {
         chronicle::start();
         let world = history(seed);
-        for line in &world.log {
-            println!("{line}");
-        }
+
         if let Some(sim) = world.nodes.values().find(|sim| sim.controller.leads()) {
             println!("{}", sim.cib.document().to_xml());
         }

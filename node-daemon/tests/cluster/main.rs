@@ -9,14 +9,22 @@
 //! `CLUSTER_SEED=4 cargo test --release -p node-daemon --test cluster the_last_node -- --nocapture`.
 
 mod agents;
+mod any_cluster;
 mod chronicle;
 mod circumstances;
+mod dependencies;
 mod histories;
+#[cfg(feature = "mutations")]
+mod planted;
+mod power_cuts;
 mod scene;
 mod stories;
 mod world;
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
+use std::panic::{self, AssertUnwindSafe};
+use std::sync::Once;
 use std::time::Duration;
 
 use node_daemon::attributes::Attributes;
@@ -338,6 +346,11 @@ fn check(world: &World) {
     assert_sound(world);
     assert_services(world);
     assert_agreement(world);
+    assert_recorded(world);
+}
+
+/// The CIB has the end of every operation, and every change that was acknowledged.
+fn assert_recorded(world: &World) {
     let text = world
         .nodes
         .values()
@@ -352,38 +365,26 @@ fn check(world: &World) {
     }
 }
 
+/// The message with which some work panics; it is not printed.
+fn failure_of(work: impl FnOnce()) -> Option<String> {
+    thread_local!(static EXPECTED: Cell<bool> = const { Cell::new(false) });
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
+        let print = panic::take_hook();
+        panic::set_hook(Box::new(move |info| {
+            if !EXPECTED.get() {
+                print(info);
+            }
+        }));
+    });
+    EXPECTED.set(true);
+    let cause = panic::catch_unwind(AssertUnwindSafe(work)).err();
+    EXPECTED.set(false);
+    let cause = cause?;
+    let text = cause.downcast_ref::<String>().map(String::as_str);
+    Some(text.or(cause.downcast_ref::<&str>().copied()).unwrap_or("a panic").to_owned())
+}
+
 fn variable(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
-}
-
-/// A directed story for five seeds in ten, a random one for the others.
-#[cfg(feature = "mutations")]
-fn any_history(seed: u64) -> World {
-    match seed % 10 {
-        0 => cut_off_and_not_fenced(seed),
-        3 => written_before_a_join(seed),
-        5 => changed_while_cut_off(seed),
-        7 => changed_while_joining(seed),
-        9 => changed_before_it_dies_unheard(seed),
-        _ => histories::history(seed),
-    }
-}
-
-#[cfg(feature = "mutations")]
-#[test]
-fn every_planted_mistake_is_found() {
-    use node_daemon::mutation::{Mutation, plant};
-    let seeds = variable("CLUSTER_SEEDS").unwrap_or(1000);
-    let mut missed = Vec::new();
-    for mutation in Mutation::ALL {
-        plant(Some(mutation));
-        let found = (1..=seeds)
-            .find(|seed| std::panic::catch_unwind(|| check(&any_history(*seed))).is_err());
-        plant(None);
-        match found {
-            Some(seed) => println!("{mutation:?}: found by seed {seed}"),
-            None => missed.push(mutation),
-        }
-    }
-    assert!(missed.is_empty(), "not found in {seeds} seeds: {missed:?}");
 }

@@ -11,6 +11,7 @@ mod loss;
 mod maintenance;
 mod migration;
 mod on_fail;
+pub mod outdated;
 mod partition;
 mod remote;
 mod start;

@@ -3,90 +3,11 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cib_model::Document;
-use node_daemon::cib::{Certificate, Health, Loaded, Store};
 use node_daemon::messaging::VotesStore;
-use node_daemon::subsystem::{CibKept, NodeId, Room, SharedPatch};
+use node_daemon::subsystem::{CibKept, NodeId, Room};
 use quorum::store::Persistent;
 
-use super::{Event, World};
-
-/// What survives a crash of a node, and what is on its way there.
-#[derive(Debug, Default)]
-pub struct Disk {
-    pub(super) cib: Option<(Document, Certificate)>,
-    pub(super) votes: Persistent,
-    pub(super) ring_sequence: u64,
-    /// Which store writes.
-    pub(super) store: u64,
-    /// CIBs of that store that are not durable yet.
-    pub(super) pending: Vec<(Document, Certificate)>,
-    pub(super) syncing: bool,
-    pub(super) kept: u64,
-    /// It takes nothing.
-    full: bool,
-}
-
-impl Disk {
-    pub(super) fn sync(&mut self) {
-        if self.full {
-            return;
-        }
-        self.kept += self.pending.len() as u64;
-        self.cib = self.pending.pop().or(self.cib.take());
-        self.pending.clear();
-        self.syncing = false;
-    }
-
-    fn holds(&self, text: &str) -> bool {
-        self.cib.as_ref().is_some_and(|(cib, _)| cib.to_xml().contains(text))
-    }
-}
-
-pub(super) struct VirtualStore(pub(super) Arc<Mutex<Disk>>);
-
-impl VirtualStore {
-    /// A store of a new process; what the one before has not finished is lost.
-    pub(super) fn new(disk: Arc<Mutex<Disk>>) -> VirtualStore {
-        let mut state = disk.lock().unwrap();
-        state.store += 1;
-        state.kept = 0;
-        state.pending.clear();
-        state.syncing = false;
-        drop(state);
-        VirtualStore(disk)
-    }
-}
-
-impl Store for VirtualStore {
-    fn load(&mut self) -> Loaded {
-        self.0
-            .lock()
-            .unwrap()
-            .cib
-            .clone()
-            .map_or(Loaded::Nothing, |(document, certificate)| Loaded::Found(document, certificate))
-    }
-
-    fn save(&mut self, document: &Arc<Document>, _: &SharedPatch, certificate: Certificate) {
-        self.certify(document, certificate);
-    }
-
-    fn certify(&mut self, document: &Arc<Document>, certificate: Certificate) {
-        let mut kept = Document::clone(document);
-        let root = kept.root_id();
-        kept.set_attribute(root, "num_updates", "0");
-        self.0.lock().unwrap().pending.push((kept, certificate));
-    }
-
-    fn kept(&self) -> u64 {
-        self.0.lock().unwrap().kept
-    }
-
-    fn health(&self) -> Health {
-        if self.0.lock().unwrap().full { Health::Failing } else { Health::Well }
-    }
-}
+use super::{Disk, Event, World};
 
 pub(super) struct VirtualVotes(pub(super) Arc<Mutex<Disk>>);
 
@@ -101,7 +22,7 @@ impl World {
     /// Lets the disk of a node become busy with what the CIB manager gave it.
     pub(super) fn disk_work(&mut self, node: NodeId) {
         let mut disk = self.disks[&node].lock().unwrap();
-        if disk.full || disk.pending.is_empty() || std::mem::replace(&mut disk.syncing, true) {
+        if !disk.has_work() || std::mem::replace(&mut disk.syncing, true) {
             return;
         }
         let store = disk.store;

@@ -9,13 +9,15 @@ use node_daemon::fencer::FencerRoom;
 use node_daemon::scheduler::Scheduler;
 use node_daemon::subsystem::{Body, NodeId, Outputs, Room};
 
-use super::disk::VirtualStore;
 use super::remote::VirtualLinks;
-use super::{World, name, with};
+use super::{Event, VirtualStore, World, name, with};
 use crate::agents::{FenceMode, VirtualExecutor, VirtualFence};
 
+/// How long a subsystem may be silent before it is ended.
+const SILENCE: Duration = Duration::from_secs(4);
+
 /// What goes wrong, or is done from outside.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Fault {
     Kill(NodeId),
     Start(NodeId),
@@ -39,6 +41,58 @@ pub enum Fault {
     Pause(NodeId, Duration),
     /// The wall clock of a node is set wrong by so many seconds.
     Clock(NodeId, i64),
+    /// Packets from the one node to the other are late by so many milliseconds.
+    SlowLink(NodeId, NodeId, u64),
+    /// The next three writes to the disk of a node fail in their middle.
+    DiskErrors(NodeId),
+    /// A subsystem does nothing until it is ended for that.
+    Hang(NodeId, Room),
+    /// Fence agents say that they worked, and do nothing.
+    FencingLies,
+    /// An action of a resource fails on a node.
+    Break(NodeId, String, String),
+    /// An action of a resource never ends on a node.
+    Endless(NodeId, String, String),
+    /// A resource is created, or its parameter is changed.
+    Define(NodeId, String, u8),
+    Delete(NodeId, String),
+    CleanUp(NodeId, String),
+    /// The ticket `site` is granted or revoked.
+    Ticket(NodeId, bool),
+    /// Earlier results and answers of the fencer come to the DC once more.
+    Latecomers,
+}
+
+impl Fault {
+    /// The machines that it names.
+    pub fn nodes(&self) -> Vec<NodeId> {
+        use Fault::*;
+        match self {
+            Heal | Fencing(_) | FencingLies | Latecomers => Vec::new(),
+            Cut(side) => side.clone(),
+            CutLine(one, other) | OneWay(one, other) | SlowLink(one, other, _) => {
+                vec![*one, *other]
+            }
+            Kill(node)
+            | Start(node)
+            | Shutdown(node)
+            | DiskErrors(node)
+            | Write(node, _)
+            | Fail(node, _)
+            | Standby(node, _)
+            | Crash(node, _)
+            | Full(node, _)
+            | Pause(node, _)
+            | Clock(node, _)
+            | Hang(node, _)
+            | Break(node, ..)
+            | Endless(node, ..)
+            | Define(node, ..)
+            | Delete(node, _)
+            | CleanUp(node, _)
+            | Ticket(node, _) => vec![*node],
+        }
+    }
 }
 
 impl World {
@@ -52,11 +106,14 @@ impl World {
             sim.messaging.detach(*room, &mut sim.ring, time);
             sim.inboxes.remove(room);
             sim.gone.insert(*room);
+            sim.hanging.remove(room);
             match room {
                 Room::Cib => {
                     if self.random.bool() {
                         // The process had handed it to the system already.
                         disk.lock().unwrap().sync();
+                    } else {
+                        disk.lock().unwrap().interrupt();
                     }
                     let store = Box::new(VirtualStore::new(disk.clone()));
                     sim.cib = CibManager::new(node, &own, store, "pacemaker-3.9");
@@ -64,7 +121,9 @@ impl World {
                 Room::Attributes => sim.attributes = Attributes::new(node, &own),
                 Room::Fencer => {
                     let fence = VirtualFence::new(node, self.reality.clone());
-                    sim.fencer = FencerRoom::new(node, &own, fence, seed).unwrap();
+                    sim.fencer = FencerRoom::new(node, &own, fence, seed)
+                        .unwrap()
+                        .with_watchdog(self.watchdog_timeout);
                 }
                 Room::Executor => {
                     sim.executor.local_mut().orphan();
@@ -77,6 +136,7 @@ impl World {
                     sim.controller = anew.take().expect("one controller ends at a time");
                     // A new process has used no time yet.
                     sim.cpu = Duration::ZERO;
+                    sim.fence_answers.clear();
                 }
             }
         }
@@ -117,8 +177,28 @@ impl World {
             return;
         }
         self.note(format!("kill {node}"));
+        self.disks[&node].lock().unwrap().lose_power();
         self.excuse_lost_quorum(node);
-        self.spread_evidence(&[node]);
+        self.disconnect(node);
+    }
+
+    /// Network, disks, agents and fence devices work again, and all machines are on.
+    pub fn mend(&mut self) {
+        self.loss = 0.0;
+        let mut reality = self.reality.lock().unwrap();
+        reality.broken.clear();
+        reality.endless.clear();
+        reality.failing.clear();
+        drop(reality);
+        self.fault(Fault::Heal);
+        self.fault(Fault::Fencing(true));
+        for node in self.everyone.clone() {
+            self.fill_disk(node, false);
+            self.start(node);
+        }
+        for machine in self.machines.clone() {
+            self.start_remote(machine);
+        }
     }
 
     pub fn fault(&mut self, fault: Fault) {
@@ -146,8 +226,30 @@ impl World {
             }
             Fault::Heal => {
                 self.cut.clear();
+                self.slow_links.clear();
                 self.spread_evidence(&self.everyone.clone());
             }
+            Fault::SlowLink(from, to, late) => {
+                self.slow_links.insert((from, to), Duration::from_millis(late));
+            }
+            Fault::DiskErrors(node) => self.disks[&node].lock().unwrap().errors = 3,
+            Fault::Hang(node, room) => {
+                if self.nodes.get_mut(&node).is_some_and(|sim| sim.hanging.insert(room)) {
+                    self.schedule(self.now + SILENCE, Event::Unhang(node, room));
+                }
+            }
+            Fault::FencingLies => self.reality.lock().unwrap().fencing = FenceMode::Lies,
+            Fault::Break(node, resource, action) => {
+                self.reality.lock().unwrap().broken.insert((node, resource, action), 1);
+            }
+            Fault::Endless(node, resource, action) => {
+                self.reality.lock().unwrap().endless.insert((node, resource, action));
+            }
+            Fault::Define(node, resource, value) => self.define(node, &resource, value),
+            Fault::Delete(node, resource) => self.delete(node, &resource),
+            Fault::CleanUp(node, resource) => self.clean_up(node, resource),
+            Fault::Ticket(node, granted) => self.grant(node, granted),
+            Fault::Latecomers => self.repeat_results(),
             Fault::Write(node, key) => self.write_option(node, &key),
             Fault::Fail(node, resource) => {
                 self.reality.lock().unwrap().failing.insert((node, resource));

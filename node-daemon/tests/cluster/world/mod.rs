@@ -2,10 +2,14 @@
 
 mod disk;
 mod faults;
+mod file_system;
 mod network;
 mod pause;
 mod remote;
 mod requests;
+mod store;
+mod time;
+mod watchdog;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -18,7 +22,7 @@ use cpg::node::Node;
 use cpg::protocol::{Boot, Output as RingOutput};
 use cpg::ring::{RingConfiguration, Timing};
 use node_daemon::attributes::Attributes;
-use node_daemon::cib::{Certificate, CibManager};
+use node_daemon::cib::CibManager;
 use node_daemon::controller::Controller;
 use node_daemon::executor::ExecutorRoom;
 use node_daemon::fencer::FencerRoom;
@@ -30,12 +34,14 @@ use node_daemon::subsystem::{
 };
 use policy_engine::transition::FEATURE_SET;
 use quorum::Votes;
+use quorum::device::{Arbiter, LocalDevice};
 use quorum::options::{Entry, NodeVotes, Section, Settings};
 
-pub use disk::Disk;
-use disk::{VirtualStore, VirtualVotes};
+use disk::VirtualVotes;
 pub use faults::Fault;
 use remote::{Lines, RemoteHost, VirtualLinks};
+pub use requests::result;
+pub use store::{Disk, VirtualStore};
 
 use crate::agents::{Reality, VirtualExecutor, VirtualFence};
 
@@ -53,7 +59,13 @@ pub struct SimNode {
     pub controller: Controller,
     inboxes: BTreeMap<Room, VecDeque<Envelope>>,
     gone: BTreeSet<Room>,
+    /// Subsystems that take nothing and do nothing.
+    hanging: BTreeSet<Room>,
+    /// What the fencer has answered to this controller.
+    fence_answers: Vec<Body>,
     cpu: Duration,
+    /// The watchdog is fed until then.
+    trusted_until: Duration,
 }
 
 impl SimNode {
@@ -85,7 +97,7 @@ impl SimNode {
     }
 }
 
-const ROOMS: [Room; 6] =
+pub const ROOMS: [Room; 6] =
     [Room::Cib, Room::Fencer, Room::Executor, Room::Attributes, Room::Scheduler, Room::Controller];
 
 /// Something that will happen.
@@ -110,6 +122,10 @@ pub enum Event {
     Fault(Fault),
     /// A machine that stood still goes on.
     GoOn(NodeId),
+    /// A subsystem that hangs is ended and started again.
+    Unhang(NodeId, Room),
+    /// The watchdog of a machine is due, unless it was fed since.
+    Watchdog(NodeId),
 }
 
 pub struct World {
@@ -161,6 +177,15 @@ pub struct World {
     rivals: Option<Duration>,
     /// Disks may take seconds.
     pub slow_disks: bool,
+    /// By how much packets from the one to the other are late.
+    slow_links: BTreeMap<(NodeId, NodeId), Duration>,
+    /// Machines that are not reached by their names.
+    pub addresses: BTreeMap<&'static str, NodeId>,
+    /// That of the quorum device, which every running node can reach.
+    pub arbiter: Option<Arc<Mutex<Arbiter>>>,
+    /// The time of watchdogs that are armed, and when each will reset its machine.
+    pub watchdog_timeout: Option<Duration>,
+    resets: BTreeMap<NodeId, Duration>,
 }
 
 pub fn id(number: u32) -> NodeId {
@@ -180,11 +205,12 @@ impl World {
             quorum_matters: true,
             ..Reality::default()
         };
+        let disk = |node: NodeId| Mutex::new(Disk::new(seed ^ u64::from(node.get()) << 32));
         World {
             now: Duration::from_secs(1),
             nodes: BTreeMap::new(),
             reality: Arc::new(Mutex::new(reality)),
-            disks: everyone.iter().map(|node| (*node, Arc::default())).collect(),
+            disks: everyone.iter().map(|node| (*node, Arc::new(disk(*node)))).collect(),
             everyone,
             machines: Vec::new(),
             remotes: BTreeMap::new(),
@@ -213,6 +239,11 @@ impl World {
             services_stay: false,
             rivals: None,
             slow_disks: false,
+            slow_links: BTreeMap::new(),
+            addresses: BTreeMap::new(),
+            arbiter: None,
+            watchdog_timeout: None,
+            resets: BTreeMap::new(),
         }
     }
 
@@ -224,6 +255,7 @@ impl World {
     }
 
     fn note(&mut self, text: String) {
+        crate::chronicle::note(self.now, &text);
         if self.log.len() > 400 {
             self.log.pop_front();
         }
@@ -234,7 +266,7 @@ impl World {
     pub fn configure(&mut self, configuration: &str) {
         let document = Document::parse(configuration).unwrap();
         for disk in self.disks.values() {
-            disk.lock().unwrap().cib = Some((document.clone(), Certificate::default()));
+            disk.lock().unwrap().configure(&document);
         }
     }
 
@@ -295,6 +327,11 @@ impl World {
         let votes = Votes::new(settings, votes);
         let mut messaging =
             Messaging::new(node, configured, votes, Box::new(VirtualVotes(disk.clone())));
+        if let Some(arbiter) = self.arbiter.clone() {
+            let device =
+                LocalDevice::new(node.into(), "arbiter", Duration::from_millis(250), arbiter);
+            messaging = messaging.with_device(Box::new(device));
+        }
         for room in ROOMS {
             messaging.attach(room);
         }
@@ -309,11 +346,16 @@ impl World {
             cib: CibManager::new(node, &own, Box::new(VirtualStore::new(disk)), "pacemaker-3.9"),
             attributes: Attributes::new(node, &own),
             executor: ExecutorRoom::new(&own, local).with_links(links),
-            fencer: FencerRoom::new(node, &own, fence, seed).unwrap(),
+            fencer: FencerRoom::new(node, &own, fence, seed)
+                .unwrap()
+                .with_watchdog(self.watchdog_timeout),
             scheduler: Scheduler::new(0),
             controller: self.controller(node, seed),
             inboxes: BTreeMap::new(),
             gone: BTreeSet::new(),
+            trusted_until: Duration::ZERO,
+            hanging: BTreeSet::new(),
+            fence_answers: Vec::new(),
             cpu: Duration::from_micros(self.random.u64(0..500)),
         };
         self.nodes.insert(node, sim);
@@ -354,7 +396,11 @@ impl World {
                 idle = false;
                 match output {
                     RingOutput::Persist { ring_sequence } => {
-                        self.disks[&node].lock().unwrap().ring_sequence = ring_sequence;
+                        let mut disk = self.disks[&node].lock().unwrap();
+                        // The ring waits for no disk.
+                        if disk.errors == 0 {
+                            disk.ring_sequence = ring_sequence;
+                        }
                     }
                     RingOutput::Send { to, bytes, .. } => {
                         sends.extend(to.iter().map(|to| (NodeId::from(*to), bytes.clone())));
@@ -444,205 +490,11 @@ impl World {
             }
             self.ring_work(node);
             self.nodes.remove(&node);
-            self.spread_evidence(&[node]);
+            self.disconnect(node);
         } else if ending == Ending::Failed {
             self.crash(node, room);
         } else {
             self.kill(node);
-        }
-    }
-
-    /// Lets one subsystem of one node take one envelope, chosen at random. False if there is none.
-    fn deliver_one(&mut self) -> bool {
-        let waiting: Vec<(NodeId, Room)> = self
-            .going()
-            .flat_map(|(node, sim)| {
-                let full = sim.inboxes.iter().filter(|(_, inbox)| !inbox.is_empty());
-                full.map(|(room, _)| (*node, *room))
-            })
-            .collect();
-        if waiting.is_empty() {
-            return false;
-        }
-        let (node, room) = waiting[self.random.usize(0..waiting.len())];
-        let now = self.moment(node);
-        let Some(sim) = self.nodes.get_mut(&node) else { return true };
-        let Some(envelope) = sim.inboxes.get_mut(&room).and_then(VecDeque::pop_front) else {
-            return true;
-        };
-        sim.cpu += Duration::from_micros(20);
-        if room == Room::Clients {
-            self.answers.push((node, envelope.body.clone()));
-            let members: BTreeSet<_> = sim.messaging.membership().members.iter().copied().collect();
-            // Each of two nodes may go on alone, and then one of them has to forget what it did.
-            let is_majority = 2 * members.len() > self.everyone.len();
-            if let Body::CibAnswer(answer) = envelope.body
-                && let Some((key, quorate)) = self.asked.remove(&answer.token)
-                && answer.result.is_ok()
-                && quorate
-                && is_majority
-                && self.is_quorate(node)
-            {
-                // What a minority acknowledges may be lost when it joins the majority again.
-                self.holders.insert(key.clone(), members);
-                self.acknowledged.insert(key);
-            }
-            return true;
-        }
-        let mut out = Outputs::default();
-        if let Some(subsystem) = sim.subsystem(room) {
-            subsystem.handle(now, envelope, &mut out);
-        }
-        self.take(node, room, out);
-        true
-    }
-
-    fn next_moment(&self) -> Option<Duration> {
-        let mut next = self.queue.keys().next().map(|(at, _)| *at);
-        let mut consider = |at: Option<Duration>| {
-            if let Some(at) = at {
-                next = Some(next.map_or(at, |next: Duration| next.min(at)));
-            }
-        };
-        consider(self.next_remote_moment());
-        for (_, sim) in self.going() {
-            consider(sim.ring.poll_timeout().map(|at| Duration::from_nanos(at.as_nanos())));
-            consider(sim.messaging.poll_timeout());
-            consider(sim.cib.poll_timeout());
-            consider(sim.attributes.poll_timeout());
-            consider(sim.executor.poll_timeout());
-            consider(sim.fencer.poll_timeout());
-            consider(sim.controller.poll_timeout());
-        }
-        next
-    }
-
-    fn timeouts(&mut self) {
-        for node in self.going().map(|(node, _)| *node).collect::<Vec<_>>() {
-            let (time, now) = (self.time(), self.moment(node));
-            let Some(sim) = self.nodes.get_mut(&node) else { continue };
-            if sim.ring.poll_timeout().is_some_and(|at| at <= time) {
-                sim.ring.handle_timeout(time);
-            }
-            if sim.messaging.poll_timeout().is_some_and(|at| at <= now.elapsed) {
-                sim.messaging.handle_timeout(now);
-            }
-            self.ring_work(node);
-            for room in ROOMS {
-                let Some(sim) = self.nodes.get_mut(&node) else { break };
-                if sim.gone.contains(&room) {
-                    continue;
-                }
-                let Some(subsystem) = sim.subsystem(room) else { continue };
-                if subsystem.poll_timeout().is_some_and(|at| at <= now.elapsed) {
-                    let mut out = Outputs::default();
-                    subsystem.handle_timeout(now, &mut out);
-                    self.take(node, room, out);
-                }
-            }
-        }
-    }
-
-    /// What agents did to the world: attributes set, power cut. Whether there are attributes to be set.
-    fn agents_acted(&mut self) -> bool {
-        let said = std::mem::take(&mut self.reality.lock().unwrap().said);
-        let any_said = !said.is_empty();
-        for (node, attribute, value) in said {
-            self.set_attribute(node, &attribute, value.as_deref());
-        }
-        let switched = std::mem::take(&mut self.reality.lock().unwrap().switched);
-        for (guest, on) in switched {
-            // What runs in a guest goes with it, and that is known.
-            self.kill_remote(guest);
-            self.reality.lock().unwrap().is_clean(guest);
-            if on {
-                self.start_remote(guest);
-            }
-        }
-        let power = std::mem::take(&mut self.reality.lock().unwrap().power);
-        for (target, again) in power {
-            if self.remote_fenced(&target, again) {
-                continue;
-            }
-            let Some(node) = self.everyone.iter().copied().find(|node| name(*node) == target)
-            else {
-                continue;
-            };
-            self.note(format!("{target} is fenced"));
-            self.kill(node);
-            self.reality.lock().unwrap().is_clean(node);
-            if again {
-                let at = self.now + Duration::from_millis(self.random.u64(500..3000));
-                self.schedule(at, Event::Start(node));
-            }
-        }
-        any_said
-    }
-
-    /// Lets virtual time pass, or less if a condition is met before.
-    pub fn run_until(&mut self, end: Duration, mut enough: impl FnMut(&World) -> bool) -> bool {
-        loop {
-            let mut steps = 0u32;
-            while self.deliver_one() | self.agents_acted() {
-                steps += 1;
-                assert!(steps < 200_000, "no end of messages at {:?}", self.now);
-            }
-            if enough(self) {
-                return true;
-            }
-            match self.next_moment() {
-                Some(at) if at <= end => self.now = self.now.max(at),
-                _ => {
-                    self.now = end;
-                    return false;
-                }
-            }
-            while let Some(((at, _), _)) = self.queue.first_key_value()
-                && *at <= self.now
-            {
-                let Some((_, event)) = self.queue.pop_first() else { break };
-                self.event(event);
-            }
-            self.remote_work();
-            self.timeouts();
-            self.note_rivals();
-        }
-    }
-
-    /// Two that lead in one ring must come to terms.
-    fn note_rivals(&mut self) {
-        let leads = self.going().map(|(_, sim)| sim).filter(|sim| sim.controller.leads());
-        let ring = |sim: &SimNode| {
-            let membership = sim.messaging.membership();
-            (membership.sequence, membership.members.clone())
-        };
-        let mut rings: Vec<_> = leads.map(ring).collect();
-        rings.sort_unstable();
-        let rivals = rings.windows(2).any(|pair| pair[0] == pair[1]);
-        self.rivals = rivals.then(|| self.rivals.unwrap_or(self.now));
-        if self.rivals.is_some_and(|since| self.now > since + Duration::from_secs(5)) {
-            let text = format!("{:?}: two lead in one ring", self.now);
-            self.reality.lock().unwrap().violations.push(text);
-            self.rivals = None;
-        }
-    }
-
-    pub fn run_for(&mut self, time: Duration) {
-        let end = self.now + time;
-        self.run_until(end, |_| false);
-    }
-
-    fn event(&mut self, event: Event) {
-        let Some(event) = self.put_off(event) else { return };
-        match event {
-            Event::Packet { to, from, bytes } => self.arrive(to, from, bytes),
-            Event::Evidence { of, other } => self.evidence(of, other),
-            Event::Start(node) => self.start(node),
-            Event::StartRemote(node) => self.start_remote(node),
-            Event::Synced(node, store) => self.synced(node, store),
-            Event::Respawn(node, room) => self.respawn(node, room),
-            Event::Fault(fault) => self.fault(fault),
-            Event::GoOn(node) => self.go_on(node),
         }
     }
 
@@ -662,7 +514,7 @@ impl World {
             .values()
             .all(|sim| sim.controller.is_settled() && sim.inboxes.values().all(VecDeque::is_empty));
         let led = self.nodes.values().filter(|sim| sim.controller.leads()).count() == 1;
-        quiet && led && dcs.len() == 1
+        self.nodes.values().all(|sim| sim.hanging.is_empty()) && quiet && led && dcs.len() == 1
     }
 
     /// What differs between the replicas of running nodes.

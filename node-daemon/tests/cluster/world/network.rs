@@ -14,8 +14,9 @@ impl World {
             chance if chance > 1.0 - self.loss / 2.0 => 2,
             _ => 1,
         };
+        let late = self.slow_links.get(&(from, to)).copied().unwrap_or_default();
         for _ in 0..copies {
-            let at = self.now + Duration::from_micros(self.random.u64(50..400));
+            let at = self.now + late + Duration::from_micros(self.random.u64(50..400));
             self.schedule(at, Event::Packet { to, from, bytes: bytes.clone() });
         }
     }
@@ -33,6 +34,14 @@ impl World {
     fn is_open(&self, from: NodeId, to: NodeId) -> bool {
         let is_there = |node| self.nodes.contains_key(&node) && !self.paused.contains_key(&node);
         is_there(from) && is_there(to) && !self.cut.contains(&(from, to))
+    }
+
+    /// The cluster stack of a node has ended.
+    pub(super) fn disconnect(&mut self, node: NodeId) {
+        if let Some(arbiter) = &self.arbiter {
+            arbiter.lock().unwrap().disconnected(node.into());
+        }
+        self.spread_evidence(&[node]);
     }
 
     /// These nodes and all others will learn whom they can reach.

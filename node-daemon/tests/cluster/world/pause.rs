@@ -48,11 +48,15 @@ impl World {
             Event::Packet { to: node, .. }
             | Event::Evidence { of: node, .. }
             | Event::Synced(node, _)
+            | Event::Unhang(node, _)
             | Event::Respawn(node, _) => *node,
             Event::Fault(
                 Fault::Write(node, _)
                 | Fault::Shutdown(node)
                 | Fault::Standby(node, _)
+                | Fault::Define(node, ..)
+                | Fault::Delete(node, _)
+                | Fault::Ticket(node, _)
                 | Fault::Crash(node, _),
             ) => return Some(event.clone()).filter(|_| !self.paused.contains_key(node)),
             _ => return Some(event),

@@ -191,7 +191,7 @@ impl World {
 
     fn remote_order(&mut self, end: End, server: &str, order: LinkOrder) {
         let found = self.remotes.keys().copied().find(|node| name(*node) == server);
-        let Some(node) = found else { return };
+        let Some(node) = found.or(self.addresses.get(server).copied()) else { return };
         let now = self.moment(node);
         let cut = self.cut.contains(&(end.0, node));
         let Some(host) = self.remotes.get_mut(&node) else { return };

@@ -2,7 +2,8 @@
 
 use cib_model::Document;
 use node_daemon::subsystem::{
-    Address, AttributesRequest, Body, CibPeer, CibUpdate, Envelope, NodeId, Outputs, Room, Scope,
+    Address, AgentName, AttributesRequest, Body, CibOperation, CibPeer, CibRequest, CibUpdate,
+    ControllerPeer, ControllerRequest, Envelope, HistoryRecord, NodeId, Outputs, Room, Scope,
     SharedDocument, Target, UpdateOrigin,
 };
 
@@ -56,6 +57,56 @@ impl World {
         self.take(node, Room::Clients, out);
     }
 
+    pub(super) fn define(&mut self, node: NodeId, id: &str, value: u8) {
+        let text = format!(
+            "<primitive id='{id}' class='ocf' provider='virtual' type='Virtual'><instance_attributes id='{id}-i'>\
+             <nvpair id='{id}-state' name='state' value='{value}'/></instance_attributes><operations>\
+             <op id='{id}-monitor' name='monitor' interval='10s' timeout='20s'/></operations></primitive>"
+        );
+        self.modify(node, 0, "resources", &text);
+    }
+
+    pub(super) fn delete(&mut self, node: NodeId, id: &str) {
+        let scope =
+            Scope::XPath { expression: format!("//primitive[@id='{id}']"), multiple: false };
+        let update = CibUpdate::Delete { scope, content: None };
+        let operation = CibOperation::Update { update, dry_run: false };
+        let request = CibRequest { token: 0, operation, client: "cibadmin".to_owned(), user: None };
+        self.deliver(node, Room::Cib, request.into());
+    }
+
+    pub(super) fn clean_up(&mut self, node: NodeId, resource: String) {
+        let host = name(node);
+        self.tell_attributes(
+            node,
+            &[("task", "clear-failure"), ("attr_resource", &resource), ("attr_host", &host)],
+        );
+        let request = ControllerRequest::CleanUp { token: 0, node: host, resource, agent: None };
+        self.deliver(node, Room::Controller, request.into());
+    }
+
+    pub(super) fn grant(&mut self, node: NodeId, granted: bool) {
+        let state =
+            format!("<ticket_state id='site' granted='{granted}' last-granted='1700000000'/>");
+        self.modify(node, 0, "status", &format!("<status><tickets>{state}</tickets></status>"));
+    }
+
+    /// Gives each DC the successes of its history and the answers of its fencer again.
+    pub(super) fn repeat_results(&mut self) {
+        let mut late = Vec::new();
+        for (node, sim) in self.nodes.iter().filter(|(_, sim)| sim.controller.leads()) {
+            let entries = sim.cib.document().root().descendants();
+            for entry in entries.filter(|entry| entry.attribute("rc-code") == Some("0")) {
+                let resource = entry.parent().and_then(|parent| parent.xml_id()).unwrap();
+                late.push((*node, result(resource, entry.attributes())));
+            }
+            late.extend(sim.fence_answers.iter().map(|answer| (*node, answer.clone())));
+        }
+        for (node, body) in late {
+            self.deliver(node, Room::Controller, body);
+        }
+    }
+
     pub(super) fn write_option(&mut self, node: NodeId, key: &str) {
         if !self.nodes.contains_key(&node) {
             return;
@@ -70,4 +121,12 @@ impl World {
         );
         self.modify(node, token, "crm_config", &text);
     }
+}
+
+/// The result of an operation as a node tells it to the DC.
+pub fn result<'e>(resource: &str, entry: impl IntoIterator<Item = (&'e str, &'e str)>) -> Body {
+    let agent = AgentName { class: "ocf".into(), provider: None, kind: "Virtual".into() };
+    let entry = entry.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
+    let record = HistoryRecord { resource: resource.to_owned(), agent, entry };
+    Body::from(Box::new(ControllerPeer::Acknowledge(record)))
 }

@@ -1,0 +1,139 @@
+//! Plays a story, and checks what must hold during it and after it.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use node_daemon::subsystem::{ControllerRequest, NodeId, Room};
+
+use super::shape::Feature;
+use super::story::Story;
+use crate::world::{Event, Fault, World, id, name};
+use crate::{assert_agreement, assert_recorded, assert_sound, whole_and_quiet};
+
+/// How long after a fault the service `c` may still be away if a majority is well: fencing by watchdogs takes 10 s,
+/// a subsystem may hang for 4 s, and an election may wait for `dc-deadtime`, 20 s.
+const OUTAGE: Duration = Duration::from_secs(40);
+
+pub fn play(story: &Story, world: &mut World) {
+    let mut end = world.now;
+    for (at, fault) in &story.faults {
+        end = Duration::from_millis(*at);
+        world.schedule(end, Event::Fault(fault.clone()));
+    }
+    world.run_until(end, |_| false);
+    let aftermath = world.random.u64(0..5000);
+    world.run_for(Duration::from_millis(aftermath));
+    world.await_the_paused();
+    let well = majority_left_alone(story);
+    if well.is_some() && recovery_is_unhindered(story) {
+        let serves = |world: &World| {
+            world.reality.lock().unwrap().places("c").iter().any(|node| world.is_quorate(*node))
+        };
+        let is_back = world.run_until(world.now + OUTAGE, serves);
+        assert!(is_back, "the outage is too long:\n{}", world.states());
+    }
+    make_peace(story, world);
+    if !world.reality.lock().unwrap().deceived {
+        assert_sound(world);
+    }
+    assert_services(story, world);
+    assert_agreement(world);
+    assert_recorded(world);
+    for node in well.into_iter().flatten() {
+        assert_undisturbed(world, node);
+    }
+}
+
+/// The nodes that no fault has touched, if they are more than half.
+fn majority_left_alone(story: &Story) -> Option<BTreeSet<NodeId>> {
+    let mut well: BTreeSet<NodeId> = (1..=story.shape.nodes).map(id).collect();
+    for (_, fault) in &story.faults {
+        match fault {
+            // A ring with such a link may fall apart anywhere.
+            Fault::OneWay(..) | Fault::SlowLink(..) | Fault::FencingLies => return None,
+            Fault::Write(..) | Fault::Define(..) | Fault::Delete(..) | Fault::Ticket(..) => {}
+            Fault::Full(..) | Fault::DiskErrors(_) | Fault::Clock(..) | Fault::Start(_) => {}
+            _ => well.retain(|node| !fault.nodes().contains(node)),
+        }
+    }
+    (2 * well.len() > story.shape.nodes as usize).then_some(well)
+}
+
+/// Whether nothing has to run into a time-out of agents or connections first.
+fn recovery_is_unhindered(story: &Story) -> bool {
+    let hinders = |fault: &Fault| {
+        matches!(
+            fault,
+            Fault::Fencing(false) | Fault::Endless(..) | Fault::CutLine(..) | Fault::Break(..)
+        ) || fault.nodes().iter().any(|node| node.get() > story.shape.nodes)
+    };
+    !story.shape.has(Feature::SlowAgents) && !story.faults.iter().any(|(_, fault)| hinders(fault))
+}
+
+/// Mends everything as an administrator would, and waits for the cluster to come to rest.
+fn make_peace(story: &Story, world: &mut World) {
+    world.mend();
+    whole_and_quiet(world, Duration::from_secs(5));
+    for node in world.everyone.clone() {
+        world.fault(Fault::Standby(node, false));
+    }
+    if story.shape.has(Feature::Ticket) {
+        world.fault(Fault::Ticket(id(1), true));
+    }
+    // A failed start or stop bans a service until it is cleaned up, and nobody monitors what a lie has hidden.
+    let cib = world.nodes[&id(1)].cib.document().to_xml();
+    if cib.contains("#start_0") || cib.contains("#stop_0") || world.reality.lock().unwrap().deceived
+    {
+        world.tell_attributes(id(1), &[("task", "clear-failure")]);
+        world.deliver(
+            id(1),
+            Room::Controller,
+            ControllerRequest::Reprobe { token: 0, node: None }.into(),
+        );
+    }
+    // Longer than the interval of any monitor.
+    let connections = story.shape.has(Feature::Guest) || story.shape.has(Feature::Bundle);
+    whole_and_quiet(world, Duration::from_secs(if connections { 62 } else { 12 }));
+}
+
+fn assert_services(story: &Story, world: &World) {
+    let reality = world.reality.lock().unwrap();
+    let places = |resource| reality.places(resource);
+    for service in story.shape.services() {
+        assert!(
+            places(service).len() == 1,
+            "a service does not run once: {service} on {:?}",
+            places(service)
+        );
+    }
+    let is_defined = world.nodes[&id(1)].cib.document().to_xml().contains("<primitive id=\"x\"");
+    // Who has lost the history of a deleted resource has no agent to look for it with.
+    assert!(!is_defined || places("x").len() == 1, "a new service does not run once");
+    let instances = places("clone-member");
+    assert!(
+        world.everyone.iter().all(|node| instances.contains(node)),
+        "the clone lacks an instance: {instances:?}"
+    );
+    for feature in &story.shape.features {
+        let holds = match feature {
+            Feature::Group => places("g1") == places("a") && places("g2") == places("a"),
+            Feature::Promotable => reality.promoted.values().flatten().count() == 1,
+            Feature::Utilization => places("u1") != places("u2"),
+            Feature::Rules => places("r") != [id(1)],
+            _ => true,
+        };
+        assert!(
+            holds,
+            "{feature:?} is not kept: {:?}, promoted {:?}",
+            reality.active, reality.promoted
+        );
+    }
+}
+
+fn assert_undisturbed(world: &World, node: NodeId) {
+    let reality = world.reality.lock().unwrap();
+    assert!(!reality.fenced.contains(&name(node)), "needless fencing: node {node}");
+    let mut deeds = reality.deeds.iter().filter(|deed| deed.node == node);
+    let stop = deeds.find(|deed| deed.resource == "clone-member" && deed.action == "stop");
+    assert!(stop.is_none(), "needless restart: {stop:?}");
+}

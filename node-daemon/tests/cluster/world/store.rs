@@ -1,0 +1,169 @@
+//! The real files of a CIB on a simulated file system, and the check of what they give back after a crash.
+
+use std::sync::{Arc, Mutex};
+
+use cib_model::Document;
+use node_daemon::cib::{Certificate, CibFiles, Health, Loaded, Record, Store};
+use node_daemon::subsystem::SharedPatch;
+use quorum::store::Persistent;
+
+use super::file_system::FileSystem;
+
+/// More calls than writing a whole CIB takes.
+const CALLS: u32 = 28;
+
+/// The text of a configuration, and its certificate.
+type Version = (String, Certificate);
+
+fn version(document: &Document, certificate: Certificate) -> Version {
+    let configuration = document.root().child("configuration").expect("a CIB");
+    (configuration.to_xml_compact(), certificate)
+}
+
+/// What survives a crash of a node, and what is on its way there.
+#[derive(Debug)]
+pub struct Disk {
+    system: FileSystem,
+    files: CibFiles<FileSystem>,
+    random: fastrand::Rng,
+    /// What a start may find: the last version that was called durable, and those given since.
+    allowed: Vec<Version>,
+    /// What the present store has not made durable yet, with the record for the journal if there can be one.
+    pending: Vec<(Arc<Document>, Certificate, Option<Record>)>,
+    kept: u64,
+    pub(super) votes: Persistent,
+    pub(super) ring_sequence: u64,
+    /// Which store writes.
+    pub(super) store: u64,
+    pub(super) syncing: bool,
+    /// It takes nothing.
+    pub(super) full: bool,
+    /// So many writes fail somewhere in their middle.
+    pub errors: u32,
+}
+
+impl Disk {
+    pub fn new(seed: u64) -> Disk {
+        let system = FileSystem::default();
+        Disk {
+            files: CibFiles::in_directory(system.clone()),
+            system,
+            random: fastrand::Rng::with_seed(seed),
+            allowed: Vec::new(),
+            pending: Vec::new(),
+            kept: 0,
+            votes: Persistent::default(),
+            ring_sequence: 0,
+            store: 0,
+            syncing: false,
+            full: false,
+            errors: 0,
+        }
+    }
+
+    pub fn configure(&mut self, document: &Document) {
+        self.files.write_whole(document, Certificate::default()).unwrap();
+        self.allowed = vec![version(document, Certificate::default())];
+    }
+
+    pub(super) fn has_work(&self) -> bool {
+        !self.full && !self.pending.is_empty()
+    }
+
+    /// Writes what is pending.
+    pub fn sync(&mut self) {
+        self.syncing = false;
+        let fails = self.errors > 0;
+        self.errors = self.errors.saturating_sub(1);
+        self.write(fails);
+    }
+
+    /// The process ends somewhere in what it writes.
+    pub fn interrupt(&mut self) {
+        if self.random.u8(0..4) > 0 {
+            self.write(true);
+        }
+        self.pending.clear();
+    }
+
+    pub fn lose_power(&mut self) {
+        self.interrupt();
+        self.system.lose_power(&mut self.random);
+    }
+
+    fn write(&mut self, may_fail: bool) {
+        let Some((document, certificate, _)) = self.pending.last().filter(|_| !self.full).cloned()
+        else {
+            return;
+        };
+        let records: Option<Vec<Record>> =
+            self.pending.iter_mut().map(|step| step.2.take()).collect();
+        let records = records.filter(|_| self.files.room() > 0 && self.random.bool());
+        let calls = if records.is_some() { 3 } else { CALLS };
+        self.system.fail_after(may_fail.then(|| self.random.u32(0..calls)));
+        let appended = records.is_some_and(|records| self.files.append(&records).unwrap_or(false));
+        if appended || self.files.write_whole(&document, certificate).is_ok() {
+            self.kept += self.pending.drain(..).len() as u64;
+            self.allowed.drain(..self.allowed.len() - 1);
+        }
+        self.system.fail_after(None);
+    }
+
+    /// Whether the configuration that was last called durable has this text.
+    pub(super) fn holds(&self, text: &str) -> bool {
+        self.allowed.first().is_some_and(|(configuration, _)| configuration.contains(text))
+    }
+}
+
+pub struct VirtualStore(Arc<Mutex<Disk>>);
+
+impl VirtualStore {
+    /// A store of a new process; what the one before has not finished is lost.
+    pub fn new(disk: Arc<Mutex<Disk>>) -> VirtualStore {
+        let mut state = disk.lock().unwrap();
+        state.store += 1;
+        state.kept = 0;
+        state.pending.clear();
+        state.syncing = false;
+        state.files = CibFiles::in_directory(state.system.clone());
+        drop(state);
+        VirtualStore(disk)
+    }
+
+    fn keep(&self, document: &Arc<Document>, certificate: Certificate, record: Option<Record>) {
+        let mut disk = self.0.lock().unwrap();
+        disk.allowed.push(version(document, certificate));
+        disk.pending.push((document.clone(), certificate, record));
+    }
+}
+
+impl Store for VirtualStore {
+    fn load(&mut self) -> Loaded {
+        let mut disk = self.0.lock().unwrap();
+        let loaded = disk.files.load();
+        let is_allowed = match &loaded {
+            Loaded::Found(document, certificate) => {
+                disk.allowed.contains(&version(document, *certificate))
+            }
+            _ => disk.allowed.is_empty(),
+        };
+        assert!(is_allowed, "the disk has lost what was called durable");
+        loaded
+    }
+
+    fn save(&mut self, document: &Arc<Document>, patch: &SharedPatch, certificate: Certificate) {
+        self.keep(document, certificate, Record::of(patch, certificate));
+    }
+
+    fn certify(&mut self, document: &Arc<Document>, certificate: Certificate) {
+        self.keep(document, certificate, Some(Record::certified(certificate)));
+    }
+
+    fn kept(&self) -> u64 {
+        self.0.lock().unwrap().kept
+    }
+
+    fn health(&self) -> Health {
+        if self.0.lock().unwrap().full { Health::Failing } else { Health::Well }
+    }
+}

@@ -1,0 +1,219 @@
+//! Virtual time passes: envelopes, events and time-outs, one after the other.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+
+use node_daemon::subsystem::{Body, NodeId, Outputs, Room, Subsystem};
+
+use super::{Event, ROOMS, SimNode, World, name};
+
+impl World {
+    /// Lets one subsystem of one node take one envelope, chosen at random. False if there is none.
+    fn deliver_one(&mut self) -> bool {
+        let waiting: Vec<(NodeId, Room)> = self
+            .going()
+            .flat_map(|(node, sim)| {
+                let full = sim.inboxes.iter().filter(|(_, inbox)| !inbox.is_empty());
+                full.map(|(room, _)| (*node, *room)).filter(|(_, room)| !sim.hanging.contains(room))
+            })
+            .collect();
+        if waiting.is_empty() {
+            return false;
+        }
+        let (node, room) = waiting[self.random.usize(0..waiting.len())];
+        let now = self.moment(node);
+        let Some(sim) = self.nodes.get_mut(&node) else { return true };
+        let Some(envelope) = sim.inboxes.get_mut(&room).and_then(VecDeque::pop_front) else {
+            return true;
+        };
+        sim.cpu += Duration::from_micros(20);
+        if room == Room::Controller && matches!(envelope.body, Body::FenceAnswer(_)) {
+            sim.fence_answers.push(envelope.body.clone());
+        }
+        if room == Room::Clients {
+            self.answers.push((node, envelope.body.clone()));
+            let members: BTreeSet<_> = sim.messaging.membership().members.iter().copied().collect();
+            // Each of two nodes may go on alone, and then one of them has to forget what it did.
+            let is_majority = 2 * members.len() > self.everyone.len();
+            if let Body::CibAnswer(answer) = envelope.body
+                && let Some((key, quorate)) = self.asked.remove(&answer.token)
+                && answer.result.is_ok()
+                && quorate
+                && is_majority
+                && self.is_quorate(node)
+            {
+                let is_kept = self.disk_holds(node, &format!("written-{key}"));
+                assert!(is_kept, "acknowledged before the disk has it: {key} at node {node}");
+                // What a minority acknowledges may be lost when it joins the majority again.
+                self.holders.insert(key.clone(), members);
+                self.acknowledged.insert(key);
+            }
+            return true;
+        }
+        let mut out = Outputs::default();
+        if let Some(subsystem) = sim.subsystem(room) {
+            subsystem.handle(now, envelope, &mut out);
+        }
+        self.take(node, room, out);
+        true
+    }
+
+    fn next_moment(&self) -> Option<Duration> {
+        let mut next = self.queue.keys().next().map(|(at, _)| *at);
+        let mut consider = |at: Option<Duration>| {
+            if let Some(at) = at {
+                next = Some(next.map_or(at, |next: Duration| next.min(at)));
+            }
+        };
+        consider(self.next_remote_moment());
+        for (_, sim) in self.going() {
+            consider(sim.ring.poll_timeout().map(|at| Duration::from_nanos(at.as_nanos())));
+            consider(sim.messaging.poll_timeout());
+            let timed: [&dyn Subsystem; 5] =
+                [&sim.cib, &sim.attributes, &sim.executor, &sim.fencer, &sim.controller];
+            for subsystem in timed.iter().filter(|one| !sim.hanging.contains(&one.room())) {
+                consider(subsystem.poll_timeout());
+            }
+        }
+        next
+    }
+
+    fn timeouts(&mut self) {
+        for node in self.going().map(|(node, _)| *node).collect::<Vec<_>>() {
+            let (time, now) = (self.time(), self.moment(node));
+            let Some(sim) = self.nodes.get_mut(&node) else { continue };
+            if sim.ring.poll_timeout().is_some_and(|at| at <= time) {
+                sim.ring.handle_timeout(time);
+            }
+            if sim.messaging.poll_timeout().is_some_and(|at| at <= now.elapsed) {
+                sim.messaging.handle_timeout(now);
+            }
+            self.ring_work(node);
+            for room in ROOMS {
+                let Some(sim) = self.nodes.get_mut(&node) else { break };
+                if sim.gone.contains(&room) || sim.hanging.contains(&room) {
+                    continue;
+                }
+                let Some(subsystem) = sim.subsystem(room) else { continue };
+                if subsystem.poll_timeout().is_some_and(|at| at <= now.elapsed) {
+                    let mut out = Outputs::default();
+                    subsystem.handle_timeout(now, &mut out);
+                    self.take(node, room, out);
+                }
+            }
+        }
+    }
+
+    /// What agents did to the world: attributes set, power cut. Whether there are attributes to be set.
+    fn agents_acted(&mut self) -> bool {
+        let said = std::mem::take(&mut self.reality.lock().unwrap().said);
+        let any_said = !said.is_empty();
+        for (node, attribute, value) in said {
+            self.set_attribute(node, &attribute, value.as_deref());
+        }
+        let switched = std::mem::take(&mut self.reality.lock().unwrap().switched);
+        for (guest, on) in switched {
+            // What runs in a guest goes with it, and that is known.
+            self.kill_remote(guest);
+            self.reality.lock().unwrap().is_clean(guest);
+            if on {
+                self.start_remote(guest);
+            }
+        }
+        let power = std::mem::take(&mut self.reality.lock().unwrap().power);
+        for (target, again) in power {
+            if self.remote_fenced(&target, again) {
+                continue;
+            }
+            let Some(node) = self.everyone.iter().copied().find(|node| name(*node) == target)
+            else {
+                continue;
+            };
+            self.note(format!("{target} is fenced"));
+            self.kill(node);
+            self.reality.lock().unwrap().is_clean(node);
+            if again {
+                let at = self.now + Duration::from_millis(self.random.u64(500..3000));
+                self.schedule(at, Event::Start(node));
+            }
+        }
+        any_said
+    }
+
+    /// Lets virtual time pass, or less if a condition is met before.
+    pub fn run_until(&mut self, end: Duration, mut enough: impl FnMut(&World) -> bool) -> bool {
+        loop {
+            let mut steps = 0u32;
+            while self.deliver_one() | self.agents_acted() {
+                steps += 1;
+                assert!(steps < 200_000, "no end of messages at {:?}", self.now);
+            }
+            if enough(self) {
+                return true;
+            }
+            match self.next_moment() {
+                Some(at) if at <= end => self.now = self.now.max(at),
+                _ => {
+                    self.now = end;
+                    return false;
+                }
+            }
+            while let Some(((at, _), _)) = self.queue.first_key_value()
+                && *at <= self.now
+            {
+                let Some((_, event)) = self.queue.pop_first() else { break };
+                self.event(event);
+            }
+            self.remote_work();
+            self.timeouts();
+            self.note_rivals();
+            self.watch();
+        }
+    }
+
+    /// Two that lead in one ring must come to terms.
+    fn note_rivals(&mut self) {
+        let leads = self
+            .going()
+            .map(|(_, sim)| sim)
+            .filter(|sim| sim.controller.leads() && sim.hanging.is_empty());
+        let ring = |sim: &SimNode| {
+            let membership = sim.messaging.membership();
+            (membership.sequence, membership.members.clone())
+        };
+        let mut rings: Vec<_> = leads.filter(|sim| sim.membership().settled).map(ring).collect();
+        rings.sort_unstable();
+        let rivals = rings.windows(2).any(|pair| pair[0] == pair[1]);
+        self.rivals = rivals.then(|| self.rivals.unwrap_or(self.now));
+        if self.rivals.is_some_and(|since| self.now > since + Duration::from_secs(5)) {
+            let text = format!("{:?}: two lead in one ring", self.now);
+            self.reality.lock().unwrap().violations.push(text);
+            self.rivals = None;
+        }
+    }
+
+    pub fn run_for(&mut self, time: Duration) {
+        let end = self.now + time;
+        self.run_until(end, |_| false);
+    }
+
+    fn event(&mut self, event: Event) {
+        let Some(event) = self.put_off(event) else { return };
+        match event {
+            Event::Packet { to, from, bytes } => self.arrive(to, from, bytes),
+            Event::Evidence { of, other } => self.evidence(of, other),
+            Event::Start(node) => self.start(node),
+            Event::StartRemote(node) => self.start_remote(node),
+            Event::Synced(node, store) => self.synced(node, store),
+            Event::Respawn(node, room) => self.respawn(node, room),
+            Event::Fault(fault) => self.fault(fault),
+            Event::GoOn(node) => self.go_on(node),
+            Event::Unhang(node, room) => {
+                if self.nodes.get(&node).is_some_and(|sim| sim.hanging.contains(&room)) {
+                    self.crash(node, room);
+                }
+            }
+            Event::Watchdog(node) => self.watchdog_due(node),
+        }
+    }
+}
