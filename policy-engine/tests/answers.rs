@@ -193,3 +193,25 @@ fn which_ordering_restarts_what_is_elsewhere() {
     assert_says(&by_node, "(ordering base-then-app)");
     assert!(!by_node.contains("interleave"), "{by_node}");
 }
+
+#[test]
+fn a_start_behind_a_circle_of_orderings_names_the_circle() {
+    let resources = ["x", "y", "z", "free"].map(|id| primitive(id, "")).concat();
+    let orders = "<rsc_order id='xy' first='x' then='y'/><rsc_order id='yx' first='y' then='x'/>
+        <rsc_order id='yz' first='y' then='z'/>";
+    let told = answer("", ["", ""], [&resources, orders], "z");
+    assert!(
+        told.contains("stays, since z_start_0 waits for a circle of orderings: xy, yx\n"),
+        "{told}"
+    );
+    assert!(!answer("", ["", ""], [&resources, orders], "free").contains("circle"));
+}
+
+#[test]
+fn a_cause_that_holds_on_all_nodes_is_said_once() {
+    let resources = primitive("x", "") + &primitive("y", "");
+    let constraints =
+        "<rsc_ticket id='t' rsc='x' ticket='T'/><rsc_order id='xy' first='x' then='y'/>";
+    let told = answer("", ["", ""], [&resources, constraints], "y");
+    assert_eq!(told.matches("ticket T is not granted").count(), 1, "{told}");
+}

@@ -40,6 +40,7 @@
 pub mod advice;
 mod causes;
 mod chain;
+mod deadlock;
 mod find;
 mod placement;
 mod promotion;
@@ -73,8 +74,9 @@ impl Record {
     /// Takes down what the traces of the stages tell.
     pub(crate) fn of(graph: &Graph<'_, '_>) -> Record {
         let chains = Chains::of(graph);
-        let placements = placement::all(graph, &chains);
+        let mut placements = placement::all(graph, &chains);
         let actions = causes::all(graph, &chains);
+        deadlock::remark(&mut placements, &actions);
         Record { placements, actions }
     }
 }

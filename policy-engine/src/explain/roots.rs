@@ -348,9 +348,16 @@ fn nowhere(graph: &Graph<'_, '_>, chains: &Chains<'_>, r: ResourceId) -> Vec<Bec
             if candidates.is_empty() {
                 return vec![root(Kind::Configuration, "no node is allowed for it")];
             }
+            let at = choice.map_or(0, |p| p.at);
+            let alike =
+                |candidate| why_not_on(graph, chains, r, candidate, at, "every allowed node");
+            let first = alike(&candidates[0]);
+            if candidates.len() > 1 && candidates.iter().all(|other| alike(other) == first) {
+                return vec![first];
+            }
             let mut out: Vec<Because> = Vec::new();
             for candidate in candidates {
-                let because = why_not(graph, chains, r, candidate, choice.map_or(0, |p| p.at));
+                let because = why_not(graph, chains, r, candidate, at);
                 if !out.contains(&because) {
                     out.push(because);
                 }
@@ -380,10 +387,21 @@ fn why_not(
     candidate: &Candidate,
     at: usize,
 ) -> Because {
+    why_not_on(graph, chains, r, candidate, at, &graph.node(candidate.node).name)
+}
+
+/// The same with `place` for the name of the node.
+fn why_not_on(
+    graph: &Graph<'_, '_>,
+    chains: &Chains<'_>,
+    r: ResourceId,
+    candidate: &Candidate,
+    at: usize,
+    place: &str,
+) -> Because {
     let node = candidate.node;
-    let n = graph.node(node);
     if !graph.presence(node).available() {
-        return root(Kind::Node, format!("{} is {}", n.name, state(graph, node)));
+        return root(Kind::Node, format!("{place} is {}", state(graph, node)));
     }
     match chains.ban(r, node, at) {
         Some(step) if candidate.score < Score::ZERO => {
@@ -393,10 +411,10 @@ fn why_not(
                 Cause::ShutdownLock => Kind::Node,
                 _ => Kind::Configuration,
             };
-            let text = format!("banned from {}: {}", n.name, source.text);
+            let text = format!("banned from {place}: {}", source.text);
             about(kind, source.constraint.as_deref(), text)
         }
-        _ => root(Kind::Placement, format!("its score on {} is {}", n.name, candidate.score)),
+        _ => root(Kind::Placement, format!("its score on {place} is {}", candidate.score)),
     }
 }
 

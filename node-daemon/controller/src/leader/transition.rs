@@ -89,7 +89,10 @@ impl Leader {
             completion = CompletionAction::Shutdown;
         }
         if progress == Progress::Terminated {
-            log::warn!("controller: transition {} ends with steps that can never run", run.id);
+            log::warn!(
+                "controller: transition {} ends with steps that can never run; crm_verify -L --advice names circles of orderings",
+                run.id
+            );
         }
         let tally = run.executor.tally();
         let how = match progress {
