@@ -20,7 +20,14 @@ function make(tag, options = {}, ...content) {
   return element;
 }
 
-const list = (texts) => make("ul", {}, ...texts.map((text) => make("li", {}, text)));
+// The end of a long list is folded, and made when it is opened.
+function list(texts, shown = 30) {
+  const items = make("ul", {}, ...texts.slice(0, shown).map((text) => make("li", {}, text)));
+  if (texts.length <= shown) return items;
+  const rest = make("details", {}, make("summary", {}, `and ${texts.length - shown} more`));
+  rest.addEventListener("toggle", () => rest.append(list(texts.slice(shown), Infinity)), { once: true });
+  return make("div", {}, items, rest);
+}
 
 async function ask(path, question) {
   const options = question && {
@@ -138,6 +145,8 @@ function grid(cluster, then) {
     if (row.parts && view.open.has(row.id)) row.parts.forEach((part) => add(part, depth + 1));
   };
   cluster.resources.forEach((row) => add(row, 0));
+  $("grid").classList.toggle("long", rows.length > 60);
+  $("grid").style.setProperty("--nodes", nodes.length);
   update($("grid").tBodies[0], rows);
   place(...view.at, hadFocus);
 }

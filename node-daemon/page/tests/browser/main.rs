@@ -257,6 +257,8 @@ fn a_crowd_is_shown_and_asked_quickly() {
         let time = browser.evaluate("Number(document.getElementById('if').dataset.ms)");
         answered.push(time.as_f64().expect("a number"));
     }
+    browser.resize(1180, 640, false);
+    picture(&mut browser, "page-crowd.png");
     println!("first pictures: {shown:?}, what-ifs: {answered:?}");
     let [shown, answered] = [shown, answered].map(|mut times| {
         times.sort_by(f64::total_cmp);
