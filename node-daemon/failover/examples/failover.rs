@@ -31,8 +31,12 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     let checkout = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let fence = checkout.join("fencing/agents");
+    // The journal finds left-over agents by their path, so nodes on one host need paths of their own.
+    let ocf = machine.join("ocf");
+    let _ = fs::remove_file(&ocf);
+    std::os::unix::fs::symlink(checkout.join("lrm/agents"), &ocf)?;
     let config = DriverConfig {
-        paths: AgentPaths { fence, ..AgentPaths::below(checkout.join("lrm/agents")) },
+        paths: AgentPaths { fence, ..AgentPaths::below(ocf) },
         journal: Some(machine.join("agents")),
         environment: vec![("HA_RSCTMP".to_owned(), Some(machine.into()))],
         ..DriverConfig::default()

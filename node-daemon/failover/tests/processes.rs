@@ -145,7 +145,12 @@ fn a_service_moves_when_its_node_is_killed_and_what_that_left_is_ended() {
         cluster.switch_on(node);
         cluster.wait_until_printed("monitor power", probes + 1);
         thread::sleep(Duration::from_millis(500));
-        assert_eq!(cluster.server(""), next, "a node that comes back changes nothing");
+        assert_eq!(
+            cluster.server(""),
+            next,
+            "a node that comes back changes nothing:\n{}",
+            cluster.log()
+        );
         process = next;
     }
 }
