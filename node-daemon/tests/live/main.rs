@@ -6,5 +6,6 @@
 //! cluster runs at a time. `LIVE_KEEP=1` leaves its files behind.
 
 mod bed;
+mod machines;
 mod postgresql;
 mod scenarios;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt, symlink};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -175,6 +175,11 @@ impl Cluster {
         let nodes = self.nodes();
         let found = nodes.iter().rev().find(|node| !names.contains(&node.name.as_str()));
         found.expect("a node").name.clone()
+    }
+
+    /// The folder that all nodes see: `bin`, `etc`, `authkey`, and a folder for each node.
+    pub fn folder(&self) -> &Path {
+        &self.shared.folder
     }
 
     pub fn switch(&self) -> &Namespaces {
