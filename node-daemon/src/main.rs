@@ -3,14 +3,12 @@
 //! One program: called under its own name it takes subcommands, called through a link named like a
 //! classic tool (`crm_simulate`) it is that tool.
 
-mod ring;
-
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
-use cluster_tools::{check, install, keygen, moving, page, simulate, survey};
+use cluster_tools::{check, install, keygen, moving, page, ring, simulate, survey};
 use node_daemon::{demo, remote, supervisor};
 
 #[derive(Parser)]
@@ -57,7 +55,6 @@ enum Command {
 /// Every name but its own under which this program is a command, with the options of those that have them from `clap`.
 fn links() -> Vec<install::Link> {
     let mut links = cluster_tools::links();
-    links.extend(ring::classic::TOOLS.map(|name| (name, None)));
     links.extend(remote::LINK_NAMES.map(|name| (name, Some(remote::command()))));
     links
 }
@@ -73,18 +70,13 @@ fn main() -> ExitCode {
     }
     match name {
         Some("crm_simulate") => simulate::main_as_tool(args),
-        Some(name) if ring::classic::TOOLS.contains(&name) => {
-            ExitCode::from(ring::classic::run(name, &args))
-        }
         Some(name) if remote::LINK_NAMES.contains(&name) => remote::main_as_daemon(&args),
         _ => match Cli::parse_from(args).command {
             Command::Simulate(arguments) => simulate::run("node-daemon simulate", *arguments),
             Command::Survey(arguments) => survey::run(&arguments),
-            Command::Page(arguments) => page::run(&arguments, ring::metrics),
+            Command::Page(arguments) => page::run(&arguments),
             Command::Demo(arguments) => {
-                let tools = cluster_tools::TOOLS.iter().map(|tool| tool.name);
-                let links: Vec<&str> =
-                    tools.chain(ring::classic::TOOLS).chain(["crm_simulate"]).collect();
+                let links: Vec<&str> = cluster_tools::links().iter().map(|(name, _)| *name).collect();
                 demo::run_with_links(&arguments, &links)
             }
             Command::DemoAgent(arguments) => demo::agent(&arguments),

@@ -2,7 +2,7 @@
 
 use cpg::protocol::Boot;
 use cpg::ring::RingConfiguration;
-use quorum::options::Settings;
+use quorum::options::{NodeVotes, Section, Settings};
 
 use super::*;
 

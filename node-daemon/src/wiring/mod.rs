@@ -11,7 +11,6 @@ pub mod event_loop;
 pub(crate) mod memory;
 pub(crate) mod precedence;
 mod pulse;
-pub mod report_socket;
 pub mod ring;
 pub mod rooms;
 
@@ -19,6 +18,7 @@ pub use clock::Clock;
 pub use cluster_configuration::{
     NodeSettings, SettingsError, WatchdogSettings, advice, keys, orders, settings, understood,
 };
+pub use cluster_messaging::report_socket;
 pub use cluster_transport::{Inbox, Mail, Mailboxes, Outbox, connection, incoming};
 pub use earlier::*;
 

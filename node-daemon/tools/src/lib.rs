@@ -4,7 +4,7 @@
 //! [`TOOLS`] work on the node's daemons through [`cluster_ipc`], so on those of Pacemaker, too, or, where that makes
 //! sense, on the file that `CIB_file` names. [`simulate`] and [`survey`] plan offline. [`check`] and [`keygen`] prepare a
 //! node, [`install`] installs the program that the command lines are in, [`moving`] exchanges the stack under running
-//! services.
+//! services. [`ring`] shows the ring of a running node and changes its votes.
 //!
 //! # Example
 //! A program that is the tool by whose name it is called; `examples/tool.rs` is one that takes the name as its first
@@ -50,6 +50,7 @@ mod output;
 mod pacemakerd;
 pub mod page;
 mod patch_text;
+pub mod ring;
 pub mod simulate;
 mod source;
 mod stonith_admin;
@@ -105,13 +106,17 @@ pub const TOOLS: &[Tool] = &[
 /// The names of all tools with their options, as [`install`] takes them.
 pub fn links() -> Vec<install::Link> {
     let tools = TOOLS.iter().map(|tool| (tool.name, Some((tool.command)())));
-    tools.chain([("crm_simulate", Some(simulate::command()))]).collect()
+    let of_ring = ring::classic::TOOLS.map(|name| (name, None));
+    tools.chain([("crm_simulate", Some(simulate::command()))]).chain(of_ring).collect()
 }
 
 /// Runs a tool, if there is one of this name. The first argument is the name, too.
 pub fn run(name: &str, arguments: &[OsString]) -> Option<ExitCode> {
     if options::is_daemon(name) {
         return Some(ExitCode::from(options::metadata(arguments)));
+    }
+    if ring::classic::TOOLS.contains(&name) {
+        return Some(ExitCode::from(ring::classic::run(name, arguments)));
     }
     let tool = TOOLS.iter().find(|tool| tool.name == name)?;
     Some(ExitCode::from((tool.run)(arguments)))

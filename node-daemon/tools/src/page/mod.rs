@@ -15,7 +15,6 @@ use clap::Args;
 use cluster_client::cib::Changes;
 use cluster_client::{ClientError, Place};
 use cluster_configuration::settings;
-use cluster_page::metrics::Ring;
 use cluster_page::{Access, Board, Server};
 
 use crate::crm_verify::advised_timeouts;
@@ -57,12 +56,9 @@ pub struct Arguments {
     state: PathBuf,
 }
 
-/// The ring of the node whose state is in a directory; none if it does not run.
-pub type LookAtRing = fn(&Path) -> Option<Ring>;
-
 /// Serves the page for ever.
-pub fn run(arguments: &Arguments, ring: LookAtRing) -> ExitCode {
-    match serve(arguments, ring) {
+pub fn run(arguments: &Arguments) -> ExitCode {
+    match serve(arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(reason) => {
             eprintln!("{TOOL}: {reason}");
@@ -71,13 +67,13 @@ pub fn run(arguments: &Arguments, ring: LookAtRing) -> ExitCode {
     }
 }
 
-fn serve(arguments: &Arguments, ring: LookAtRing) -> Result<(), String> {
+fn serve(arguments: &Arguments) -> Result<(), String> {
     let access = access(arguments)?;
     let board = match &arguments.cib {
         Some(path) => open(path)?,
         None => {
             let state = arguments.state.clone();
-            let board = Board::new("Cluster").with_ring(move || ring(&state));
+            let board = Board::new("Cluster").with_ring(move || crate::ring::metrics(&state));
             // Only here are agents asked: a file from elsewhere must not choose programs to run.
             let board = Arc::new(board.with_agents(advised_timeouts()));
             let shown = Arc::clone(&board);

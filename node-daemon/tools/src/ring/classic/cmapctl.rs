@@ -8,7 +8,7 @@ use std::time::Duration;
 use anstream::println;
 use cluster_configuration::keys::KeyChange;
 use cluster_configuration::orders::{Code, Counters, Order};
-use node_daemon::messaging::RingReport;
+use cluster_messaging::RingReport;
 
 use super::super::order;
 use super::{Said, Words, failed, printed, state};

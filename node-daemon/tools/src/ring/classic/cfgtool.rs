@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use cluster_configuration::orders::Order;
-use node_daemon::messaging::RingReport;
+use cluster_messaging::RingReport;
 
 use super::super::order;
 use super::{Said, Words, failed, printed, state};

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use node_daemon::messaging::RingReport;
+use cluster_messaging::RingReport;
 
 use super::{Said, Words, escaped, printed};
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use mio::net::UnixListener;
 use mio::{Interest, Registry, Token};
 
-use crate::messaging::RingReport;
+use crate::RingReport;
 
 /// What release 0.1.0 called it.
 pub use ReportSocket as Window;
@@ -25,7 +25,7 @@ pub fn socket_of(state: &Path) -> PathBuf {
     state.join("ring").join("window")
 }
 
-/// The socket at which orders arrive, and who is connected.
+/// The listening socket.
 pub struct ReportSocket {
     listener: UnixListener,
     path: PathBuf,

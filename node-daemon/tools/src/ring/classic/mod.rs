@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use anstream::{print, println};
 use cluster_configuration::settings;
-use node_daemon::wiring::report_socket;
+use cluster_messaging::report_socket;
 
 mod cfgtool;
 mod cmapctl;
@@ -185,10 +185,10 @@ fn usage(name: &str) -> u8 {
 
 #[cfg(test)]
 mod tests {
-    use node_daemon::messaging::RingReport;
+    use cluster_messaging::RingReport;
 
     use super::*;
-    use node_daemon::messaging::{GroupReport, LinkReport, NodeReport};
+    use cluster_messaging::{GroupReport, LinkReport, NodeReport};
 
     fn report() -> RingReport {
         let path = |node, link, connected| LinkReport {

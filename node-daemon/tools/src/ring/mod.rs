@@ -12,8 +12,8 @@ use anstream::{print, println};
 use clap::{Args, Subcommand};
 use cluster_configuration::settings;
 use cluster_page::metrics::Ring;
-use node_daemon::messaging::RingReport;
-use node_daemon::wiring::report_socket;
+use cluster_messaging::RingReport;
+use cluster_messaging::report_socket;
 
 /// What to show or to do.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
@@ -64,6 +64,7 @@ pub struct Arguments {
 /// Status of `ring status` without quorum, as the classic quorum tool ends.
 const NOT_QUORATE: u8 = 2;
 
+/// Shows or does what the arguments say.
 pub fn run(arguments: &Arguments) -> ExitCode {
     let state = &arguments.state;
     let status = match &arguments.part {
@@ -166,7 +167,7 @@ fn groups(report: &RingReport, out: &mut String) -> std::fmt::Result {
 }
 
 /// The ring of a node as the metrics have it; none if it does not run.
-pub fn metrics(state: &Path) -> Option<Ring> {
+pub(crate) fn metrics(state: &Path) -> Option<Ring> {
     let report = report_socket::look(state).ok()?;
     let name = |id: u32| {
         let node = report.nodes.iter().find(|node| node.node == id);

@@ -1,0 +1,106 @@
+//! From the ring to the subsystems of this node.
+
+use cluster_mailbox::{GroupView, NodeId, Now, Parcel, Room, Sealed, Stable, Target};
+use cpg::group::{ClientId, Event, View};
+use cpg::node::NodeEvent;
+use quorum::votes;
+
+use super::orders::{KILL, RELOAD};
+use super::{Connection, Messaging, Speaker};
+
+impl Messaging {
+    /// Takes an event of the node.
+    pub fn event(&mut self, now: Now, event: NodeEvent) {
+        match event {
+            NodeEvent::Client(client, Event::Message(message)) => {
+                let Some(speaker) = self.speaker(client) else { return };
+                let sender = NodeId::from(message.sender.node);
+                match speaker {
+                    Speaker::Votes if message.payload == RELOAD => self.reload_ordered = true,
+                    Speaker::Votes if message.payload.starts_with(KILL) => {
+                        if message.payload[KILL.len()..] == self.me.get().to_be_bytes() {
+                            self.killed_by = Some(sender);
+                        }
+                    }
+                    Speaker::Votes if self.names.hear(sender, &message.payload) => self.name(),
+                    Speaker::Votes => {
+                        let (from, bytes) = (sender.into(), message.payload.to_vec());
+                        self.vote(now, votes::Input::Message { from, bytes });
+                    }
+                    Speaker::Room(room) => {
+                        let arrived = self.received(room, sender, &message.payload);
+                        let own = sender == self.me && message.sender.process == speaker.process();
+                        if own && room == Room::Cib {
+                            self.unstable.push_back(arrived);
+                        }
+                    }
+                }
+            }
+            NodeEvent::Client(client, Event::Stable(pieces)) => {
+                let Some(Speaker::Room(room)) = self.speaker(client) else { return };
+                let pieces = pieces.min(self.unstable.len());
+                let whole = self.unstable.drain(..pieces).filter(|last| *last).count() as u64;
+                if whole > 0 {
+                    self.tell(room, Stable(whole));
+                }
+            }
+            NodeEvent::Client(client, Event::View(view)) => {
+                if let Some(Speaker::Room(room)) = self.speaker(client) {
+                    self.view(room, &view);
+                }
+            }
+            NodeEvent::Configuration(configuration) => self.configuration(now, configuration),
+            NodeEvent::Trouble(trouble) => log::warn!("{trouble}"),
+            _ => {}
+        }
+    }
+
+    fn speaker(&self, client: ClientId) -> Option<Speaker> {
+        let open = Connection::Open(client);
+        self.connections.iter().find(|(_, other)| **other == open).map(|(speaker, _)| *speaker)
+    }
+
+    /// Whether a subsystem of this node gets what is whole now.
+    fn received(&mut self, room: Room, sender: NodeId, chunk: &[u8]) -> bool {
+        let Some(bytes) = self.fragments.accept(room, sender, chunk) else { return false };
+        match Sealed::read(&bytes) {
+            Ok(sealed) => {
+                let mine = match sealed.to {
+                    Target::All(_) => true,
+                    Target::Node(node, _) => node == self.me,
+                    Target::Here(_) => false,
+                };
+                // Nobody speaks for another node.
+                let honest = sealed.from.node == sender && sealed.to.room() == room;
+                if mine && honest {
+                    let to = Target::Here(room);
+                    self.parcels.push_back(Parcel::Sealed(Sealed { to, ..sealed }));
+                }
+                mine && honest
+            }
+            Err(error) => {
+                log::warn!("messaging: from node {sender} to {room}: {error}");
+                false
+            }
+        }
+    }
+
+    fn view(&mut self, room: Room, view: &View) {
+        let mut members: Vec<NodeId> =
+            view.members.iter().map(|member| member.node.into()).collect();
+        members.dedup();
+        let nodes = |list: &[(cpg::Member, cpg::group::ChangeReason)]| {
+            let mut nodes: Vec<NodeId> =
+                list.iter().map(|(member, _)| member.node.into()).collect();
+            nodes.sort_unstable();
+            nodes.dedup();
+            nodes
+        };
+        let (joined, left) = (nodes(&view.joined), nodes(&view.left));
+        for node in &left {
+            self.fragments.forget(room, *node);
+        }
+        self.tell(room, GroupView { room, members, joined, left });
+    }
+
+}

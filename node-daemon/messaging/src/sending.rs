@@ -1,0 +1,91 @@
+//! From the subsystems of this node to the ring.
+
+use cluster_mailbox::{Envelope, Room, Sealed, encode};
+use cpg::Guarantee;
+use cpg::node::Node;
+
+use super::{Connection, Messaging, Speaker, split};
+
+impl Messaging {
+    /// Sends an envelope of this node to others.
+    pub fn send(&mut self, envelope: &Envelope) {
+        let room = envelope.to.room();
+        match encode(envelope) {
+            Ok(bytes) => self.send_bytes(room, bytes),
+            Err(error) => log::error!("messaging: to {room}: {error}"),
+        }
+    }
+
+    /// Sends a sealed envelope of this node to others.
+    pub fn send_sealed(&mut self, sealed: &Sealed) {
+        self.send_bytes(sealed.to.room(), sealed.bytes());
+    }
+
+    fn send_bytes(&mut self, room: Room, bytes: Vec<u8>) {
+        if !self.waiting.has_room(bytes.len()) {
+            log::error!("messaging: too much waits for the ring; a message to {room} is dropped");
+            return;
+        }
+        self.waiting.push(Speaker::Room(room), split(bytes));
+    }
+
+    /// Opens connections and sends what waits, as far as the ring lets it.
+    pub fn flush(&mut self, node: &mut Node, time: cpg::Time) {
+        self.look(node, time);
+        self.connect(node, time);
+        if let Some(Connection::Open(client)) = self.connections.get(&Speaker::Votes).copied() {
+            while let Some(bytes) = self.ballots.front() {
+                match node.multicast(client, Guarantee::Agreed, bytes.clone(), time) {
+                    Ok(()) => drop(self.ballots.pop_front()),
+                    Err(_) => return,
+                }
+            }
+        }
+        while let Some((speaker, bytes)) = self.waiting.front() {
+            let client = match self.connections.get(speaker) {
+                Some(Connection::Open(client)) => *client,
+                Some(Connection::Wanted) => return,
+                None => {
+                    self.waiting.pop(); // its sender is gone
+                    continue;
+                }
+            };
+            match node.multicast(client, Guarantee::Agreed, bytes.clone(), time) {
+                Ok(()) => self.waiting.pop(),
+                Err(cpg::group::Refusal::TryAgain | cpg::group::Refusal::Busy) => return,
+                Err(refusal) => {
+                    log::error!("messaging: {refusal}");
+                    self.waiting.pop();
+                }
+            }
+        }
+    }
+
+    fn connect(&mut self, node: &mut Node, time: cpg::Time) {
+        if !node.is_ready() {
+            return;
+        }
+        for (speaker, connection) in &mut self.connections {
+            if *connection != Connection::Wanted {
+                continue;
+            }
+            let Ok(client) = node.connect(speaker.process()) else { continue };
+            if *speaker == Speaker::Room(Room::Cib) {
+                self.unstable.clear();
+                let _ = node.tell_stable(client); // it is connected
+            }
+            match node.join(client, speaker.group(), time) {
+                Ok(()) => *connection = Connection::Open(client),
+                Err(_) => node.close(client, time),
+            }
+        }
+    }
+
+    /// Whether anything waits for the ring.
+    pub fn is_waiting(&self) -> bool {
+        !self.waiting.is_empty()
+            || !self.ballots.is_empty()
+            || self.connections.values().any(|c| *c == Connection::Wanted)
+    }
+
+}
