@@ -230,6 +230,9 @@ impl Endpoint {
             }
             while let Some(event) = self.node.poll_event() {
                 self.apply_key_step(&event);
+                if let NodeEvent::Configuration(change) = &event {
+                    self.links.check(&change.left, now);
+                }
                 self.events.push_back(event);
             }
             if idle {

@@ -6,6 +6,7 @@ use crate::mutation::Mutation;
 use crate::packing::Outbox;
 use crate::report::{Configuration, Delivery, Fault, MANY_ATTEMPTS, Output, Road, Trouble};
 use crate::ring::RingConfiguration;
+use crate::scale::is_large;
 use crate::statistics::RingStatistics;
 use crate::time::Time;
 use crate::wire::{Data, Packet};
@@ -157,6 +158,12 @@ impl Environment {
     /// with the number of ids somebody makes up.
     pub(crate) fn is_peer(&self, node: NodeId) -> bool {
         node != self.me && self.configuration.peers.contains(&node)
+    }
+
+    /// Whether the configured cluster is large, see [`crate::scale`].
+    pub(crate) fn is_large(&self) -> bool {
+        let peers = &self.configuration.peers;
+        is_large(peers.len()) || is_large(peers.len() + usize::from(!peers.contains(&self.me)))
     }
 
     /// Whether a planted mistake is switched on. Always false outside of the mutation tests.

@@ -124,6 +124,7 @@ pub mod protocol;
 mod recovery;
 mod report;
 pub mod ring;
+mod scale;
 pub mod statistics;
 
 pub mod group;

@@ -119,7 +119,7 @@ impl Protocol {
         };
         if let (Phase::Operational(operational), true, true) = (&mut self.phase, reachable, changed)
         {
-            operational.on_reachable(node, now);
+            operational.on_reachable(&self.env, node, now);
         }
         self.finish(now);
     }

@@ -2,7 +2,7 @@
 //!
 //! Each node pings every other on every link. An answer proves that datagrams travel both ways;
 //! when nothing at all is heard of a node, it has probably failed. The ring uses both to decide on
-//! merges and to detect failures.
+//! merges and to detect failures. In a cluster of more than 16 nodes only neighbours are pinged in every round.
 
 mod fragment;
 mod path;
@@ -26,6 +26,11 @@ pub const MAX_LINKS: usize = 8;
 pub const SMALLEST_DATAGRAM: usize = 1200;
 /// Datagram size assumed until probing shows another: an Ethernet path over IPv6.
 pub const ASSUMED_DATAGRAM: usize = 1452;
+
+/// Bytes of a packet that fit into a datagram of this size: what corosync calls the MTU of a link.
+pub const fn data_mtu(datagram: usize) -> usize {
+    datagram.saturating_sub(1 + crate::security::MAX_OVERHEAD)
+}
 
 /// How several links are used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -19,6 +19,8 @@ const SELDOM: usize = 16;
 const OUTSTANDING: usize = 24;
 /// A link that does not work is pinged at least this often.
 const EAGER: Duration = Duration::from_millis(200);
+/// The same for a link to a distant peer.
+const LONGEST_BACK_OFF: Duration = Duration::from_secs(20);
 
 /// The state of one link to one node, as operators see it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -75,6 +77,11 @@ pub(super) struct Path {
     average: Duration,
     averaged: u32,
     next_ping: Time,
+    last_ping: Time,
+    /// The first ping since the last answer.
+    asked: Option<Time>,
+    /// The link counts as working until its next ping, however long that takes.
+    rests: bool,
     /// Pings that were sent while the link worked.
     pings: usize,
     /// Sizes probed so far.
@@ -103,6 +110,9 @@ impl Path {
             average: Duration::ZERO,
             averaged: 0,
             next_ping: now,
+            last_ping: now,
+            asked: None,
+            rests: false,
             pings: 0,
             probes: 0,
             unanswered: [0; SIZES.len()],
@@ -127,6 +137,51 @@ impl Path {
     pub(super) fn ping(&mut self, nonce: u64, interval: Duration, now: Time) {
         self.next_ping = now + if self.up { interval } else { interval.min(EAGER) };
         self.challenge(Challenge { nonce, sent: now, size: 0, token_road: false });
+        self.last_ping = now;
+        self.asked.get_or_insert(now);
+    }
+
+    pub(super) fn rests(&self) -> bool {
+        self.rests
+    }
+
+    /// No ping until then, if the link works and the size of its datagrams is not in doubt.
+    pub(super) fn rest(&mut self, until: Time) {
+        if self.up && !self.size_is_doubted() {
+            (self.rests, self.next_ping) = (true, until);
+            self.close_token_road();
+        }
+    }
+
+    /// True if it rested; its time-out counts from now then.
+    pub(super) fn end_rest(&mut self, now: Time) -> bool {
+        if self.rests {
+            self.last_answer = Some(now);
+        }
+        std::mem::take(&mut self.rests)
+    }
+
+    /// Times the next ping of a distant peer. For `insist` it is asked twice as often as a neighbour, because it sends
+    /// no signs of life unasked; after that ever more seldom.
+    pub(super) fn back_off(&mut self, interval: Duration, insist: Duration, now: Time) {
+        let unanswered = now.since(self.asked.unwrap_or(now));
+        let wait = match unanswered < insist {
+            true if unanswered.is_zero() => self.next_ping.since(now),
+            true => interval / 2,
+            false => unanswered.clamp(EAGER, LONGEST_BACK_OFF),
+        };
+        self.next_ping = now + wait;
+    }
+
+    /// The next ping follows the last one after `apart` at the latest.
+    pub(super) fn retry(&mut self, apart: Duration) {
+        self.hurry(self.last_ping + apart);
+    }
+
+    /// The same, and backing off begins anew.
+    pub(super) fn insist(&mut self, apart: Duration) {
+        self.asked = None;
+        self.retry(apart.min(EAGER));
     }
 
     /// Answers come back with the peer's own pings, so that none has to be asked for. Where pings of both cross
@@ -151,7 +206,7 @@ impl Path {
             return None;
         }
         self.pings = self.pings.wrapping_add(1);
-        let used = SIZES.iter().position(|size| *size == self.datagram()).unwrap_or(0);
+        let used = self.size_in_use();
         // All sizes in turn until each has had its chances, and again as soon as the one in use is in doubt.
         let known = self.probes >= CHANCES * SIZES.len() && self.unanswered[used] == 0;
         let in_turn = if known { 2 * RARELY } else { 2 };
@@ -163,9 +218,33 @@ impl Path {
         } else {
             return None;
         };
+        Some(self.challenge_size(index, nonce, now))
+    }
+
+    /// The same for a link that is seldom pinged: the size in use and the next larger one alternate.
+    pub(super) fn probe_seldom(&mut self, nonce: u64, now: Time) -> Option<usize> {
+        if !self.up {
+            return None;
+        }
+        self.pings = self.pings.wrapping_add(1);
+        let larger = self.pings.is_multiple_of(2) && !self.size_is_doubted();
+        let index = (self.size_in_use() + usize::from(larger)).min(SIZES.len() - 1);
+        Some(self.challenge_size(index, nonce, now))
+    }
+
+    fn size_in_use(&self) -> usize {
+        let datagram = self.datagram();
+        SIZES.iter().position(|size| *size == datagram).unwrap_or(0)
+    }
+
+    fn size_is_doubted(&self) -> bool {
+        (1..CHANCES as u32).contains(&self.unanswered[self.size_in_use()])
+    }
+
+    fn challenge_size(&mut self, index: usize, nonce: u64, now: Time) -> usize {
         self.unanswered[index] = self.unanswered[index].saturating_add(1);
         self.challenge(Challenge { nonce, sent: now, size: SIZES[index], token_road: false });
-        Some(SIZES[index])
+        SIZES[index]
     }
 
     /// Where to challenge the peer's reading of tokens, when it has a place for them: with every ping until
@@ -222,6 +301,7 @@ impl Path {
         self.average = (self.average * self.averaged + passed) / (self.averaged + 1);
         self.averaged = (self.averaged + 1).min(probing.precision.max(1) - 1);
         self.last_answer = Some(now);
+        self.asked = None;
         self.answers = self.answers.saturating_add(1);
         if let Some(index) = SIZES.iter().position(|size| *size == challenge.size) {
             self.answered[index] = true;
@@ -235,7 +315,8 @@ impl Path {
 
     /// Judges the link; true when its state changed.
     pub(super) fn judge(&mut self, probing: &Probing, now: Time) -> bool {
-        let fresh = self.last_answer.is_some_and(|at| now.since(at) <= probing.timeout);
+        let fresh =
+            self.rests || self.last_answer.is_some_and(|at| now.since(at) <= probing.timeout);
         let up = fresh && (self.up || self.answers >= probing.pong_count);
         if !fresh {
             self.answers = 0;
@@ -250,7 +331,7 @@ impl Path {
 
     /// When the link counts as down unless an answer comes.
     pub(super) fn down_from(&self, probing: &Probing) -> Option<Time> {
-        self.last_answer.filter(|_| self.up).map(|at| at + probing.timeout)
+        self.last_answer.filter(|_| self.up && !self.rests).map(|at| at + probing.timeout)
     }
 
     /// The process was paused: nobody is to blame for unanswered pings.

@@ -1,16 +1,18 @@
 //! All peers of a node: sessions, choice of links, sending and receiving.
 
 mod pinging;
+mod watching;
 
 use self::pinging::Company;
 use super::fragment::{self, Fragments};
 use super::path::Path;
 use super::{
     LinkAddress, LinkConfiguration, LinkMode, LinkState, LinkStatistics, MAX_LINKS, Peer, Refused,
+    data_mtu,
 };
 use crate::identity::NodeId;
 use crate::report::Road;
-use crate::security::{DerivedKeys, Frame, Keyring, MAX_OVERHEAD, ReplayWindow, Sealer};
+use crate::security::{DerivedKeys, Frame, Keyring, ReplayWindow, Sealer};
 use crate::time::{Time, due};
 use bytes::{Buf, Bytes, BytesMut};
 use rand::rngs::StdRng;
@@ -72,6 +74,8 @@ struct PeerState {
     last_heard: Option<Time>,
     silent: bool,
     reachable: bool,
+    /// It is not pinged in every round, see [`watching`].
+    distant: bool,
     /// The network refused a datagram to this peer; it is dead unless it is heard until then.
     doubt: Option<Time>,
     turn: usize,
@@ -188,11 +192,13 @@ impl Links {
             last_heard: None,
             silent: false,
             reachable: false,
+            distant: false,
             doubt: None,
             turn: 0,
             best: None,
         });
         self.peers.sort_by_key(|peer| peer.node);
+        self.choose_neighbours(now);
     }
 
     /// Removes a peer; its datagrams are refused from now on.
@@ -202,6 +208,7 @@ impl Links {
         self.peers.retain(|peer| peer.node != node);
         if self.peers.len() != before {
             self.events.push_back(LinkEvent::Reachable(node, false));
+            self.choose_neighbours(self.last_run);
         }
     }
 
@@ -274,11 +281,11 @@ impl Links {
     pub fn send(&mut self, to: &[NodeId], packet: &Bytes, road: Road) {
         let targets = self.targets(to, road);
         let room = targets.iter().map(|target| target.room).min().unwrap_or(0);
-        if packet.len() + 1 + MAX_OVERHEAD <= room {
+        if packet.len() <= data_mtu(room) {
             self.send_content(&targets, &[PACKET], packet);
         } else if room > 0 {
             self.fragment_id = self.fragment_id.wrapping_add(1);
-            let pieces = fragment::cut(self.fragment_id, packet, room - 1 - MAX_OVERHEAD);
+            let pieces = fragment::cut(self.fragment_id, packet, data_mtu(room));
             for piece in pieces {
                 self.send_content(&targets, &[FRAGMENT], &piece);
             }
@@ -323,7 +330,8 @@ impl Links {
             };
             targets.extend(chosen.iter().map(|path| Target::on(path, road)));
         }
-        if to.len() > 1 { self.gather_multicast(targets) } else { targets }
+        let multicast = self.configuration.multicast.iter().any(Option::is_some);
+        if multicast && to.len() > 1 { self.gather_multicast(targets) } else { targets }
     }
 
     /// Replaces all copies on a link with a multicast address by one.
@@ -451,8 +459,10 @@ impl Links {
 
     fn judge(&mut self, at: usize, now: Time) {
         let peer = &mut self.peers[at];
+        let mut changed = None;
         for path in &mut peer.paths {
             if path.judge(self.configuration.probing_of(path.link), now) {
+                changed = Some(path.up);
                 let counter = if path.up {
                     &mut self.statistics.link_up
                 } else {
@@ -498,11 +508,16 @@ impl Links {
             peer.doubt = None;
             peer.silent = true;
             self.events.push_back(LinkEvent::Dead(peer.node));
+            changed = Some(false);
         }
         let patience = self.configuration.patience();
-        if !peer.silent && peer.last_heard.is_some_and(|heard| now.since(heard) > patience) {
+        if peer.awaited_since().is_some_and(|heard| now.since(heard) > patience) {
             peer.silent = true;
             self.events.push_back(LinkEvent::Silent(peer.node, true));
+            changed = changed.or(reachable.then_some(false));
+        }
+        if let Some(up) = changed {
+            self.link_changed(at, up, now);
         }
     }
 

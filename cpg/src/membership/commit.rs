@@ -51,7 +51,7 @@ impl Commit {
         let ring = token.ring;
         let members: Vec<NodeId> = token.nodes().collect();
         env.adopt(ring);
-        let mut custody = Custody::new(env, now);
+        let mut custody = Custody::new(env, members.len(), now);
         custody.pass_commit(env, &members, token, now);
         Commit { old, candidates, ring, members, custody }
     }

@@ -1,9 +1,11 @@
 //! Gather: nodes exchange joins until all that answer name the same members.
 
+use super::audience::Audience;
 use super::{Candidates, JoinEffect, Reason};
 use crate::environment::Environment;
 use crate::identity::NodeId;
 use crate::recovery::OldRing;
+use crate::scale::is_large;
 use crate::time::{Time, earliest};
 use crate::wire::{CommitToken, Join, Packet};
 use std::collections::BTreeSet;
@@ -16,6 +18,8 @@ pub(crate) struct Gather {
     resend: Time,
     consensus: Time,
     answered: Time,
+    /// None for a small ring, where every join goes to everyone.
+    audience: Option<Audience>,
 }
 
 /// What to do after an input.
@@ -52,31 +56,43 @@ impl Gather {
         let silent: Vec<NodeId> = silent.copied().collect();
         candidates.exclude.extend(silent);
         let timing = env.configuration.timing;
-        let gather = Gather {
+        let large = is_large(candidates.consider.len());
+        let mut gather = Gather {
             old,
             candidates,
             agreed: [env.me].into(),
             resend: now + timing.join,
             consensus: now + timing.consensus,
             answered: now,
+            audience: large.then(|| Audience::new(&timing, now)),
         };
-        gather.send_join(env, false);
+        if large {
+            gather.resend = now; // one join for all the news that is read before the timers run
+        } else {
+            gather.send_join(env, now);
+        }
         gather
     }
 
-    /// States this node's sets to everyone it considers.
-    pub(crate) fn send_join(&self, env: &mut Environment, leave: bool) {
+    /// States this node's sets.
+    fn send_join(&mut self, env: &mut Environment, now: Time) {
         let join = Join {
             originator: env.me,
             proc: self.candidates.consider.clone(),
             fail: self.candidates.exclude.clone(),
             ring_sequence: env.adopted,
             highest_sequence: env.highest,
-            leave,
+            leave: false,
             configuration: env.configuration.digest,
         };
         env.statistics.memb_join_tx += 1;
-        let to = env.others(self.candidates.consider.iter().copied());
+        let timing = &env.configuration.timing;
+        let to = match &mut self.audience {
+            Some(audience) => {
+                env.others(audience.next(env.me, &self.candidates, &self.agreed, timing, now))
+            }
+            None => env.others(self.candidates.consider.iter().copied()),
+        };
         env.multicast(&to, Packet::Join(join).encode());
     }
 
@@ -87,7 +103,7 @@ impl Gather {
 
     /// The step that follows when agreement is complete.
     pub(crate) fn settle(&self, env: &Environment) -> GatherStep {
-        if self.is_agreed() && self.candidates.members().first() == Some(&env.me) {
+        if self.candidates.members().first() == Some(&env.me) && self.is_agreed() {
             GatherStep::Form
         } else {
             GatherStep::Stay
@@ -98,10 +114,12 @@ impl Gather {
     /// already, or from a reachable node that wants this node and excludes nobody of ours.
     fn heeds(&self, env: &Environment, join: &Join) -> bool {
         let from = join.originator;
-        let wants_us = join.proc.contains(&env.me)
-            && env.reachable.contains(&from)
-            && self.candidates.members().iter().all(|node| !join.fail.contains(node));
-        self.old.members.contains(&from) || self.candidates.consider.contains(&from) || wants_us
+        let wants_us = || {
+            join.proc.contains(&env.me)
+                && env.reachable.contains(&from)
+                && self.candidates.members().iter().all(|node| !join.fail.contains(node))
+        };
+        self.old.members.contains(&from) || self.candidates.consider.contains(&from) || wants_us()
     }
 
     /// Whether a join states this node's own sets.
@@ -113,6 +131,9 @@ impl Gather {
         if !self.heeds(env, join) {
             return GatherStep::Stay;
         }
+        if let Some(audience) = &mut self.audience {
+            audience.heard(join.originator);
+        }
         match self.candidates.learn(join, env.me, &self.old.members) {
             JoinEffect::Agrees => {
                 if !join.leave {
@@ -120,14 +141,14 @@ impl Gather {
                 }
                 self.settle(env)
             }
-            JoinEffect::Behind => {
+            JoinEffect::Behind if self.audience.is_none() => {
                 if now.since(self.answered) * 5 >= env.configuration.timing.join {
                     self.answered = now;
-                    self.send_join(env, false);
+                    self.send_join(env, now);
                 }
                 GatherStep::Stay
             }
-            JoinEffect::Ignored => GatherStep::Stay,
+            JoinEffect::Behind | JoinEffect::Ignored => GatherStep::Stay,
             JoinEffect::Grew => GatherStep::Again(Reason::MergeDuringJoin),
         }
     }
@@ -145,7 +166,13 @@ impl Gather {
     pub(crate) fn on_silence(&mut self, node: NodeId) -> GatherStep {
         let concerned = self.candidates.consider.contains(&node);
         if concerned && self.candidates.exclude.insert(node) {
-            GatherStep::Again(Reason::ConsensusTimeout)
+            // The nodes of a lost rack are not as many failed attempts.
+            let large = self.audience.is_some();
+            GatherStep::Again(if large {
+                Reason::MergeDuringJoin
+            } else {
+                Reason::ConsensusTimeout
+            })
         } else {
             GatherStep::Stay
         }
@@ -169,7 +196,7 @@ impl Gather {
         }
         if self.resend <= now {
             self.resend = now + env.configuration.timing.join;
-            self.send_join(env, false);
+            self.send_join(env, now);
         }
         GatherStep::Stay
     }

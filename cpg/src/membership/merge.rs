@@ -33,6 +33,13 @@ pub(crate) struct Flapping {
 /// Longest penalty, as a power of two of the consensus time-out.
 const LONGEST_PENALTY: u32 = 3;
 
+/// In a large cluster a ring is announced to so many of the lowest nodes outside, and to as many others in turn.
+const TOLD: usize = 2;
+/// Merge periods without a new node after which a large cluster stops waiting for more.
+const QUIET: u32 = 3;
+/// Most merge periods for which it waits.
+const LONGEST_WAIT: u32 = 50;
+
 impl Flapping {
     pub(crate) fn is_penalised(&self, now: Time) -> bool {
         now < self.until
@@ -45,9 +52,35 @@ pub(crate) struct MergeWatch {
     /// Outside nodes every member vouched for in the last rotation.
     pub unanimous: Vec<NodeId>,
     waiting: Option<Time>,
+    /// The most nodes that were reachable while waiting, and since when.
+    arrived: (usize, Time),
+    /// Announcements so far.
+    announcements: usize,
 }
 
 impl MergeWatch {
+    /// Which of the reachable nodes outside, ascending, get the next announcement. The lowest start merges, and so
+    /// may a lower representative that has announced its ring.
+    pub(crate) fn audience(
+        &mut self,
+        env: &Environment,
+        outside: Vec<NodeId>,
+        now: Time,
+    ) -> Vec<NodeId> {
+        if !env.is_large() {
+            return outside;
+        }
+        self.announcements += 1;
+        let turn =
+            (env.me.get() as usize + self.announcements) % outside.len().div_ceil(TOLD).max(1);
+        let fresh = |ring: &Sighting| now.since(ring.at) < env.configuration.timing.merge * 4;
+        let may_start =
+            |node: &NodeId| *node < env.me && env.sightings.get(node).is_some_and(fresh);
+        let told =
+            |(at, node): &(usize, NodeId)| *at < TOLD || at / TOLD == turn || may_start(node);
+        outside.into_iter().enumerate().filter(told).map(|(_, node)| node).collect()
+    }
+
     /// The nodes to merge with now. The ring with the lowest representative starts; another waits
     /// ten merge periods for it before starting on its own.
     pub(crate) fn choose(
@@ -69,7 +102,7 @@ impl MergeWatch {
         for ring in rings {
             let fits = chosen.iter().all(|other| {
                 let knows = |a: &Sighting, b: &Sighting| {
-                    b.members.iter().all(|node| a.vouched.contains(node))
+                    b.members.iter().all(|node| a.vouched.binary_search(node).is_ok())
                 };
                 other.ring == ring.ring || knows(other, ring) || knows(ring, other)
             });
@@ -79,11 +112,25 @@ impl MergeWatch {
         }
         let lowest = chosen.iter().map(|ring| ring.ring.representative).min()?;
         let since = *self.waiting.get_or_insert(now);
-        if lowest < env.me && now.since(since) < merge * 10 {
-            return None;
-        }
         let nodes: BTreeSet<NodeId> =
             chosen.iter().flat_map(|ring| ring.members.iter().copied()).collect();
+        if since == now || env.reachable.len() > self.arrived.0 {
+            self.arrived = (env.reachable.len(), now);
+        }
+        // Nodes that are switched on together come in with one new ring.
+        let included = |node: &NodeId| nodes.contains(node) || rotation.is_member(*node);
+        let (from, first) = if env.is_large() && !env.configuration.peers.iter().all(included) {
+            let quiet = if env.reachable.iter().all(included) { QUIET } else { 3 * QUIET };
+            let from = (self.arrived.1 + merge * quiet).min(since + merge * LONGEST_WAIT);
+            (from, self.unanimous[0])
+        } else if env.is_large() {
+            (self.arrived.1, lowest)
+        } else {
+            (since, lowest)
+        };
+        if now < if first < env.me { from + merge * 10 } else { from } {
+            return None;
+        }
         for node in &nodes {
             env.flapping.entry(*node).or_default().tried = now;
         }
@@ -94,7 +141,7 @@ impl MergeWatch {
     fn is_open(&self, env: &Environment, rotation: &Rotation, ring: &Sighting) -> bool {
         ring.members.iter().all(|node| {
             !rotation.is_member(*node)
-                && self.unanimous.contains(node)
+                && self.unanimous.binary_search(node).is_ok()
                 && env.reachable.contains(node)
         })
     }

@@ -1,5 +1,6 @@
 //! Forming the next ring: who takes part (gather), and agreeing on it (commit).
 
+mod audience;
 mod candidates;
 mod commit;
 mod gather;

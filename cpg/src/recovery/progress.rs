@@ -65,7 +65,7 @@ impl Recovery {
         if env.mutated(Mutation::ForgetRecovery) {
             queue.pop_back();
         }
-        let mut custody = Custody::new(env, now);
+        let mut custody = Custody::new(env, members.len(), now);
         token.hop += 1;
         custody.pass_commit(env, &members, token, now);
         Recovery {

@@ -3,11 +3,12 @@
 use crate::environment::Environment;
 use crate::identity::NodeId;
 use crate::mutation::Mutation;
+use crate::scale::SMALL;
 use crate::time::{Time, due, earliest};
 use bytes::Bytes;
 use std::time::Duration;
 
-/// Shortest wait before the token is sent again.
+/// Shortest wait before the token is sent again in a small ring.
 const QUICKEST_RETRANSMIT: Duration = Duration::from_millis(4);
 
 /// The node's responsibility for the token it passed on last.
@@ -21,12 +22,15 @@ pub(crate) struct Custody {
     warning: Option<Time>,
     wait: Duration,
     rotation: Duration,
+    quickest: Duration,
 }
 
 impl Custody {
-    pub(crate) fn new(env: &Environment, now: Time) -> Custody {
+    pub(crate) fn new(env: &Environment, members: usize, now: Time) -> Custody {
         let timing = &env.configuration.timing;
+        let quickest = QUICKEST_RETRANSMIT * members.div_ceil(SMALL) as u32;
         Custody {
+            quickest: quickest.min(timing.token_retransmit / 8).max(QUICKEST_RETRANSMIT),
             received: now,
             loss: now + timing.token,
             saved: None,
@@ -67,8 +71,8 @@ impl Custody {
         self.wait = if patient {
             longest
         } else {
-            let slowest = (longest / 8).max(QUICKEST_RETRANSMIT);
-            (self.rotation * 2).clamp(QUICKEST_RETRANSMIT, slowest)
+            let slowest = (longest / 8).max(self.quickest);
+            (self.rotation * 2).clamp(self.quickest, slowest)
         };
         self.saved = Some((to, token));
         self.sent = now;
@@ -77,16 +81,16 @@ impl Custody {
 
     /// Somebody waits for the token, which nobody seems to have: it may have been lost behind this node.
     pub(crate) fn hurry(&mut self, now: Time) {
-        let soon = now + QUICKEST_RETRANSMIT;
+        let soon = now + self.quickest;
         self.again = self.again.map(|again| again.min(soon));
-        self.wait = self.wait.min(QUICKEST_RETRANSMIT);
+        self.wait = self.wait.min(self.quickest);
     }
 
     /// The predecessor has sent its token again, so somebody misses it: if it was lost behind this node, that one
     /// has to be sent again. Who holds it has none to send, and on a busy ring there was a newer one meanwhile, so
     /// no copy goes round for ever.
     pub(crate) fn remind(&mut self, env: &mut Environment, now: Time) {
-        if now.since(self.sent) < QUICKEST_RETRANSMIT {
+        if now.since(self.sent) < self.quickest {
             return;
         }
         let Some((to, token)) = self.saved.clone() else { return };
@@ -117,6 +121,11 @@ impl Custody {
             let passed = now.since(self.received).as_millis();
             log::info!("Token has not been received in {passed} ms");
         }
+    }
+
+    /// Shortest wait before the token is sent again; it grows with the ring, as a rotation does.
+    pub(crate) fn quickest(&self) -> Duration {
+        self.quickest
     }
 
     pub(crate) fn is_lost(&self, now: Time) -> bool {

@@ -6,6 +6,7 @@ use crate::identity::{NodeId, RingId};
 use crate::membership::{self, Candidates, Reason};
 use crate::mutation::Mutation;
 use crate::recovery::OldRing;
+use crate::scale::is_large;
 use crate::time::{Time, due, earliest};
 use crate::wire::{Body, Data, Guarantee, HoldCancel, Join, Packet, Probe, Token};
 use std::sync::Arc;
@@ -38,6 +39,8 @@ pub(crate) struct Operational {
     held: Option<(Time, Token)>,
     cancel_again: Option<Time>,
     probe: Option<Time>,
+    /// In a large cluster, announcements of other rings do not move the token before this.
+    next_vote: Time,
     installed: Time,
     merge: membership::MergeWatch,
 }
@@ -73,6 +76,7 @@ impl Operational {
             held: None,
             cancel_again: None,
             probe: Some(now),
+            next_vote: now,
             installed: now,
             merge: membership::MergeWatch::default(),
         }
@@ -212,6 +216,9 @@ impl Operational {
 
     /// Keeps in the token only nodes that this member can reach too; the representative starts over.
     fn vouch(&self, env: &Environment, token: &mut Token, now: Time) {
+        if token.vouched.is_empty() && !self.rotation.is_representative() {
+            return;
+        }
         let mine = env.vouchable(&self.rotation.members, now);
         if self.rotation.is_representative() {
             token.vouched = mine;
@@ -245,8 +252,8 @@ impl Operational {
     fn may_hold(&self, env: &Environment, token: &Token) -> bool {
         let alone = self.rotation.others.is_empty();
         let safe = self.rotation.safe_to == token.seq;
-        let idle = if alone { safe } else { self.is_idle(env) };
-        self.rotation.resting_place() == env.me && is_settled(token) && idle
+        let idle = || if alone { safe } else { self.is_idle(env) };
+        self.rotation.resting_place() == env.me && is_settled(token) && idle()
     }
 
     fn hold(&mut self, env: &Environment, token: Token) {
@@ -303,18 +310,22 @@ impl Operational {
             return self.let_go(env, now);
         }
         if self.may_rest(env) && self.cancel_again.is_none() {
-            // If it is to rest here it is on its way, and nobody has to be told.
-            let place = env.others([self.rotation.resting_place()]);
-            self.cancel_hold(env, &place, now);
+            self.call_token(env, now);
         }
         None
+    }
+
+    /// Asks for the token where it rests. If that is here, nobody has to be told.
+    fn call_token(&mut self, env: &mut Environment, now: Time) {
+        let place = env.others([self.rotation.resting_place()]);
+        self.cancel_hold(env, &place, now);
     }
 
     fn cancel_hold(&mut self, env: &mut Environment, to: &Arc<[NodeId]>, now: Time) {
         let cancel = HoldCancel { originator: env.me, ring: self.rotation.ring };
         env.statistics.token_hold_cancel_tx += u64::from(!to.is_empty());
         env.multicast(to, Packet::HoldCancel(cancel).encode());
-        self.cancel_again = Some(now + CANCEL_AGAIN);
+        self.cancel_again = Some(now + CANCEL_AGAIN.max(self.custody.quickest() * 2));
     }
 
     pub(crate) fn on_hold_cancel(
@@ -349,7 +360,16 @@ impl Operational {
             return newer.then(|| self.exit(Reason::MergeDuringOperational));
         }
         // The vote of the members on the newcomers travels with the token.
-        if self.held.is_some() { self.let_go(env, now) } else { None }
+        if !env.is_large() {
+            return self.let_go(env, now);
+        }
+        // Announcements are many there, and need not reach the node that keeps the token.
+        if !self.rotation.is_representative() || now < self.next_vote {
+            return None;
+        }
+        self.next_vote = now + env.configuration.timing.merge / 2;
+        self.call_token(env, now);
+        self.let_go(env, now)
     }
 
     /// Whether a join is a reason to give this ring up. A join from outside is one only if its
@@ -391,11 +411,15 @@ impl Operational {
         self.custody.warn_if_due(env, now);
         self.custody.retransmit_if_due(env, now);
         if due(self.cancel_again, now) {
-            if env.outbox.is_ready() {
+            if !env.outbox.is_ready() {
+                self.cancel_again = None;
+            } else if is_large(self.rotation.members.len()) {
+                // A copy of the token is passed on to where it was lost, see `Custody::remind`.
+                self.custody.hurry(now);
+                self.call_token(env, now);
+            } else {
                 let others = self.rotation.others.clone();
                 self.cancel_hold(env, &others, now);
-            } else {
-                self.cancel_again = None;
             }
         }
         if due(self.probe, now) {
@@ -438,22 +462,22 @@ impl Operational {
             vouched: self.merge.unanimous.clone(),
             configuration: env.configuration.digest,
         };
-        let outside = env.others(outside);
+        let outside = env.others(self.merge.audience(env, outside, now));
         env.statistics.memb_merge_detect_tx += 1;
         env.multicast(&outside, Packet::Probe(probe).encode());
     }
 
-    /// A node became reachable: announce this ring to it without waiting.
-    pub(crate) fn on_reachable(&mut self, node: NodeId, now: Time) {
-        if !self.rotation.is_member(node) {
+    /// A node became reachable: announce this ring to it without waiting, unless a hundred may follow.
+    pub(crate) fn on_reachable(&mut self, env: &Environment, node: NodeId, now: Time) {
+        if !env.is_large() && !self.rotation.is_member(node) {
             self.probe = Some(now);
         }
     }
 
     /// The next moment to be called. Probing needs no timer while nobody is outside.
     pub(crate) fn timeout(&self, env: &Environment) -> Option<Time> {
-        let outside = env.reachable.iter().any(|node| !self.rotation.is_member(*node));
-        let probe = self.probe.filter(|_| outside && self.rotation.is_representative());
+        let outside = || env.reachable.iter().any(|node| !self.rotation.is_member(*node));
+        let probe = self.probe.filter(|_| self.rotation.is_representative() && outside());
         let token = match &self.held {
             Some((until, _)) => Some((*until).min(self.custody.deadline())),
             None => self.custody.timeout(),

@@ -57,8 +57,11 @@ impl Links {
                 } else {
                     Time::from_nanos(u64::MAX)
                 };
+                let distant = self.peers[at].distant;
                 let path = self.peers[at].paths.iter_mut().find(|path| path.link == link);
-                if let Some(path) = path.filter(|path| path.next_ping() <= before) {
+                if distant && proven {
+                    self.pinged_from_afar(at, link, now);
+                } else if let Some(path) = path.filter(|path| path.next_ping() <= before) {
                     path.hurry(now);
                     self.next = now;
                     self.company = Company::Peers;
@@ -77,7 +80,7 @@ impl Links {
                 }
                 let peer = &mut self.peers[at];
                 let path = peer.paths.iter_mut().find(|path| path.link == named);
-                match path.filter(|_| proven && kind == CALM_PING) {
+                match path.filter(|_| proven && !distant && kind == CALM_PING) {
                     Some(path) => path.owe(nonce, now),
                     None => self.pong(at, nonce, named),
                 }
@@ -128,6 +131,9 @@ impl Links {
         }
         self.heard(at, now);
         self.judge(at, now);
+        if self.peers[at].distant {
+            self.let_rest(at, link, now);
+        }
         // A link on its way up is pinged again at once.
         if !self.peers[at].paths.iter().all(|path| path.up) {
             self.next = self.next.min(now);
@@ -149,6 +155,9 @@ impl Links {
         let company = std::mem::take(&mut self.company);
         let before = self.statistics.pings_tx;
         for at in 0..self.peers.len() {
+            if !self.peers[at].is_awaited(now) {
+                continue;
+            }
             self.judge(at, now);
             for index in 0..self.peers[at].paths.len() {
                 // Those that are nearly due go along: one awakening for all.
@@ -187,7 +196,7 @@ impl Links {
                 let down = path.down_from(self.configuration.probing_of(path.link));
                 [Some(path.next_ping()), down.map(|at| at + TICK)]
             });
-            let heard = peer.last_heard.filter(|_| !peer.silent);
+            let heard = peer.awaited_since();
             paths.chain([peer.doubt, heard.map(|at| at + patience + TICK)]).flatten().min()
         };
         self.peers.iter().filter_map(of_peer).min()
@@ -201,7 +210,7 @@ impl Links {
 
     /// This process did not run for a while: silence is nobody's fault.
     fn forgive(&mut self, now: Time) {
-        for peer in &mut self.peers {
+        for peer in self.peers.iter_mut().filter(|peer| peer.is_awaited(now)) {
             peer.last_heard = peer.last_heard.map(|_| now);
             peer.paths.iter_mut().for_each(|path| path.forgive(now));
         }
@@ -213,15 +222,25 @@ impl Links {
         let before = self.peers.iter().take_while(|peer| peer.node < self.configuration.node);
         let leads = !before.into_iter().any(|peer| peer.reachable);
         let doubted = self.peers[at].doubt.is_some();
-        let path = &mut self.peers[at].paths[index];
-        let calm = !doubted && path.is_calm(interval, now);
+        let peer = &mut self.peers[at];
+        let (distant, known) = (peer.distant, peer.last_heard.is_some());
+        let path = &mut peer.paths[index];
+        if path.end_rest(now) {
+            peer.last_heard = Some(now);
+        }
+        let calm = !doubted && !distant && path.is_calm(interval, now);
         let kind = if calm { CALM_PING } else { PING };
         // One node begins each round, and wakes the others.
         path.ping(nonce, if leads { interval * 31 / 32 } else { interval }, now);
         let owed = path.pay(now);
-        let size = path.probe(probe, now);
+        let (size, token_road) = if distant {
+            let insist = if known { self.configuration.patience() } else { Duration::ZERO };
+            path.back_off(interval, insist, now);
+            (path.probe_seldom(probe, now), None)
+        } else {
+            (path.probe(probe, now), path.challenge_token_road(token_nonce, now))
+        };
         let (link, to) = (path.link, path.address);
-        let token_road = path.challenge_token_road(token_nonce, now);
         let own_port = self.own_token_port(link);
         let pings = [
             Some((kind, nonce, owed, to, 0)),

@@ -48,7 +48,9 @@ impl World {
         self.slots[index].links = Some(self.links(index, now));
         self.observer.boot(id);
         self.say(|| format!("start {id}"));
-        self.after(1, 50, Happening::Application { node: index, boot });
+        if self.scenario.senders.contains(&index) {
+            self.after(1, 50, Happening::Application { node: index, boot });
+        }
         self.open_client(index, now);
         self.after_step(index)
     }
@@ -117,6 +119,7 @@ impl World {
         if to.port() == TOKEN_PORT && !self.token_roads_open {
             return;
         }
+        self.datagrams += 1;
         let to = index_of(to);
         let arrivals = self.networks[link].carry(&mut self.rng, self.now, (from, to), datagram);
         let from = address(from, link);
@@ -197,6 +200,7 @@ impl World {
         let mut events = vec![];
         while let Some(event) = node.poll_event() {
             if let NodeEvent::Configuration(change) = &event {
+                links.check(&change.left, self.local(index));
                 self.say(|| {
                     format!(
                         "{} {:?} {:?} of {} (from {}) left {:?}",

@@ -2,6 +2,7 @@
 
 mod application;
 mod faults;
+mod large;
 mod life;
 mod scenario;
 
@@ -60,6 +61,8 @@ pub struct World {
     slots: Vec<Slot>,
     networks: Vec<Network>,
     pub observer: Observer,
+    /// How many were sent.
+    datagrams: u64,
     faults_left: u32,
     calm: bool,
     /// What goes to where nodes read tokens arrives.
@@ -110,6 +113,7 @@ impl World {
             networks: (0..scenario.links).map(|_| Network::new(scenario.nodes)).collect(),
             observer: Observer::default(),
             faults_left: scenario.faults,
+            datagrams: 0,
             calm: false,
             token_roads_open: true,
             verbose: false,
@@ -212,6 +216,11 @@ impl World {
             self.now = time;
             let Some(happening) = self.happenings.remove(&serial) else { continue };
             self.happen(happening)?;
+            // This check compares all nodes with all.
+            let nodes = self.slots.len() as u64;
+            if nodes > 16 && !serial.is_multiple_of(nodes * nodes / 16) {
+                continue;
+            }
             let running: Vec<&Node> = self.slots.iter().filter_map(|s| s.node.as_ref()).collect();
             self.observer.released(&running)?;
         }

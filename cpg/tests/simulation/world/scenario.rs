@@ -11,6 +11,8 @@ use std::time::Duration;
 pub struct Scenario {
     pub seed: u64,
     pub nodes: usize,
+    /// The nodes, from 0, whose applications send.
+    pub senders: std::ops::Range<usize>,
     pub limits: FlowLimits,
     pub token: Duration,
     pub faults: u32,
@@ -49,6 +51,7 @@ impl Scenario {
         Scenario {
             seed,
             nodes,
+            senders: 0..usize::MAX,
             limits,
             token: Duration::from_millis([200, 400, 1000][rng.random_range(0..3)]),
             faults: rng.random_range(2..14),

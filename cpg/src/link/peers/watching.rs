@@ -1,0 +1,107 @@
+//! Who watches whom in a large cluster.
+//!
+//! A node pings its neighbours, in the circle of node ids, in every round. Links to the other, distant, peers are
+//! checked in turn, and at once when there is a reason: a link to a neighbour fails, a link comes back, the peer
+//! leaves the ring. Time-outs of a distant peer count from the ping that it has not answered.
+
+use super::{Links, PeerState};
+use crate::identity::NodeId;
+use crate::scale::is_large;
+use crate::time::Time;
+use rand::Rng;
+use std::time::Duration;
+
+/// Reachable peers on each side that are pinged in every round.
+const NEIGHBOURS: usize = 2;
+/// Longest mean time between two checks of a link to a distant peer.
+const LONGEST_REST: Duration = Duration::from_secs(60);
+
+impl PeerState {
+    /// A link works and nothing was asked on it, so silence means nothing.
+    pub(super) fn rests(&self) -> bool {
+        self.paths.iter().any(|path| path.rests())
+    }
+
+    /// Whether there is anything to judge or to send.
+    pub(super) fn is_awaited(&self, now: Time) -> bool {
+        self.doubt.is_some() || self.paths.iter().any(|path| !path.rests() || path.ping_due(now))
+    }
+
+    /// From when its silence counts, if it does.
+    pub(super) fn awaited_since(&self) -> Option<Time> {
+        self.last_heard.filter(|_| !self.silent && !self.rests())
+    }
+
+    pub(super) fn check(&mut self, now: Time) {
+        self.paths.iter_mut().filter(|path| path.rests()).for_each(|path| path.hurry(now));
+    }
+}
+
+impl Links {
+    /// There is a reason to doubt the links to these nodes: they have left the ring, for instance. Those that are not
+    /// pinged in every round, in a cluster of more than 16 nodes, are pinged now.
+    pub fn check(&mut self, nodes: &[NodeId], now: Time) {
+        for peer in self.peers.iter_mut().filter(|peer| peer.rests() && nodes.contains(&peer.node))
+        {
+            peer.check(now);
+            self.next = now;
+        }
+    }
+
+    /// A distant peer has answered on a link. If that works, it rests for so long that the node checks one peer in
+    /// four rounds.
+    pub(super) fn let_rest(&mut self, at: usize, link: u8, now: Time) {
+        let mean = (self.configuration.pulse() * 4 * self.peers.len() as u32).min(LONGEST_REST);
+        let until = now + mean.mul_f32(self.rng.random_range(0.5..1.5));
+        let paths = self.peers[at].paths.iter_mut();
+        paths.filter(|path| path.link == link).for_each(|path| path.rest(until));
+    }
+
+    /// A distant peer pings, so a link to it that is down may work again. And it checks all its links at once: if it
+    /// has several, one of the others may have failed.
+    pub(super) fn pinged_from_afar(&mut self, at: usize, link: u8, now: Time) {
+        for path in &mut self.peers[at].paths {
+            if path.link == link && !path.up {
+                path.insist(self.configuration.pulse());
+            } else if path.link != link && path.rests() {
+                path.retry(self.configuration.silence);
+            }
+            self.next = self.next.min(path.next_ping().max(now));
+        }
+    }
+
+    /// A link to a peer has come up or gone down, and others may share its fate.
+    pub(super) fn link_changed(&mut self, at: usize, up: bool, now: Time) {
+        if !is_large(self.peers.len() + 1) {
+            return;
+        }
+        if up {
+            let paths = self.peers.iter_mut().flat_map(|peer| &mut peer.paths);
+            paths.filter(|path| !path.up).for_each(|path| path.retry(self.configuration.silence));
+        } else if !self.peers[at].distant {
+            self.peers.iter_mut().for_each(|peer| peer.check(now));
+        }
+        self.choose_neighbours(now);
+        self.next = now;
+    }
+
+    /// Neighbours are the nearest reachable peers, and the two adjacent ones in any case: they show the end of a
+    /// partition.
+    pub(super) fn choose_neighbours(&mut self, now: Time) {
+        let count = self.peers.len();
+        let first = self.peers.partition_point(|peer| peer.node < self.configuration.node);
+        let circle = (first..count).chain(0..first);
+        let reachable = circle.clone().filter(|at| self.peers[*at].reachable);
+        let near: Vec<usize> = (reachable.clone().take(NEIGHBOURS))
+            .chain(reachable.rev().take(NEIGHBOURS))
+            .chain(circle.clone().take(1))
+            .chain(circle.rev().take(1))
+            .collect();
+        for (at, peer) in self.peers.iter_mut().enumerate() {
+            peer.distant = is_large(count + 1) && !near.contains(&at);
+            if !peer.distant {
+                peer.check(now);
+            }
+        }
+    }
+}
