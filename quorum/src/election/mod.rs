@@ -12,6 +12,7 @@
 
 mod ballot;
 mod feature_set;
+mod withheld;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -19,11 +20,14 @@ use std::time::Duration;
 pub use ballot::{Ballot, BallotError, Kind};
 pub use feature_set::{FeatureSet, FeatureSetError};
 
+use self::withheld::{Withheld, beats};
 use crate::id::NodeId;
 use crate::mutation::{self, Mutation};
 
 /// A node that lost does not object again for this long, so that elections come to an end.
 const DAMPENING: Duration = Duration::from_secs(2);
+/// Among more members than this, ballots that can change nothing are left out.
+const FEW: usize = 16;
 /// Period in which wins are counted.
 const STORM_WINDOW: Duration = Duration::from_secs(2);
 /// The own age stays as measured until it has not been used for this long, so that it is the same
@@ -132,6 +136,7 @@ pub struct Election {
     last_loss: Option<Duration>,
     storm: Option<(Duration, u64)>,
     age: Option<(Duration, Duration)>,
+    withheld: Withheld,
     outputs: VecDeque<Output>,
 }
 
@@ -159,6 +164,7 @@ impl Election {
             last_loss: None,
             storm: None,
             age: None,
+            withheld: Withheld::default(),
             outputs: VecDeque::new(),
         }
     }
@@ -178,6 +184,7 @@ impl Election {
             Input::Left { node, was_controller } => {
                 self.active.remove(&node);
                 self.voters.remove(&node);
+                self.withheld.left(now, node);
                 if was_controller {
                     self.last_loss = None;
                 }
@@ -186,6 +193,9 @@ impl Election {
             Input::Check => self.check(),
             Input::Reset => self.reset(),
             Input::Timeout => {
+                for (from, vote) in self.withheld.take_due(now) {
+                    self.agree(from, &vote);
+                }
                 if self.deadline.is_some_and(|at| at <= now) {
                     self.win();
                 }
@@ -203,7 +213,7 @@ impl Election {
     /// The time at which [`Input::Timeout`] is due.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Duration> {
-        self.deadline
+        self.deadline.into_iter().chain(self.withheld.timeout()).min()
     }
 
     /// The present state of the election on this node.
@@ -228,6 +238,7 @@ impl Election {
             return;
         }
         self.reset();
+        self.withheld = Withheld::default(); // their senders lose to this vote, or vote again
         self.state = State::InProgress;
         // The message format has 31 bits for the number.
         self.round = self.round.wrapping_add(1) & 0x7fff_ffff;
@@ -264,6 +275,7 @@ impl Election {
             Count::Recorded => {
                 self.voters.insert(from);
             }
+            Count::Better if self.active.len() > FEW && self.vote_is_under_way() => {}
             Count::Better if self.may_object(now) => {
                 self.count_win(now);
                 self.last_loss = None;
@@ -296,12 +308,11 @@ impl Election {
         if superseded || !self.active.contains(&from) {
             return Ok(Count::Ignored);
         }
-        let Kind::Vote { age } = ballot.kind else { return self.agreement(ballot) };
-        if from == self.me.id {
+        if ballot.kind == Kind::NoVote || from == self.me.id {
             return self.agreement(ballot);
         }
         let own_age = self.own_age(now, cpu);
-        Ok(if self.is_better(own_age, age, ballot) { Count::Better } else { Count::Worse })
+        Ok(if self.is_better(own_age, ballot) { Count::Better } else { Count::Worse })
     }
 
     fn agreement(&self, ballot: &Ballot) -> Result<Count, CountError> {
@@ -311,18 +322,15 @@ impl Election {
         Ok(if self.state == State::InProgress { Count::Recorded } else { Count::Ignored })
     }
 
-    fn is_better(&self, own_age: Duration, age: Duration, ballot: &Ballot) -> bool {
-        use std::cmp::Ordering::{Equal, Greater, Less};
-        match self.me.version.compare(&ballot.version) {
-            Less => return true,
-            Greater => return mutation::planted(Mutation::NewerVersionWinsToo),
-            Equal => {}
-        }
-        match own_age.cmp(&age) {
-            Less => false,
-            Greater => true,
-            Equal => self.me.name.to_ascii_lowercase() <= ballot.name.to_ascii_lowercase(),
-        }
+    fn is_better(&self, age: Duration, ballot: &Ballot) -> bool {
+        let newer = self.me.version.compare(&ballot.version).is_gt();
+        beats(&self.ballot(Kind::Vote { age }, self.me.id, self.round), ballot)
+            || newer && mutation::planted(Mutation::NewerVersionWinsToo)
+    }
+
+    /// This node's vote comes later in the order, and contests all that come before it.
+    fn vote_is_under_way(&self) -> bool {
+        self.deadline.is_some() && !self.voters.contains(&self.me.id)
     }
 
     /// A node that lost a moment ago does not object.
@@ -345,9 +353,15 @@ impl Election {
         self.last_loss = Some(now);
         self.reset();
         self.state = State::Lost;
-        let answer = self.ballot(Kind::NoVote, ballot.owner, ballot.round);
-        self.outputs.push_back(Output::Send { to: from, ballot: answer });
+        if self.active.len() <= FEW || !self.withheld.holds(now, from, ballot) {
+            self.agree(from, ballot);
+        }
         self.outputs.push_back(Output::Lost);
+    }
+
+    fn agree(&mut self, to: NodeId, vote: &Ballot) {
+        let ballot = self.ballot(Kind::NoVote, vote.owner, vote.round);
+        self.outputs.push_back(Output::Send { to, ballot });
     }
 
     fn check(&mut self) {

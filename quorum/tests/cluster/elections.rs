@@ -18,6 +18,11 @@ use crate::messaging::id;
 /// Without a leader for this long a controller starts an election.
 const DEAD_TIME: Duration = Duration::from_secs(20);
 
+thread_local! {
+    /// How many were sent; no part of the states that are explored.
+    static BALLOTS: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Event {
     View {
@@ -131,6 +136,8 @@ impl Community {
         // Agreement that comes too late for its election is of no consequence.
         let _ = c.election.handle(now, cpu, input);
         while let Some(output) = self.controller(n).election.poll_output() {
+            let is_ballot = matches!(output, Output::Broadcast(_) | Output::Send { .. });
+            BALLOTS.set(BALLOTS.get() + usize::from(is_ballot));
             match output {
                 Output::Broadcast(ballot) => {
                     self.broadcast(n, &Event::Ballot { from: n, ballot });
@@ -418,5 +425,51 @@ fn of_fresh_candidates_the_oldest_version_then_the_longest_running_then_the_firs
         community.change(&[vec![1, 2, 3]]);
         community.comes_to_rest().unwrap();
         assert!(community.controllers.iter().all(|c| c.leader == Some(best)), "{candidates:?}");
+    }
+}
+
+fn many(count: u64) -> Community {
+    let names: Vec<String> = (0..count).map(|n| format!("n{n}")).collect();
+    let candidates: Vec<_> =
+        (0..count).zip(&names).map(|(n, name)| ("3.20", n * 37 % count, name.as_str())).collect();
+    let mut community = Community::new(&candidates);
+    community.change(&[(1..=names.len()).collect()]);
+    community
+}
+
+#[test]
+fn a_hundred_that_vote_at_once_need_few_ballots_each_and_no_timer() {
+    let mut community = many(100);
+    community.comes_to_rest().unwrap();
+    assert!(community.controllers.iter().all(|c| c.leader == Some(28)), "the oldest");
+    assert_eq!(community.now, Duration::ZERO);
+    assert!(BALLOTS.get() < 1500, "{} ballots", BALLOTS.get());
+}
+
+#[test]
+fn among_many_a_worse_one_wins_when_the_best_may_not_lead_any_more() {
+    let mut community = many(20);
+    community.comes_to_rest().unwrap();
+    let best = community.controllers[0].leader.unwrap();
+    community.feed(best, Input::Eligible(false));
+    community.feed(1, Input::Start);
+    community.comes_to_rest().unwrap();
+    assert_eq!((community.controllers[1].leader, community.now.as_secs()), (Some(1), 1));
+}
+
+#[test]
+fn random_elections_among_many_end_with_one_leader() {
+    for seed in 0..crate::random::from_environment("QUORUM_SEEDS").unwrap_or(20) {
+        let (mut community, mut rng) = (many(20), ChaCha8Rng::seed_from_u64(seed));
+        for _ in 0..3000 {
+            let node = 1 + rng.next_u32() as usize % 20;
+            match rng.next_u32() % 500 {
+                0 => community.change(&[vec![node], (1..=20).filter(|n| *n != node).collect()]),
+                1 => drop(community.fire(node)),
+                _ => drop(community.deliver(node)),
+            }
+            assert_eq!(community.one_leader_per_view(), Ok(()), "seed {seed}");
+        }
+        assert_eq!(community.comes_to_rest(), Ok(()), "seed {seed}");
     }
 }
