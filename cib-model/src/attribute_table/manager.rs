@@ -165,6 +165,8 @@ pub struct AttributeManager {
     pub(super) node_ids: BTreeMap<NodeKey, String>,
     pub(super) members: BTreeSet<String>,
     pub(super) remote_nodes: BTreeSet<NodeKey>,
+    /// Own values that a writer lacked, while the message that tells them is under way.
+    pub(super) telling: Vec<Update>,
     /// Nodes whose values the next writer is to erase.
     pub(super) to_erase: BTreeMap<NodeKey, String>,
     pub(super) writer: Option<String>,
@@ -195,6 +197,7 @@ impl AttributeManager {
             node_ids: BTreeMap::new(),
             members: BTreeSet::new(),
             remote_nodes: BTreeSet::new(),
+            telling: Vec::new(),
             to_erase: BTreeMap::new(),
             writer: None,
             election: ElectionState::Start,
@@ -388,6 +391,7 @@ impl AttributeManager {
         if new.is_empty() {
             return;
         }
+        self.telling.clear();
         // Only now is nothing left of what no longer holds for any of them.
         if self.is_writer() {
             let everything = self.everything();

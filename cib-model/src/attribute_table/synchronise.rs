@@ -33,6 +33,7 @@ impl AttributeManager {
             self.check_writer(from);
         }
         if self.is_local(from) {
+            self.telling.clear();
             return self.correct(&message.parts);
         }
         if from_writer {
@@ -92,7 +93,9 @@ impl AttributeManager {
                 ..attribute.described()
             });
         }
-        if !parts.is_empty() {
+        // Nodes that were alone are all writers when they meet; one answer reaches them all.
+        if !parts.is_empty() && parts != self.telling {
+            self.telling.clone_from(&parts);
             self.broadcast(Message { parts, ..Message::new(Task::SyncResponse) });
         }
     }
