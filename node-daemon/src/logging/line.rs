@@ -80,6 +80,19 @@ impl Style {
         }
     }
 
+    /// The line for Pacemaker's log file. `crm history` reads no time with a fraction of a second.
+    pub fn detail_line(
+        &self,
+        record: &Record<'_>,
+        node: &str,
+        daemon: &str,
+        now: &Zoned,
+    ) -> String {
+        let (time, (level, _)) =
+            (now.strftime("%b %d %H:%M:%S"), reference_level(record.level(), ""));
+        format!("{time} {node} {daemon}[{}] {level}: {}\n", self.pid, record.args())
+    }
+
     fn time(&self, now: &Zoned) -> String {
         match self.timestamp {
             Timestamp::Off => String::new(),
@@ -171,5 +184,9 @@ mod tests {
         ] {
             assert_eq!(style.line(record, to, &now), expected);
         }
+        assert_eq!(
+            style.detail_line(&main, "n1", "pacemaker-based", &now),
+            "Dec 01 05:24:36 n1 pacemaker-based[2526] warning: what happened\n"
+        );
     }
 }

@@ -4,6 +4,7 @@
 //! Nobody who logs waits for a disk or for the system's log. What cannot be written in time is dropped and
 //! counted; [`flush`] waits for the rest before a process ends.
 
+mod detail;
 mod line;
 mod routes;
 mod writer;
@@ -46,6 +47,8 @@ struct Plan {
     /// Of subsystems that have something of their own.
     own: BTreeMap<String, Vec<Outlet>>,
     others: Vec<Outlet>,
+    /// Pacemaker's log file, and the node's name in it.
+    detail: Option<(Arc<Sink>, String)>,
 }
 
 impl Plan {
@@ -76,7 +79,7 @@ impl Plan {
             .keys()
             .map(|name| outlets(name).map(|outlets| (name.clone(), outlets)))
             .collect();
-        Ok(Plan { style, zone: TimeZone::system(), own: own?, others: outlets("")? })
+        Ok(Plan { style, zone: TimeZone::system(), own: own?, others: outlets("")?, detail: None })
     }
 
     fn outlets(&self, target: &str) -> &[Outlet] {
@@ -88,12 +91,15 @@ impl Plan {
 
     fn level(&self) -> LevelFilter {
         let all = self.own.values().flatten().chain(&self.others);
-        all.map(|(route, _)| route.level).max().unwrap_or(LevelFilter::Off)
+        let detail = self.detail.as_ref().map(|_| LevelFilter::Info);
+        all.map(|(route, _)| route.level).chain(detail).max().unwrap_or(LevelFilter::Off)
     }
 }
 
 struct Logger {
     given: Given,
+    /// Where Pacemaker's log file is, and the node's name.
+    detail: OnceLock<(PathBuf, String)>,
     plan: RwLock<Arc<Plan>>,
     writer: Writer,
 }
@@ -119,6 +125,12 @@ impl Log for Logger {
             if record.level() <= route.level {
                 self.writer.write(sink, plan.style.line(record, &route.to, &now));
             }
+        }
+        if let Some((sink, node)) =
+            plan.detail.as_ref().filter(|_| record.level() <= LevelFilter::Info)
+            && let Some(daemon) = detail::daemon(subsystem(record.target()))
+        {
+            self.writer.write(sink, plan.style.detail_line(record, node, daemon, &now));
         }
     }
 
@@ -148,7 +160,12 @@ pub fn start(given: Given, node: &str, room: Option<&str>) -> std::io::Result<()
     let logging = Logging { global: only_stderr, ..Logging::default() };
     let plan = Plan::open(&logging, &given, false, style).map_err(std::io::Error::other)?;
     let level = plan.level();
-    let logger = Logger { given, plan: RwLock::new(Arc::new(plan)), writer: Writer::start()? };
+    let logger = Logger {
+        given,
+        detail: OnceLock::new(),
+        plan: RwLock::new(Arc::new(plan)),
+        writer: Writer::start()?,
+    };
     let twice = || std::io::Error::other("this process has a log already");
     LOGGER.set(logger).map_err(|_| twice())?;
     log::set_logger(LOGGER.get().ok_or_else(twice)?).map_err(std::io::Error::other)?;
@@ -170,10 +187,25 @@ pub fn configure(logging: &Logging) -> Result<(), LogFileError> {
         ..logger.plan().style.clone()
     };
     let journal = std::env::var_os("JOURNAL_STREAM").is_some();
-    let plan = Plan::open(logging, &logger.given, journal, style)?;
+    let mut plan = Plan::open(logging, &logger.given, journal, style)?;
+    if let Some((path, node)) = logger.detail.get() {
+        match detail::open(path) {
+            Ok(file) => plan.detail = Some((Arc::new(Sink::File(file)), node.clone())),
+            Err(error) => log::warn!("nothing is logged to {}: {error}", path.display()),
+        }
+    }
     log::set_max_level(plan.level());
     *logger.plan.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(plan);
     Ok(())
+}
+
+/// From the next [`configure`] on Pacemaker's log file is written too, unless the command line names the only one.
+pub(crate) fn add_detail(node: &NodeSettings) {
+    if let Some(logger) = LOGGER.get().filter(|logger| logger.given.file.is_none())
+        && let Some(path) = detail::path(&node.state)
+    {
+        logger.detail.get_or_init(|| (path, node.name.clone()));
+    }
 }
 
 /// Reads the `logging` section again and follows it.

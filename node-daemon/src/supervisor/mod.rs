@@ -142,6 +142,7 @@ fn read_settings(places: &Places) -> Result<NodeSettings, String> {
     };
     let node = NodeSettings::read(places).map_err(advised)?;
     node.key().map_err(advised)?;
+    logging::add_detail(&node);
     logging::configure(&node.cluster().logging)
         .map_err(|error| format!("parse error in config: {error}"))?;
     for warning in &node.cluster().warnings {
