@@ -76,7 +76,8 @@ fn main() -> ExitCode {
             Command::Survey(arguments) => survey::run(&arguments),
             Command::Page(arguments) => page::run(&arguments),
             Command::Demo(arguments) => {
-                let links: Vec<&str> = cluster_tools::links().iter().map(|(name, _)| *name).collect();
+                let links: Vec<&str> =
+                    cluster_tools::links().iter().map(|(name, _)| *name).collect();
                 demo::run_with_links(&arguments, &links)
             }
             Command::DemoAgent(arguments) => demo::agent(&arguments),

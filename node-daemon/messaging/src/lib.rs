@@ -73,9 +73,9 @@ use bytes::Bytes;
 use cluster_mailbox::{
     Address, Body, Envelope, Membership, NodeId, NodeName, Now, Parcel, Room, Target,
 };
+use cpg::GroupName;
 use cpg::group::{ClientId, ProcessId};
 use cpg::node::Node;
-use cpg::GroupName;
 use quorum::Votes;
 use quorum::device::QuorumDevice;
 use quorum::store::Persistent;

@@ -95,5 +95,4 @@ impl Messaging {
         self.vote(now, votes::Input::Reload { section, nodes });
         self.tell_all();
     }
-
 }

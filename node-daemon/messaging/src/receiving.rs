@@ -102,5 +102,4 @@ impl Messaging {
         }
         self.tell(room, GroupView { room, members, joined, left });
     }
-
 }

@@ -86,6 +86,13 @@ pub struct LinkReport {
     pub mtu: u64,
 }
 
+impl LinkReport {
+    /// Bytes of data in the largest datagram: what corosync's tools show as the MTU.
+    pub fn data_mtu(&self) -> usize {
+        cpg::link::data_mtu(usize::try_from(self.mtu).unwrap_or(usize::MAX))
+    }
+}
+
 /// A process group with its members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupReport {

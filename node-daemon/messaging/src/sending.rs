@@ -87,5 +87,4 @@ impl Messaging {
             || !self.ballots.is_empty()
             || self.connections.values().any(|c| *c == Connection::Wanted)
     }
-
 }

@@ -1,5 +1,6 @@
 //! Messaging of a node alone, without I/O.
 
+use cpg::node::NodeEvent;
 use cpg::protocol::Boot;
 use cpg::ring::RingConfiguration;
 use quorum::options::{NodeVotes, Section, Settings};

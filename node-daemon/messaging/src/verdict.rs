@@ -150,7 +150,6 @@ impl Messaging {
             }
         }
     }
-
 }
 
 /// In the reference's words, which operators look for; some take several lines.
@@ -174,4 +173,3 @@ fn log_notice(notice: &Notice) {
         log::log!(target: target, level, "{line}");
     }
 }
-

@@ -11,9 +11,9 @@ use std::process::ExitCode;
 use anstream::{print, println};
 use clap::{Args, Subcommand};
 use cluster_configuration::settings;
-use cluster_page::metrics::Ring;
 use cluster_messaging::RingReport;
 use cluster_messaging::report_socket;
+use cluster_page::metrics::Ring;
 
 /// What to show or to do.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]

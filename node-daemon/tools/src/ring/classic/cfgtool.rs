@@ -137,7 +137,8 @@ fn nodes(report: &RingReport) -> String {
             let _ = writeln!(
                 out,
                 "   LINK: {} udp ({from}->{to}) enabled{connected} mtu: {}",
-                path.link, path.mtu
+                path.link,
+                path.data_mtu()
             );
         }
         out.push('\n');

@@ -197,7 +197,7 @@ mod tests {
             address: format!("10.70.{link}.{node}:5405"),
             connected,
             round_trip_us: 100,
-            mtu: 1397,
+            mtu: 1472,
         };
         let node = |node| NodeReport {
             node,
@@ -249,7 +249,7 @@ mod tests {
             cfg("x -n").out,
             format!(
                 "{head}nodeid: 2 reachable\n   LINK: 0 udp (10.70.0.1->10.70.0.2) enabled connected mtu: \
-                 1397\n   LINK: 1 udp (10.70.1.1->10.70.1.2) enabled mtu: 1397\n\n"
+                 1431\n   LINK: 1 udp (10.70.1.1->10.70.1.2) enabled mtu: 1431\n\n"
             )
         );
         assert_eq!(cfg("x -s -a 2").out, "10.70.0.2 10.70.1.2\n", "the last one counts");
