@@ -6,3 +6,4 @@ pub mod live;
 pub mod messaging;
 
 pub mod process;
+pub mod scale;

@@ -1,4 +1,4 @@
-//! Three nodes.
+//! The nodes of a cluster and their switch.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -117,9 +117,15 @@ impl Cluster {
     /// When one cannot be started.
     pub fn launch_all(&self) -> Result<u128, Failure> {
         let began = wall();
-        for node in self.alive() {
-            node.launch(&self.setup.options)?;
-        }
+        std::thread::scope(|scope| {
+            let launch =
+                |node: &Node| node.launch(&self.setup.options).map_err(|error| error.to_string());
+            let threads: Vec<_> =
+                self.alive().map(|node| scope.spawn(move || launch(node))).collect();
+            threads
+                .into_iter()
+                .try_for_each(|thread| thread.join().expect("launching does not panic"))
+        })?;
         Ok(began)
     }
 
@@ -141,10 +147,31 @@ impl Cluster {
     pub fn bring_back(&mut self, name: &str) -> Result<(), Failure> {
         let number = self.number(name)?;
         self.switch_on(number)?;
+        self.launch(name)
+    }
+
+    pub(crate) fn launch(&self, name: &str) -> Result<(), Failure> {
         self.node(name)?.launch(&self.setup.options)
     }
 
-    fn number(&self, name: &str) -> Result<usize, Failure> {
+    pub(crate) fn switch(&self) -> &Namespaces {
+        &self.switch
+    }
+
+    /// Takes the power of all of them away before it waits for any; some may be off already.
+    pub(crate) fn kill_together(&mut self, names: &[String]) -> Result<(), Failure> {
+        let mut dying = Vec::new();
+        for name in names {
+            let number = self.number(name)?;
+            if let Some(mut node) = self.nodes[number - 1].take() {
+                node.kill();
+                dying.push(node);
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn number(&self, name: &str) -> Result<usize, Failure> {
         let number = name.strip_prefix('n').and_then(|number| number.parse().ok());
         let known = number.filter(|number| (1..=self.setup.nodes).contains(number));
         known.ok_or_else(|| format!("there is no node {name}").into())
@@ -312,6 +339,9 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
+        for node in self.nodes.iter_mut().flatten() {
+            node.kill();
+        }
         self.nodes.clear();
         if self.setup.keep {
             eprintln!("logs are in {}", self.folder.display());
@@ -343,7 +373,7 @@ impl<'l> Event<'l> {
     }
 }
 
-fn configuration(token: u32, nodes: usize) -> String {
+pub(crate) fn configuration(token: u32, nodes: usize) -> String {
     let list: String = (1..=nodes)
         .map(|number| {
             format!(

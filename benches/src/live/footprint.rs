@@ -70,7 +70,7 @@ fn name(process: &Path) -> String {
     }
 }
 
-fn mebibytes(rollup: &str, what: &str) -> f64 {
+pub(crate) fn mebibytes(rollup: &str, what: &str) -> f64 {
     let line = rollup.lines().find_map(|line| line.strip_prefix(what));
     let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<f64>().ok());
     kib.unwrap_or(0.0) / 1024.0
@@ -78,9 +78,14 @@ fn mebibytes(rollup: &str, what: &str) -> f64 {
 
 /// CPU time of all daemons so far, in milliseconds.
 fn cpu(cluster: &Cluster) -> f64 {
+    cpu_of(cluster.alive().flat_map(super::node::Node::daemons))
+}
+
+/// The same of these processes, each given by its directory in `/proc`.
+pub(crate) fn cpu_of(daemons: impl Iterator<Item = impl AsRef<Path>>) -> f64 {
     let mut nanos = 0.0;
-    for daemon in cluster.alive().flat_map(super::node::Node::daemons) {
-        for thread in fs::read_dir(daemon.join("task")).into_iter().flatten().flatten() {
+    for daemon in daemons {
+        for thread in fs::read_dir(daemon.as_ref().join("task")).into_iter().flatten().flatten() {
             let text = fs::read_to_string(thread.path().join("schedstat")).unwrap_or_default();
             nanos += text.split(' ').next().and_then(|n| n.parse::<f64>().ok()).unwrap_or(0.0);
         }

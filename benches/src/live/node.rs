@@ -160,6 +160,8 @@ impl Node {
             "netns", &pid,
         ])?;
         switch.run_in_network(&["ip", "link", "set", &port, "master", "bridge", "up"])?;
+        // Datagrams for a node that is off would be copied to every port.
+        switch.run_in_network(&["bridge", "link", "set", "dev", &port, "flood", "off"])?;
         let up = format!(
             "ip link set lo up && ip addr add {}/24 dev eth0 && ip link set eth0 up",
             address(number)
@@ -226,7 +228,11 @@ impl Node {
             let path = entry.path();
             let inside = fs::read_link(path.join("ns/pid")).is_ok_and(|other| other == own);
             let program = fs::read_link(path.join("exe")).unwrap_or_default();
-            if inside && program.file_name().is_some_and(|name| name == "node-daemon") {
+            if inside
+                && program
+                    .file_name()
+                    .is_some_and(|name| name == "node-daemon" || name == "corosync")
+            {
                 found.push(path);
             }
         }

@@ -120,7 +120,12 @@ fn by_process(node: &Node, command: &str) -> Result<f64, Failure> {
     Ok(f64::from(BY_PROCESS) / (ended - began))
 }
 
-fn by_connection(node: &Node, what: &str, count: u32, tag: &str) -> Result<f64, Failure> {
+pub(crate) fn by_connection(
+    node: &Node,
+    what: &str,
+    count: u32,
+    tag: &str,
+) -> Result<f64, Failure> {
     let program = std::env::current_exe()?;
     let program = program.to_str().ok_or("this program's path is no text")?;
     let text = node.run(&[program, "inside", what, &count.to_string(), tag])?;
