@@ -157,13 +157,20 @@ impl Document {
 
     /// A document of its own with a copy of this element.
     pub fn from_subtree(source: Element<'_>) -> Document {
+        let mut document = Document::without_children(source);
+        let root = document.root_id();
+        for child in source.child_nodes() {
+            document.copy_node_at(root, usize::MAX, child);
+        }
+        document
+    }
+
+    /// The same with only the element's name and attributes.
+    pub(crate) fn without_children(source: Element<'_>) -> Document {
         let mut document = Document::new(source.name());
         let root = document.root_id();
         for (name, value) in source.attributes() {
             document.set_attribute(root, name, value);
-        }
-        for child in source.child_nodes() {
-            document.copy_node_at(root, usize::MAX, child);
         }
         document
     }

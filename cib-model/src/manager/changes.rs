@@ -9,6 +9,7 @@ use super::interface::{Host, Output};
 use super::message::{CibChanged, CibError, CibUpdate, Interest, UpdateOrigin};
 use super::shared::SharedPatch;
 use super::state::{Manager, QUIET};
+use super::status::StatusMerges;
 use super::update::{self, Versioning};
 use crate::model::CibVersion;
 use crate::operation::{Rights, Signature};
@@ -28,6 +29,16 @@ impl<H: Host> Manager<H> {
         updates: &[CibUpdate],
         dry_run: bool,
     ) -> Result<(), CibError> {
+        let rights = origin.rights(&self.document);
+        if !dry_run
+            && rights.are_unlimited()
+            && let Some(merges) = StatusMerges::of(&self.document, updates)
+        {
+            if let Some(patch) = merges.make(Arc::make_mut(&mut self.document)) {
+                self.changed(now, patch, origin.clone());
+            }
+            return Ok(());
+        }
         let mut changed = match self.former.take().and_then(Arc::into_inner) {
             Some(mut former) => {
                 former.clone_from(&self.document);
@@ -41,7 +52,6 @@ impl<H: Host> Manager<H> {
                 versioning = Versioning::Given;
             }
         }
-        let rights = origin.rights(&self.document);
         if !rights.permit(&self.document, &changed) {
             return Err(CibError::Denied);
         }
@@ -84,9 +94,14 @@ impl<H: Host> Manager<H> {
         patch: Patch,
         origin: UpdateOrigin,
     ) {
-        let configuration = patch.touches_configuration();
-        let former = std::mem::replace(&mut self.document, Arc::new(document));
+        self.former = Some(std::mem::replace(&mut self.document, Arc::new(document)));
         self.conforms = false;
+        self.changed(now, patch, origin);
+    }
+
+    /// The replica has changed: it is saved, and subscribers are told.
+    fn changed(&mut self, now: Now, patch: Patch, origin: UpdateOrigin) {
+        let configuration = patch.touches_configuration();
         if self.certified {
             self.certificate = Certificate::new(self.unity.ring(), &self.document);
         }
@@ -120,7 +135,6 @@ impl<H: Host> Manager<H> {
                 self.outputs.push_back(Output::Changed(*client, changed.clone()));
             }
         }
-        self.former = Some(former);
     }
 }
 

@@ -75,6 +75,7 @@ mod message;
 mod requests;
 mod shared;
 mod state;
+mod status;
 mod synchronisation;
 mod unity;
 pub mod update;

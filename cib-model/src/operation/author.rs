@@ -31,6 +31,10 @@ impl<'u> Rights<'u> {
         Rights { user, limits }
     }
 
+    pub fn are_unlimited(&self) -> bool {
+        self.limits.is_none()
+    }
+
     /// What the user sees of a document: borrowed if no rules apply, none if all is hidden.
     pub fn visible<'d>(&self, document: &'d Document) -> Option<Cow<'d, Document>> {
         match &self.limits {

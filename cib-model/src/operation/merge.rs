@@ -9,7 +9,7 @@ use crate::document::{Document, Element, ElementId, NodeKind};
 use crate::scalar::Score;
 
 /// How data are merged.
-pub(super) struct Merge {
+pub(crate) struct Merge {
     /// Add an object that is not there.
     pub create: bool,
     /// Compute values given as `name++` and `name+=score`.
@@ -71,12 +71,25 @@ const MANY_CHILDREN: usize = 32;
 impl Merge {
     /// Copies attributes and children of `data` onto `target`. Nothing is removed.
     fn onto(&self, document: &mut Document, target: ElementId, data: Element<'_>) {
+        self.onto_noting(document, target, data, &mut |_| {});
+    }
+
+    /// The same; `note` sees each element that was there before it is changed.
+    pub(crate) fn onto_noting(
+        &self,
+        document: &mut Document,
+        target: ElementId,
+        data: Element<'_>,
+        note: &mut dyn FnMut(Element<'_>),
+    ) {
+        note(document.element(target));
         for (name, value) in data.attributes().filter(|(name, _)| *name != "replace") {
             let old = document.element(target).attribute(name);
             let change = old.filter(|_| self.compute).and_then(|old| computed(name, old, value));
             document.set_attribute(target, name, change.as_deref().unwrap_or(value));
         }
-        let mut index = None;
+        let has_many = |parent: Element<'_>| parent.children().nth(MANY_CHILDREN).is_some();
+        let (mut index, many_sought) = (None, has_many(data));
         for node in data.child_nodes() {
             let Some(child) = node.as_element() else {
                 if node.kind() == NodeKind::Comment {
@@ -84,7 +97,7 @@ impl Merge {
                 }
                 continue;
             };
-            if index.is_none() && document.element(target).children().nth(MANY_CHILDREN).is_some() {
+            if index.is_none() && many_sought && has_many(document.element(target)) {
                 index = Some(Index::of(document.element(target)));
             }
             let counterpart = match &index {
@@ -92,7 +105,7 @@ impl Merge {
                 None => counterpart(document.element(target), child),
             };
             match counterpart {
-                Some(counterpart) => self.onto(document, counterpart, child),
+                Some(counterpart) => self.onto_noting(document, counterpart, child, note),
                 None => {
                     let added = document.append_element(target, child.name());
                     self.onto(document, added, child);

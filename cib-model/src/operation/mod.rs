@@ -43,6 +43,7 @@ mod upgrade;
 pub(crate) use author::{Rights, Signature};
 pub use change::{Change, ChangeError, Place};
 pub use error::OperationError;
+pub(crate) use merge::Merge;
 pub use options::CallOptions;
 pub use process::{Context, Outcome, empty_cib, process};
 pub use query::part_at;

@@ -183,15 +183,7 @@ impl Comparison {
     fn walk(&self, node: Node<'_>, path: &mut String, changes: &mut Vec<Change>) {
         let fate = self.fates[node.id().index()];
         if fate == Fate::Created {
-            let content = match node.as_element() {
-                Some(element) => Content::Element(Document::from_subtree(element)),
-                None => Content::Comment(node.text().to_owned()),
-            };
-            changes.push(Change::Create {
-                parent: path.clone(),
-                position: node.position(),
-                content,
-            });
+            changes.push(create(path.clone(), node.position(), node));
             return;
         }
         if fate == Fate::Kept && !self.differs[node.id().index()] {
@@ -267,7 +259,11 @@ fn match_children(old: &[Node<'_>], new: &[Node<'_>]) -> Matches {
 }
 
 /// The attributes that differ between two elements, in the order of the new one, removed ones last.
-fn attributes(old: Element<'_>, new: Element<'_>, order: AttributeOrder) -> Vec<AttributeChange> {
+pub(super) fn attributes(
+    old: Element<'_>,
+    new: Element<'_>,
+    order: AttributeOrder,
+) -> Vec<AttributeChange> {
     if old.attributes().eq(new.attributes()) {
         return Vec::new();
     }
@@ -308,7 +304,15 @@ fn attributes(old: Element<'_>, new: Element<'_>, order: AttributeOrder) -> Vec<
     set.chain(unset).collect()
 }
 
-fn modify(path: String, element: Element<'_>, list: Vec<AttributeChange>) -> Change {
+pub(super) fn create(parent: String, position: usize, node: Node<'_>) -> Change {
+    let content = match node.as_element() {
+        Some(element) => Content::Element(Document::from_subtree(element)),
+        None => Content::Comment(node.text().to_owned()),
+    };
+    Change::Create { parent, position, content }
+}
+
+pub(super) fn modify(path: String, element: Element<'_>, list: Vec<AttributeChange>) -> Change {
     let result = element.attributes().map(|(n, v)| (n.to_owned(), v.to_owned())).collect();
     Change::Modify { path, list, name: element.name().to_owned(), result }
 }

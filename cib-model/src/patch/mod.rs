@@ -20,6 +20,7 @@
 mod apply;
 mod difference;
 mod error;
+mod growth;
 mod path;
 mod skips;
 mod versions;
@@ -28,6 +29,7 @@ mod xml;
 pub use difference::AttributeOrder;
 pub(crate) use difference::touched;
 pub use error::{PatchError, PatchFailure};
+pub(crate) use growth::Growth;
 pub(crate) use path::{of as path_of, resolve};
 pub use versions::{bump, complete, record, versioned};
 
