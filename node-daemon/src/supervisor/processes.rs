@@ -51,13 +51,13 @@ pub(super) fn run_one(
     if room == Room::Messaging {
         return run_messaging(node, clock);
     }
-    let (incoming, post) = Connection::open(&node.state, room)?.split()?;
+    let (incoming, outbox) = Connection::open(&node.state, room)?.split()?;
     let inside = EventLoop::new()?.listening(incoming)?;
     let (id, own) = (node.id, inside.mailbox());
     watch_signals(move || {
         own.put(Mail::Envelope(Box::new(stop_envelope(id, room))));
     })?;
-    let ending = rooms::run(room, node, clock, &*post, inside)?;
+    let ending = rooms::run(room, node, clock, &*outbox, inside)?;
     // What was sent last must be on its way before the process ends.
     thread::sleep(Duration::from_millis(20));
     Ok(ending)
@@ -77,12 +77,12 @@ fn run_messaging(node: &NodeSettings, clock: Clock) -> io::Result<Ending> {
             log::error!("messaging: the supervisor cannot be told: {error}");
         }
     };
-    let post = start_ring(node, clock, &sender, Box::new(tell))?;
+    let mailboxes = start_ring(node, clock, &sender, Box::new(tell))?;
     let for_signals = sender.clone();
     watch_signals(move || send_news(&for_signals, News::Stop))?;
     loop {
         match receiver.recv() {
-            Ok(News::Stop) => stop_messaging(node, &post),
+            Ok(News::Stop) => stop_messaging(node, &mailboxes),
             Ok(News::HangUp | News::Hangs(_)) => {}
             Ok(News::Ended(_, ending)) => return Ok(ending),
             Err(_) => return Ok(Ending::Failed),
@@ -90,8 +90,9 @@ fn run_messaging(node: &NodeSettings, clock: Clock) -> io::Result<Ending> {
     }
 }
 
-fn stop_messaging(node: &NodeSettings, post: &Mailboxes) {
-    post.put(Room::Messaging, Mail::Envelope(Box::new(stop_envelope(node.id, Room::Messaging))));
+fn stop_messaging(node: &NodeSettings, mailboxes: &Mailboxes) {
+    mailboxes
+        .put(Room::Messaging, Mail::Envelope(Box::new(stop_envelope(node.id, Room::Messaging))));
 }
 
 /// Those that cannot go on when a subsystem has failed, because it forgot what they told it.

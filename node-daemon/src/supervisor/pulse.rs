@@ -34,7 +34,7 @@ fn has_answered(incoming: &mut Incoming) -> io::Result<bool> {
 /// # Errors
 /// As the system says.
 pub(super) fn watch(me: NodeId, state: &Path, news: Sender<News>) -> io::Result<()> {
-    let (mut incoming, post) = Connection::open(state, Room::Supervisor)?.split()?;
+    let (mut incoming, outbox) = Connection::open(state, Room::Supervisor)?.split()?;
     thread::Builder::new().name("pulse".to_owned()).spawn(move || {
         let from = Address { node: me, room: Room::Supervisor };
         let (mut round, mut open) = (0, 0);
@@ -47,7 +47,7 @@ pub(super) fn watch(me: NodeId, state: &Path, news: Sender<News>) -> io::Result<
             }
             (round, open) = (round + 1, open + 1);
             let body = HealthQuestion { round }.into();
-            post.post(Envelope { from, to: Target::Here(Room::Messaging), body });
+            outbox.post(Envelope { from, to: Target::Here(Room::Messaging), body });
             thread::sleep(PACE);
         }
     })?;

@@ -26,8 +26,8 @@ pub(super) fn run(node: &NodeSettings) -> io::Result<u8> {
     let stop = move || {
         mailbox.put(Mail::Envelope(Box::new(stop_envelope(id, Room::Messaging))));
     };
-    let post = Mailboxes::new(id);
-    post.open_messaging(ring.mailbox());
+    let mailboxes = Mailboxes::new(id);
+    mailboxes.open_messaging(ring.mailbox());
     watch_signals(stop.clone())?;
     let follows = node.clone();
     logging::on_hangup(move || logging::follow(&follows))?;
@@ -39,7 +39,7 @@ pub(super) fn run(node: &NodeSettings) -> io::Result<u8> {
         Wish::FollowLog => {} // it is the same process
         Wish::ShutDown => stop(),
     };
-    let ending = ring.telling(Box::new(tell)).run(&post).map_err(io::Error::other)?;
+    let ending = ring.telling(Box::new(tell)).run(&mailboxes).map_err(io::Error::other)?;
     notify("STOPPING=1");
     Ok(status(ending))
 }

@@ -21,7 +21,7 @@ use crate::wiring::event_loop::EventLoop;
 use crate::wiring::ring::{RingLoop, Wish};
 use crate::wiring::{Clock, Mailboxes, NodeSettings, Outbox, precedence, rooms};
 
-/// Starts messaging and the hub in this process. What messaging cannot do itself it tells.
+/// Starts messaging and its socket in this process. What messaging cannot do itself it tells.
 pub(super) fn start_ring(
     node: &NodeSettings,
     clock: Clock,
@@ -32,9 +32,9 @@ pub(super) fn start_ring(
     let ring = RingLoop::start(node, clock)
         .map_err(|error| io::Error::other(error.to_string()))?
         .telling(tell);
-    let post = Mailboxes::new(node.id);
-    post.open_messaging(ring.mailbox());
-    let (sender, own) = (news.clone(), post.clone());
+    let mailboxes = Mailboxes::new(node.id);
+    mailboxes.open_messaging(ring.mailbox());
+    let (sender, own) = (news.clone(), mailboxes.clone());
     let settings = node.clone();
     thread::Builder::new().name("messaging".to_owned()).spawn(move || {
         // The others take a node for dead that does not get to answer for the token time-out.
@@ -45,25 +45,25 @@ pub(super) fn start_ring(
         });
         send_news(&sender, News::Ended(Room::Messaging, ending));
     })?;
-    Ok(post)
+    Ok(mailboxes)
 }
 
 fn start_room(
     room: Room,
     node: &NodeSettings,
     clock: Clock,
-    post: &Arc<Mailboxes>,
+    mailboxes: &Arc<Mailboxes>,
     news: &Sender<News>,
 ) -> io::Result<()> {
     let inside = EventLoop::new()?;
-    post.open(room, inside.mailbox());
-    let (node, post, sender) = (node.clone(), post.clone(), news.clone());
+    mailboxes.open(room, inside.mailbox());
+    let (node, mailboxes, sender) = (node.clone(), mailboxes.clone(), news.clone());
     thread::Builder::new().name(room.name().to_owned()).spawn(move || {
-        let ending = rooms::run(room, &node, clock, &*post, inside).unwrap_or_else(|error| {
+        let ending = rooms::run(room, &node, clock, &*mailboxes, inside).unwrap_or_else(|error| {
             log::error!("{room}: {error}");
             Ending::Failed
         });
-        post.close(room);
+        mailboxes.close(room);
         send_news(&sender, News::Ended(room, ending));
     })?;
     Ok(())
@@ -83,11 +83,11 @@ pub(super) fn run(node: &NodeSettings) -> io::Result<u8> {
         Wish::FollowLog => {} // it is the same process
         Wish::ShutDown => send_news(&for_orders, News::Stop),
     };
-    let post = start_ring(node, clock, &sender, Box::new(tell))?;
+    let mailboxes = start_ring(node, clock, &sender, Box::new(tell))?;
     let mut guard = None;
     for room in ORDER {
         if room == Room::Controller {
-            let (own, open) = (post.clone(), post.clone());
+            let (own, open) = (mailboxes.clone(), mailboxes.clone());
             guard = match watchdog::guard(node, false, sender.clone(), |mailbox| {
                 open.open(Room::Watchdog, mailbox);
                 Ok(own)
@@ -99,7 +99,7 @@ pub(super) fn run(node: &NodeSettings) -> io::Result<u8> {
                 }
             };
         }
-        start_room(room, node, clock, &post, &sender)?;
+        start_room(room, node, clock, &mailboxes, &sender)?;
     }
     let for_signals = sender.clone();
     watch_signals(move || send_news(&for_signals, News::Stop))?;
@@ -107,14 +107,14 @@ pub(super) fn run(node: &NodeSettings) -> io::Result<u8> {
     logging::on_hangup(move || logging::follow(&follows))?;
     notify("READY=1");
     log::info!("supervisor: node {} ({}) runs", node.name, node.id);
-    let code = watch(node, &post, &receiver, guard);
+    let code = watch(node, &mailboxes, &receiver, guard);
     notify("STOPPING=1");
     Ok(code)
 }
 
 fn watch(
     node: &NodeSettings,
-    post: &Arc<Mailboxes>,
+    mailboxes: &Arc<Mailboxes>,
     receiver: &Receiver<News>,
     guard: Option<Guard>,
 ) -> u8 {
@@ -125,13 +125,13 @@ fn watch(
             Ok(News::Stop) => {
                 stopping = true;
                 log::info!("Node was shut down by a signal");
-                post.post(stop_envelope(node.id, Room::Controller));
+                mailboxes.post(stop_envelope(node.id, Room::Controller));
             }
             Ok(News::Ended(Room::Controller, Ending::Done)) => {
                 if let Some(guard) = guard {
                     guard.release();
                 }
-                return stop_rest(node, post, receiver);
+                return stop_rest(node, mailboxes, receiver);
             }
             Ok(News::Ended(Room::Messaging, _)) => return DISCONNECTED,
             Ok(News::Ended(room, ending)) => {
@@ -147,12 +147,12 @@ fn watch(
 }
 
 /// Stops what is left after the controller, in order.
-fn stop_rest(node: &NodeSettings, post: &Arc<Mailboxes>, receiver: &Receiver<News>) -> u8 {
+fn stop_rest(node: &NodeSettings, mailboxes: &Arc<Mailboxes>, receiver: &Receiver<News>) -> u8 {
     let mut ended = BTreeSet::from([Room::Controller]);
     let rest = ORDER.into_iter().rev().skip(1).chain([Room::Messaging]);
     for room in rest {
         if !ended.contains(&room) {
-            post.post(stop_envelope(node.id, room));
+            mailboxes.post(stop_envelope(node.id, room));
         }
         while !ended.contains(&room) {
             match receiver.recv_timeout(patience(room)) {

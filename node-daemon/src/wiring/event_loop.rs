@@ -18,8 +18,8 @@ use super::pulse::FAREWELL;
 
 /// Wakes the loop when mail arrives.
 const MAIL: Token = Token(0);
-/// The hub has sent something.
-const HUB: Token = Token(1);
+/// Messaging has sent something.
+const SUBSYSTEM_SOCKET: Token = Token(1);
 /// Tokens from here on belong to the subsystem.
 pub const FIRST_TOKEN: usize = 16;
 /// Pieces of mail taken before timers are looked at again.
@@ -107,12 +107,12 @@ impl EventLoop {
         Ok(EventLoop { poll, inbox, mailbox, incoming: None, absence: None })
     }
 
-    /// Takes envelopes from the hub, too.
+    /// Takes envelopes from messaging, too.
     ///
     /// # Errors
     /// As the system says.
     pub fn listening(self, incoming: Incoming) -> io::Result<EventLoop> {
-        incoming.register(self.poll.registry(), HUB)?;
+        incoming.register(self.poll.registry(), SUBSYSTEM_SOCKET)?;
         Ok(EventLoop { incoming: Some(incoming), ..self })
     }
 
@@ -141,11 +141,11 @@ impl EventLoop {
         self,
         me: NodeId,
         clock: Clock,
-        post: &dyn Outbox,
+        outbox: &dyn Outbox,
         mut subsystem: S,
     ) -> io::Result<Ending> {
         let EventLoop { mut poll, inbox, mailbox, incoming, mut absence } = self;
-        // Beside a hub nobody may have another mailbox: its end must not look like the end of all mail.
+        // In a process of its own nobody may have another mailbox: its end must not look like the end of all mail.
         let _own = incoming.is_some().then_some(mailbox);
         let mut sources = Sources { inbox, incoming };
         subsystem.settle(poll.registry())?;
@@ -156,7 +156,7 @@ impl EventLoop {
         };
         let send = |out: &mut Outputs| {
             for (to, body) in out.envelopes.drain(..) {
-                post.post(Envelope { from, to, body });
+                outbox.post(Envelope { from, to, body });
             }
             out.ended.take()
         };
@@ -189,7 +189,7 @@ impl EventLoop {
             }
             more = true;
             let begun = Instant::now();
-            let gathering = Gathering::new(post);
+            let gathering = Gathering::new(outbox);
             for _ in 0..BATCH {
                 if begun.elapsed() > SOON {
                     break; // others wait for what was sent
@@ -198,7 +198,7 @@ impl EventLoop {
                     Ok(Some(Mail::Envelope(envelope))) => {
                         if let Body::HealthQuestion(asked) = envelope.body {
                             let asker = envelope.from.room;
-                            post.post(health(from, asker, asked.round, subsystem.is_fit()));
+                            outbox.post(health(from, asker, asked.round, subsystem.is_fit()));
                             continue;
                         }
                         subsystem.handle(clock.now(), *envelope, &mut out);
@@ -222,7 +222,7 @@ impl EventLoop {
                 ended = ended.or(send(&mut out));
             }
         }
-        post.post(health(from, Room::Messaging, FAREWELL, true));
+        outbox.post(health(from, Room::Messaging, FAREWELL, true));
         Ok(ended.unwrap_or(Ending::Done))
     }
 }

@@ -39,14 +39,14 @@ const NOBODY: u64 = u32::MAX as u64;
 /// Pieces of mail taken before the ring is looked at again.
 const BATCH: usize = 512;
 /// Somebody wants to look at the ring.
-const WINDOW: Token = Token(FIRST_FREE_TOKEN + 1);
+const REPORT_SOCKET: Token = Token(FIRST_FREE_TOKEN + 1);
 /// The connection of the quorum device.
 const DEVICE: Token = Token(FIRST_FREE_TOKEN + 2);
 
 /// Somebody orders something; more tokens after it are those of the connections.
 const ORDERS: Token = Token(FIRST_FREE_TOKEN + 3);
 /// The subsystems in processes of their own; more tokens after it are those of the connections.
-const HUB: Token = Token(1 << 16);
+const SUBSYSTEM_SOCKET: Token = Token(1 << 16);
 /// Programs written for corosync; more tokens after it are those of their connections.
 const PROGRAMS: usize = 1 << 40;
 
@@ -101,9 +101,9 @@ pub struct RingLoop {
     net: Option<NetSettings>,
     /// The key to which the ring is about to change.
     new_key: Option<KeyId>,
-    window: ReportSocket,
+    report_socket: ReportSocket,
     desk: OrderDesk,
-    hub: SubsystemSocket,
+    subsystem_socket: SubsystemSocket,
     /// None where something else listens at their addresses.
     programs: Option<Programs>,
     /// What programs see of the node is out of date.
@@ -176,9 +176,10 @@ impl RingLoop {
         messaging.expect_names(own, nameless);
         let driver = Driver::start(node.driver(directory)?)?;
         let waker = Arc::new(Waker::new(driver.registry(), Token(FIRST_FREE_TOKEN))?);
-        let window = ReportSocket::open(&node.state, driver.registry(), WINDOW)?;
+        let report_socket = ReportSocket::open(&node.state, driver.registry(), REPORT_SOCKET)?;
         let desk = OrderDesk::open(&node.state, driver.registry(), ORDERS)?;
-        let hub = SubsystemSocket::open(node.id, &node.state, driver.registry(), HUB)?;
+        let subsystem_socket =
+            SubsystemSocket::open(node.id, &node.state, driver.registry(), SUBSYSTEM_SOCKET)?;
         let programs = Programs::open(node.id.into(), &node.ipc, driver.registry(), PROGRAMS);
         let programs = programs.inspect_err(|error| {
             log::warn!("programs written for corosync do not find this node: {error}");
@@ -196,9 +197,9 @@ impl RingLoop {
             messaging,
             net,
             new_key,
-            window,
+            report_socket,
             desk,
-            hub,
+            subsystem_socket,
             programs: programs.ok(),
             unshown: true,
             pulse: Pulse::default(),
@@ -233,7 +234,7 @@ impl RingLoop {
     ///
     /// # Errors
     /// When the ring cannot go on.
-    pub fn run(mut self, post: &Mailboxes) -> Result<Ending, RingError> {
+    pub fn run(mut self, mailboxes: &Mailboxes) -> Result<Ending, RingError> {
         let mut more = false;
         loop {
             let now = self.now();
@@ -241,48 +242,48 @@ impl RingLoop {
             let timers = [self.messaging.poll_timeout(), programs].into_iter().flatten();
             let timer = timers.fold(self.pulse.next(), Duration::min);
             let timer = Some(timer.saturating_sub(now.elapsed));
-            let behind = more || self.driver.is_behind() || self.hub.is_behind();
+            let behind = more || self.driver.is_behind() || self.subsystem_socket.is_behind();
             let wait = if behind { Some(Duration::ZERO) } else { timer };
             let ready = self.driver.turn(wait)?;
             if ready.is_empty() && !behind && self.rests() {
                 continue; // the ring has only turned
             }
-            let _gathering = Gathering::new(post);
+            let _gathering = Gathering::new(mailboxes);
             // Before any mail is passed on: the ring for which it was written may be over.
             self.messaging.look(self.driver.endpoint().node(), self.driver.now());
-            self.hand_out(post);
+            self.hand_out(mailboxes);
             if ready.contains(&DEVICE) || self.resolved.swap(false, Ordering::Acquire) {
                 self.messaging.device_ready(self.now());
             }
-            if ready.contains(&WINDOW) {
+            if ready.contains(&REPORT_SOCKET) {
                 let date = jiff::Zoned::now().strftime("%a %b %e %H:%M:%S %Y").to_string();
-                self.window.serve(&|| self.report(&date));
+                self.report_socket.serve(&|| self.report(&date));
             }
             if !ready.is_empty() {
                 self.take_orders(&ready)?;
             }
             self.serve_programs(&ready)?;
-            self.serve_subsystems(&ready, post)?;
+            self.serve_subsystems(&ready, mailboxes)?;
             self.messaging.handle_timeout(self.now());
             more = true;
             for _ in 0..BATCH {
                 match self.inbox.next() {
                     Ok(Some(mail)) => {
-                        if self.take(mail, post)? {
-                            return self.leave(post);
+                        if self.take(mail, mailboxes)? {
+                            return self.leave(mailboxes);
                         }
                     }
                     Ok(None) => {
                         more = false;
                         break;
                     }
-                    Err(_) => return self.leave(post),
+                    Err(_) => return self.leave(mailboxes),
                 }
             }
-            if !self.look_after_subsystems(post) {
+            if !self.look_after_subsystems(mailboxes) {
                 return Ok(Ending::Failed);
             }
-            self.carry(post)?;
+            self.carry(mailboxes)?;
             if let Some(by) = self.messaging.killed_by() {
                 log::error!("Killed by node {by} : Killed by corosync-cfgtool");
                 return Ok(Ending::Fatal);
@@ -316,28 +317,32 @@ impl RingLoop {
     }
 
     /// Asks the subsystems how they are, and ends those that hang. False if one cannot be ended alone.
-    fn look_after_subsystems(&mut self, post: &Mailboxes) -> bool {
+    fn look_after_subsystems(&mut self, mailboxes: &Mailboxes) -> bool {
         let now = self.now().elapsed;
         if now < self.pulse.next() {
             return true;
         }
-        let hub = &self.hub;
-        let look = self.pulse.look(now, |room| pulse::works(room, hub.process(room)));
+        let subsystem_socket = &self.subsystem_socket;
+        let look = self.pulse.look(now, |room| pulse::works(room, subsystem_socket.process(room)));
         let from = Address { node: self.node.id, room: Room::Messaging };
         for room in look.ask {
             let body = HealthQuestion { round: look.round }.into();
-            post.post(Envelope { from, to: Target::Here(room), body });
+            mailboxes.post(Envelope { from, to: Target::Here(room), body });
         }
         look.hang.into_iter().all(|room| {
             log::error!("messaging: {room} does not answer, and will now be killed");
-            self.hub.end(room, post)
+            self.subsystem_socket.end(room, mailboxes)
         })
     }
 
     /// Reads what subsystems in other processes send.
-    fn serve_subsystems(&mut self, ready: &[Token], post: &Mailboxes) -> Result<(), RingError> {
-        self.hub.turn(ready, post);
-        while let Some(news) = self.hub.poll_news() {
+    fn serve_subsystems(
+        &mut self,
+        ready: &[Token],
+        mailboxes: &Mailboxes,
+    ) -> Result<(), RingError> {
+        self.subsystem_socket.turn(ready, mailboxes);
+        while let Some(news) = self.subsystem_socket.poll_news() {
             match news {
                 News::Came(room) => {
                     self.pulse.came(room);
@@ -355,7 +360,7 @@ impl RingLoop {
     }
 
     /// Takes mail. True when it says to stop.
-    fn take(&mut self, mail: Mail, post: &Mailboxes) -> Result<bool, RingError> {
+    fn take(&mut self, mail: Mail, mailboxes: &Mailboxes) -> Result<bool, RingError> {
         match mail {
             Mail::Attach(room) => {
                 self.pulse.came(room);
@@ -372,7 +377,7 @@ impl RingLoop {
                 Body::HealthQuestion(asked) if envelope.to.room() == Room::Messaging => {
                     let from = Address { node: envelope.from.node, room: Room::Messaging };
                     let asker = envelope.from.room;
-                    post.post(super::event_loop::health(from, asker, asked.round, true));
+                    mailboxes.post(super::event_loop::health(from, asker, asked.round, true));
                 }
                 Body::HealthAnswer(answer) if envelope.to.room() == Room::Messaging => {
                     self.pulse.answered(envelope.from.room, answer.round);
@@ -384,7 +389,7 @@ impl RingLoop {
     }
 
     /// Carries what waits to the ring, and what the ring delivers to the mailboxes.
-    fn carry(&mut self, post: &Mailboxes) -> Result<(), RingError> {
+    fn carry(&mut self, mailboxes: &Mailboxes) -> Result<(), RingError> {
         loop {
             let messaging = &mut self.messaging;
             self.driver.act(|node, time| messaging.flush(node, time))?;
@@ -401,7 +406,7 @@ impl RingLoop {
                     self.reload()?;
                 }
             }
-            self.hand_out(post);
+            self.hand_out(mailboxes);
             while let Some((caller, result)) = self.messaging.poll_reply() {
                 self.answer_ruled(Caller(caller), result);
             }
@@ -413,9 +418,9 @@ impl RingLoop {
     }
 
     /// Passes on what messaging has for the subsystems of this node.
-    fn hand_out(&mut self, post: &Mailboxes) {
+    fn hand_out(&mut self, mailboxes: &Mailboxes) {
         while let Some(parcel) = self.messaging.poll_parcel() {
-            post.pass_on(parcel);
+            mailboxes.pass_on(parcel);
         }
     }
 
@@ -568,11 +573,11 @@ impl RingLoop {
         Ok(())
     }
 
-    fn leave(mut self, post: &Mailboxes) -> Result<Ending, RingError> {
+    fn leave(mut self, mailboxes: &Mailboxes) -> Result<Ending, RingError> {
         let end = Instant::now() + FAREWELL;
         self.messaging.ask(self.now(), NOBODY, Request::Leave);
         while !self.messaging.may_leave() && Instant::now() < end {
-            self.carry(post)?;
+            self.carry(mailboxes)?;
             self.driver.turn(Some(Duration::from_millis(10)))?;
         }
         self.driver.act(|node, time| node.shut_down(time))?;

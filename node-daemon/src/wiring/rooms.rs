@@ -70,7 +70,7 @@ pub fn run(
     room: Room,
     node: &NodeSettings,
     clock: Clock,
-    post: &dyn Outbox,
+    outbox: &dyn Outbox,
     inside: EventLoop,
 ) -> io::Result<Ending> {
     let (me, name) = (node.id, node.name.as_str());
@@ -97,12 +97,12 @@ pub fn run(
             let manager = CibManager::new(me, name, Box::new(store), schema);
             let manager = manager.with_newest_schema(clients.schema);
             let check = WatchdogCheck { node: name.to_owned(), own: watchdog_time(node) };
-            inside.run(me, clock, post, manager.with_groups(groups_of).with_watchdog(check))
+            inside.run(me, clock, outbox, manager.with_groups(groups_of).with_watchdog(check))
         }
-        Room::Attributes => inside.run(me, clock, post, Attributes::new(me, name)),
+        Room::Attributes => inside.run(me, clock, outbox, Attributes::new(me, name)),
         Room::Scheduler => {
             let inputs = InputFiles::new(&directories::directory(&node.state, "pengine"))?;
-            inside.run(me, clock, post, Scheduler::new(utc_offset()).keeping(Box::new(inputs)))
+            inside.run(me, clock, outbox, Scheduler::new(utc_offset()).keeping(Box::new(inputs)))
         }
         Room::Controller => {
             let controller = Controller::new(me, name, seed);
@@ -110,7 +110,7 @@ pub fn run(
             let controller = controller.with_cluster_name(node.cluster().cluster_name.clone());
             let controller = controller.with_meter(Box::new(load_average));
             let controller = controller.with_clients_of(&Understood::here().feature_set);
-            inside.run(me, clock, post, controller.with_utc_offset(utc_offset()))
+            inside.run(me, clock, outbox, controller.with_utc_offset(utc_offset()))
         }
         Room::Executor => {
             let scratch = scratch(node)?;
@@ -133,11 +133,16 @@ pub fn run(
             let local = local.with_boot_mark(BootMark::of(&fleeting(&node.state, &node.ipc)));
             // Programs that spoke with an executor before this one are to connect anew.
             let (from, to) = (Address { node: me, room }, Target::Here(Room::Clients));
-            post.post(Envelope { from, to, body: RelayAnswer::Began.into() });
+            outbox.post(Envelope { from, to, body: RelayAnswer::Began.into() });
             let key = variable("PCMK_authkey_location").unwrap_or_else(|| KEY_FILE.to_owned());
             let ciphers = variable("PCMK_tls_priorities").unwrap_or_else(|| "NORMAL".to_owned());
             let links = NetworkLinks::new(name, key.into(), &ciphers);
-            inside.run(me, clock, post, ExecutorRoom::new(name, local).with_links(Box::new(links)))
+            inside.run(
+                me,
+                clock,
+                outbox,
+                ExecutorRoom::new(name, local).with_links(Box::new(links)),
+            )
         }
         Room::Fencer => {
             let secrets = SecretStore::new(settings::secrets_of(&node.state));
@@ -151,13 +156,13 @@ pub fn run(
             inside.run(
                 me,
                 clock,
-                post,
+                outbox,
                 fencer.with_boot_mark(BootMark::of(&fleeting(&node.state, &node.ipc))),
             )
         }
         Room::Clients => {
             let server = Server::new(me, name, &node.ipc, FIRST_TOKEN)?;
-            inside.run(me, clock, post, server)
+            inside.run(me, clock, outbox, server)
         }
         Room::Messaging | Room::Supervisor | Room::Watchdog | Room::Observer => {
             Err(io::Error::other(format!("{room} is no subsystem of this kind")))

@@ -59,18 +59,18 @@ impl Connection {
     /// # Errors
     /// As the system says.
     pub fn split(self) -> io::Result<(Incoming, Arc<dyn Outbox>)> {
-        let line = Outgoing::new(self.incoming.stream().try_clone()?, "to hub")?;
-        Ok((self.incoming, Arc::new(ToHub(Mailbox::There(line)))))
+        let outgoing = Outgoing::new(self.incoming.stream().try_clone()?, "to messaging")?;
+        Ok((self.incoming, Arc::new(ToHub(Mailbox::There(outgoing)))))
     }
 
-    /// Connects a mailbox: what arrives goes into it, and what is posted goes to the hub.
+    /// Connects a mailbox: what arrives goes into it, and what is posted goes to messaging.
     ///
     /// # Errors
     /// As the system says.
     pub fn wire(self, mailbox: Mailbox) -> io::Result<Arc<dyn Outbox>> {
         let mut incoming = self.incoming;
-        let line = Outgoing::new(incoming.stream().try_clone()?, "to hub")?;
-        thread::Builder::new().name("from hub".to_owned()).spawn(move || {
+        let outgoing = Outgoing::new(incoming.stream().try_clone()?, "to messaging")?;
+        thread::Builder::new().name("from messaging".to_owned()).spawn(move || {
             while let Ok(bytes) = incoming.wait_for_frame() {
                 match decode::<Envelope>(bytes) {
                     Ok(envelope) => {
@@ -84,7 +84,7 @@ impl Connection {
             }
             mailbox.put(Mail::Detach(Room::Messaging));
         })?;
-        Ok(Arc::new(ToHub(Mailbox::There(line))))
+        Ok(Arc::new(ToHub(Mailbox::There(outgoing))))
     }
 }
 
@@ -96,10 +96,10 @@ impl Outbox for ToHub {
     }
 
     fn gather(&self) {
-        self.0.line().into_iter().for_each(Outgoing::gather);
+        self.0.outgoing().into_iter().for_each(Outgoing::gather);
     }
 
     fn let_go(&self) {
-        self.0.line().into_iter().for_each(Outgoing::let_go);
+        self.0.outgoing().into_iter().for_each(Outgoing::let_go);
     }
 }

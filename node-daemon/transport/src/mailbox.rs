@@ -98,10 +98,10 @@ pub struct Queue {
 
 impl Mailbox {
     /// The connection to an owner in another process.
-    pub fn line(&self) -> Option<&Outgoing> {
+    pub fn outgoing(&self) -> Option<&Outgoing> {
         match self {
             Mailbox::Here(_) => None,
-            Mailbox::There(line) => Some(line),
+            Mailbox::There(outgoing) => Some(outgoing),
         }
     }
 
@@ -118,11 +118,11 @@ impl Mailbox {
     pub fn put(&self, mail: Mail) -> bool {
         match (self, mail) {
             (Mailbox::Here(queue), mail) => return queue.put(mail),
-            (Mailbox::There(line), Mail::Envelope(envelope)) => match frame(&*envelope) {
-                Ok(frame) => line.send(frame),
+            (Mailbox::There(outgoing), Mail::Envelope(envelope)) => match frame(&*envelope) {
+                Ok(frame) => outgoing.send(frame),
                 Err(error) => log::error!("wiring: to {}: {error}", envelope.to.room()),
             },
-            (Mailbox::There(line), Mail::Sealed(sealed)) => line.send(sealed.into_frame()),
+            (Mailbox::There(outgoing), Mail::Sealed(sealed)) => outgoing.send(sealed.into_frame()),
             (Mailbox::There(_), Mail::Attach(_) | Mail::Detach(_)) => {}
         }
         true
@@ -165,9 +165,9 @@ pub struct Gathering<'p>(&'p dyn Outbox);
 
 impl<'p> Gathering<'p> {
     /// Gathers from now on.
-    pub fn new(post: &'p dyn Outbox) -> Gathering<'p> {
-        post.gather();
-        Gathering(post)
+    pub fn new(outbox: &'p dyn Outbox) -> Gathering<'p> {
+        outbox.gather();
+        Gathering(outbox)
     }
 }
 
@@ -276,10 +276,14 @@ impl Outbox for Mailboxes {
     }
 
     fn gather(&self) {
-        self.with(|boxes| boxes.values().filter_map(Mailbox::line).for_each(|line| line.gather()));
+        self.with(|boxes| {
+            boxes.values().filter_map(Mailbox::outgoing).for_each(|outgoing| outgoing.gather())
+        });
     }
 
     fn let_go(&self) {
-        self.with(|boxes| boxes.values().filter_map(Mailbox::line).for_each(|line| line.let_go()));
+        self.with(|boxes| {
+            boxes.values().filter_map(Mailbox::outgoing).for_each(|outgoing| outgoing.let_go())
+        });
     }
 }

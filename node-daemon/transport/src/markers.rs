@@ -17,7 +17,7 @@ impl Markers {
                     continue;
                 };
                 if let Err(error) = fs::write(&path, process.to_string()) {
-                    log::warn!("hub: {}: {error}", path.display());
+                    log::warn!("subsystem socket: {}: {error}", path.display());
                 }
             }
         })?;

@@ -58,11 +58,11 @@ impl Outgoing {
         if set_socket_send_buffer_size_force(&stream, BUFFER).is_err() {
             set_socket_send_buffer_size(&stream, BUFFER)?;
         }
-        let line =
+        let outgoing =
             Arc::new(Outgoing { stream, state: Mutex::default(), changed: Condvar::default() });
-        let own = line.clone();
+        let own = outgoing.clone();
         thread::Builder::new().name(thread.to_owned()).spawn(move || own.write_what_waits())?;
-        Ok(line)
+        Ok(outgoing)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -174,17 +174,17 @@ mod tests {
     #[test]
     fn frames_arrive_whole_and_in_order_however_slow_the_reader_is() {
         let (near, mut far) = UnixStream::pair().unwrap();
-        let line = Outgoing::new(near, "test").unwrap();
+        let outgoing = Outgoing::new(near, "test").unwrap();
         let lengths = [1, 70_000, 3, 400_000, 5, 2_000_000, 7];
         let all: Vec<u8> = (0..10)
             .flat_map(|round| lengths.iter().map(move |length| vec![round; *length]))
             .flat_map(|frame| {
-                line.send(frame.clone());
+                outgoing.send(frame.clone());
                 frame
             })
             .collect();
         thread::sleep(Duration::from_millis(20));
-        line.send(vec![255; 9]);
+        outgoing.send(vec![255; 9]);
         let mut read = vec![0; all.len() + 9];
         far.read_exact(&mut read).unwrap();
         assert!(read[..all.len()] == all && read[all.len()..] == [255; 9]);
@@ -193,10 +193,10 @@ mod tests {
     #[test]
     fn what_waits_is_bounded_in_bytes_too() {
         let (near, mut far) = UnixStream::pair().unwrap();
-        let line = Outgoing::new(near, "test").unwrap();
+        let outgoing = Outgoing::new(near, "test").unwrap();
         let part = 32 << 20;
         for _ in 0..MAX_WAITING_BYTES / part + 3 {
-            line.send(vec![0; part]);
+            outgoing.send(vec![0; part]);
         }
         // Cut off: what arrived ends before all of it.
         let mut all = Vec::new();

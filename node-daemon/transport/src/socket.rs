@@ -63,7 +63,7 @@ struct Caller {
 
 struct Known {
     room: Room,
-    line: Arc<Outgoing>,
+    outgoing: Arc<Outgoing>,
     pid: Pid,
     /// The process itself, whatever has its number by now. None of one that has ended already.
     process: Option<OwnedFd>,
@@ -127,16 +127,16 @@ impl SubsystemSocket {
 
     /// Reads a part of what has arrived, and passes on what is for this node; to be told which tokens are
     /// ready.
-    pub fn turn(&mut self, ready: &[Token], post: &Mailboxes) {
+    pub fn turn(&mut self, ready: &[Token], mailboxes: &Mailboxes) {
         if ready.contains(&self.door) {
             self.accept();
         }
         self.ready.extend(ready.iter().filter(|token| self.callers.contains_key(token)));
         for token in std::mem::take(&mut self.ready) {
-            match self.read(token, post) {
+            match self.read(token, mailboxes) {
                 Ok(true) => drop(self.ready.insert(token)),
                 Ok(false) => {}
-                Err(error) => self.hang_up(token, &error, post),
+                Err(error) => self.hang_up(token, &error, mailboxes),
             }
         }
     }
@@ -156,13 +156,15 @@ impl SubsystemSocket {
             match self.listener.accept() {
                 Ok((stream, _)) if self.callers.len() < MAX_CONNECTIONS => {
                     if let Err(error) = self.admit(stream) {
-                        log::error!("hub: {error}");
+                        log::error!("subsystem socket: {error}");
                     }
                 }
-                Ok(_) => log::warn!("hub: there are {MAX_CONNECTIONS} connections already"),
+                Ok(_) => {
+                    log::warn!("subsystem socket: there are {MAX_CONNECTIONS} connections already")
+                }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return log::error!("hub: {error}"),
+                Err(error) => return log::error!("subsystem socket: {error}"),
             }
         }
     }
@@ -178,7 +180,7 @@ impl SubsystemSocket {
     }
 
     /// True if its turn was over before there was nothing left.
-    fn read(&mut self, token: Token, post: &Mailboxes) -> io::Result<bool> {
+    fn read(&mut self, token: Token, mailboxes: &Mailboxes) -> io::Result<bool> {
         let Some(caller) = self.callers.get_mut(&token) else { return Ok(false) };
         let mut taken = 0;
         while taken < TURN {
@@ -186,14 +188,14 @@ impl SubsystemSocket {
             taken += bytes.len();
             let Some(Known { room, .. }) = caller.known else {
                 let room: Room = decode(bytes).map_err(io::Error::other)?;
-                if room == Room::Messaging || post.has(room) {
+                if room == Room::Messaging || mailboxes.has(room) {
                     return Err(io::Error::other(format!("there is a {room} already")));
                 }
-                let line = Outgoing::new(caller.stream.try_clone()?, &format!("to {room}"))?;
-                post.enter(room, Mailbox::There(line.clone()));
+                let outgoing = Outgoing::new(caller.stream.try_clone()?, &format!("to {room}"))?;
+                mailboxes.enter(room, Mailbox::There(outgoing.clone()));
                 let pid = socket_peercred(&caller.stream)?.pid;
                 let process = pidfd_open(pid, PidfdFlags::empty()).ok();
-                caller.known = Some(Known { room, line, pid, process });
+                caller.known = Some(Known { room, outgoing, pid, process });
                 let number = u32::try_from(pid.as_raw_nonzero().get()).ok();
                 self.markers.mark(marker(&self.state, room), number);
                 self.news.push_back(News::Came(room));
@@ -202,10 +204,10 @@ impl SubsystemSocket {
             // Whoever is connected speaks for itself only.
             let from = Address { node: self.me, room };
             let sealed = Sealed { from, ..Sealed::read(bytes).map_err(io::Error::other)? };
-            if post.is_for_ring(sealed.to) {
+            if mailboxes.is_for_ring(sealed.to) {
                 self.news.push_back(News::Mail(sealed));
             } else {
-                post.pass_on(Parcel::Sealed(sealed));
+                mailboxes.pass_on(Parcel::Sealed(sealed));
             }
         }
         Ok(true)
@@ -223,28 +225,28 @@ impl SubsystemSocket {
 
     /// Kills a subsystem. It is cut off at once, however long its process takes to end. False if it is not a
     /// process of its own.
-    pub fn end(&mut self, room: Room, post: &Mailboxes) -> bool {
+    pub fn end(&mut self, room: Room, mailboxes: &Mailboxes) -> bool {
         let Some((token, known)) = self.find(room) else { return false };
         if let Some(process) = &known.process
             && let Err(error) = pidfd_send_signal(process, Signal::KILL)
         {
-            log::error!("hub: {room}: {error}");
+            log::error!("subsystem socket: {room}: {error}");
         }
-        self.hang_up(token, &io::ErrorKind::ConnectionReset.into(), post);
+        self.hang_up(token, &io::ErrorKind::ConnectionReset.into(), mailboxes);
         true
     }
 
-    fn hang_up(&mut self, token: Token, error: &io::Error, post: &Mailboxes) {
+    fn hang_up(&mut self, token: Token, error: &io::Error, mailboxes: &Mailboxes) {
         use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
         if !matches!(error.kind(), UnexpectedEof | ConnectionReset | BrokenPipe) {
-            log::warn!("hub: {error}");
+            log::warn!("subsystem socket: {error}");
         }
         let Some(caller) = self.callers.remove(&token) else { return };
         // Closing it would do the same.
         let _ = self.registry.deregister(&mut SourceFd(&caller.stream.as_raw_fd()));
-        if let Some(Known { room, line, .. }) = caller.known {
-            line.close();
-            post.leave(room);
+        if let Some(Known { room, outgoing, .. }) = caller.known {
+            outgoing.close();
+            mailboxes.leave(room);
             self.markers.mark(marker(&self.state, room), None);
             self.news.push_back(News::Gone(room));
         }
@@ -277,34 +279,35 @@ mod tests {
         let state = tempfile::tempdir().unwrap();
         let me = NodeId::new(1).unwrap();
         let mut poll = Poll::new().unwrap();
-        let mut hub = SubsystemSocket::open(me, state.path(), poll.registry(), Token(3)).unwrap();
-        let post = Mailboxes::new(me);
-        let inside = post.clone();
+        let mut subsystem_socket =
+            SubsystemSocket::open(me, state.path(), poll.registry(), Token(3)).unwrap();
+        let mailboxes = Mailboxes::new(me);
+        let inside = mailboxes.clone();
         thread::spawn(move || {
             let mut events = Events::with_capacity(16);
             loop {
                 poll.poll(&mut events, None).unwrap();
                 let ready: Vec<Token> = events.iter().map(|event| event.token()).collect();
-                hub.turn(&ready, &inside);
+                subsystem_socket.turn(&ready, &inside);
             }
         });
         let room = Room::Scheduler;
         let mut lazy = Connection::open(state.path(), room).unwrap();
-        until("it is there", || post.has(room));
+        until("it is there", || mailboxes.has(room));
         let address = Address { node: me, room: Room::Messaging };
         let envelope = || Envelope { from: address, to: Target::Here(room), body: Body::Stop };
         // More than may wait, beside what the socket itself takes.
         let mut posted = 0;
-        while post.has(room) {
+        while mailboxes.has(room) {
             assert!(posted < 10 * MAX_WAITING, "{posted} messages, and it is still there");
-            (0..1000).for_each(|_| post.post(envelope()));
+            (0..1000).for_each(|_| mailboxes.post(envelope()));
             posted += 1000;
         }
         assert!(posted >= MAX_WAITING, "cut off after {posted} messages");
         while lazy.receive().is_ok() {}
         let mut eager = Connection::open(state.path(), room).unwrap();
-        until("it is there again", || post.has(room));
-        post.post(envelope());
+        until("it is there again", || mailboxes.has(room));
+        mailboxes.post(envelope());
         assert!(matches!(eager.receive().unwrap().body, Body::Stop));
     }
 }

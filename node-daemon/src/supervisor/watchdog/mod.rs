@@ -99,7 +99,7 @@ pub(super) fn guard(
     let own = node.watchdog.clone().filter(|_| !sbd_runs());
     let Some(settings) = own else { return Ok(None) };
     let (mailbox, inbox) = Mailbox::new(None);
-    let post = connect(mailbox.clone())?;
+    let outbox = connect(mailbox.clone())?;
     let mark = BootMark::of(&rooms::fleeting(&node.state, &node.ipc));
     let arm = move || {
         let device = FeedingPlan::new(settings.timeout).device;
@@ -113,7 +113,7 @@ pub(super) fn guard(
     };
     let armed = if taken_over || mark.is_set() { None } else { Some(arm()?) };
     let timeout = node.watchdog.as_ref().map_or(Duration::ZERO, |watchdog| watchdog.timeout);
-    let keeper = Keeper { me: node.id, timeout, armed, arm, post };
+    let keeper = Keeper { me: node.id, timeout, armed, arm, outbox };
     begin(keeper, mark, news, (mailbox, inbox)).map(Some)
 }
 
@@ -143,13 +143,13 @@ struct Keeper<W, A> {
     /// None where the device is not to be touched yet.
     armed: Option<W>,
     arm: A,
-    post: Arc<dyn Outbox>,
+    outbox: Arc<dyn Outbox>,
 }
 
 impl<W: Watchdog, A: Fn() -> Result<W, WatchdogError>> Keeper<W, A> {
     /// Feeds the watchdog until told otherwise.
     fn keep(self, inbox: &Inbox) -> Result<(), WatchdogError> {
-        let Keeper { me, timeout, mut armed, arm, post } = self;
+        let Keeper { me, timeout, mut armed, arm, outbox } = self;
         let own = Address { node: me, room: Room::Watchdog };
         let mut vigil = match armed {
             Some(_) => Vigil::new(now(), timeout),
@@ -174,7 +174,7 @@ impl<W: Watchdog, A: Fn() -> Result<W, WatchdogError>> Keeper<W, A> {
                     Duty::Ask(round) => {
                         for room in VITAL {
                             let body = HealthQuestion { round }.into();
-                            post.post(Envelope { from: own, to: Target::Here(room), body });
+                            outbox.post(Envelope { from: own, to: Target::Here(room), body });
                         }
                     }
                 }
@@ -288,7 +288,7 @@ mod tests {
                 own.add('a');
                 Ok(own.clone())
             },
-            post: Arc::new(Well(mailbox.clone())),
+            outbox: Arc::new(Well(mailbox.clone())),
         };
         let guard = begin(keeper, mark, channel().0, (mailbox.clone(), inbox)).unwrap();
         let end = Instant::now() + Duration::from_secs(20);
