@@ -217,8 +217,11 @@ fn of_role_change(
         return vec![root(Kind::Configuration, format!("{name} is no longer configured"))];
     }
     let abandoned = graph.is_migration_abandoned(r);
-    if a.migration_abort || abandoned || (!res.dangling_sources.is_empty() && a.task == Task::Stop)
-    {
+    // A migration whose source is its target leaves a stop where the resource stays, and so a start.
+    let restarts =
+        a.task == Task::Start && stays && a.node.is_some_and(|n| res.dangling_sources.contains(&n));
+    let dangling = restarts || (a.task == Task::Stop && !res.dangling_sources.is_empty());
+    if a.migration_abort || abandoned || dangling {
         return vec![root(Kind::Interrupted, format!("a migration of {name} was not completed"))];
     }
     if res.pending.is_some() || res.flags.start_pending {

@@ -62,3 +62,10 @@ fn any_cluster_is_planned_alike_with_causes_and_comes_to_rest_or_says_why_not() 
     assert!(failed.is_empty(), "seeds {failed:?}; the first:\n{}", cib::random(failed[0]).to_xml());
     assert!(3 * restless < 30 + at_rest, "most clusters come to rest");
 }
+
+#[test]
+fn the_restart_after_a_migration_to_the_same_node_has_a_cause() {
+    for seed in [630_669, 638_272, 803_085] {
+        check(&cib::random(seed));
+    }
+}
