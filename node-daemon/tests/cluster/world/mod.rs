@@ -444,12 +444,15 @@ impl World {
         let membership = sim.messaging.membership();
         let may_fence =
             room != Room::Controller || news || membership.quorate && membership.settled;
+        let partition =
+            if may_fence || !membership.settled { Vec::new() } else { membership.members.clone() };
         for (to, body) in out.envelopes {
             if let Body::FenceRequest(request) = &body
-                && matches!(request.task, FencingTask::Fence { .. })
+                && let FencingTask::Fence { target, .. } = &request.task
                 && !may_fence
+                && !partition.iter().any(|member| name(*member) == *target)
             {
-                // Whoever knows that it has no quorum, or does not know, fences nobody.
+                // Without quorum only members of the own partition are fenced, and before the verdict nobody.
                 let text = format!("{:?}: node {node} without quorum: {request:?}", self.now);
                 self.reality.lock().unwrap().violations.push(text);
             }
