@@ -48,10 +48,15 @@ impl Candidates {
         }
         let before = (self.consider.len(), self.exclude.len());
         self.consider.extend(&join.proc);
+        let mate = ring_mates.contains(&join.originator);
         if join.fail.contains(&me) {
-            self.exclude.insert(join.originator); // it excludes me, so I exclude it
+            self.exclude.insert(join.originator);
+            if !mate {
+                // The sender's side will believe it. Excluding the sender alone would split that side, if this node is heard first.
+                let side = join.proc.difference(&join.fail);
+                self.exclude.extend(side.filter(|node| !ring_mates.contains(node)));
+            }
         } else {
-            let mate = ring_mates.contains(&join.originator);
             // Ring mates are trusted about everyone, others about nodes outside of my ring.
             let trusted = join.fail.iter().filter(|node| mate || !ring_mates.contains(node));
             self.exclude.extend(trusted.filter(|node| **node != me));
@@ -98,6 +103,7 @@ mod tests {
             ((&[1, 2, 3], &[]),      join(2, &[1, 2, 3], &[3]), Grew,    (&[1, 2, 3], &[3])),
             ((&[1, 2, 3], &[]),      join(2, &[1, 2, 3], &[1]), Grew,    (&[1, 2, 3], &[2])),
             ((&[1, 2, 3], &[]),      join(7, &[1, 7, 8], &[2, 8]), Grew, (&[1, 2, 3, 7, 8], &[8])),
+            ((&[1, 2, 7, 8], &[]),   join(7, &[1, 2, 7, 8], &[1]), Grew, (&[1, 2, 7, 8], &[7, 8])),
         ];
         for ((consider, exclude), join, effect, (after, excluded)) in cases {
             let mut mine = Candidates { consider: set(consider), exclude: set(exclude) };

@@ -23,3 +23,13 @@ fn nothing_migrates_to_a_remote_node_that_stays_off() {
           [8318,{"Kill":101}]]}"#,
     );
 }
+
+/// Some exclude the node as silent while others already hear it again.
+#[test]
+fn a_node_that_starts_anew_at_once_does_not_split_the_others() {
+    let seeds = if cfg!(debug_assertions) { 4..=5 } else { 1..=200 };
+    let faults = r#"[[6214,{"Kill":5}],[6431,{"Start":5}]]"#;
+    for seed in seeds {
+        play(&format!(r#"{{"seed":{seed},"nodes":6,"features":[],"faults":{faults}}}"#));
+    }
+}
