@@ -8,8 +8,8 @@ use crate::ring::{Reconfiguration, RingConfiguration, Timing};
 use crate::security::{Key, KeyError, KeyId, Keyring};
 use crate::time::{Time, earliest};
 use bytes::{Bytes, BytesMut};
-use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use chacha20::ChaCha12Rng;
+use chacha20::rand_core::{Rng, SeedableRng};
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -75,9 +75,11 @@ impl Endpoint {
         seed: [u8; 32],
         now: Time,
     ) -> Endpoint {
-        let mut rng = StdRng::from_seed(seed);
-        let boot = Boot { ring_sequence, incarnation: Incarnation(rng.random()) };
-        let links = Links::new(configuration.links, configuration.keyring, rng.random(), now);
+        let mut rng = ChaCha12Rng::from_seed(seed);
+        let boot = Boot { ring_sequence, incarnation: Incarnation(rng.next_u64()) };
+        let mut seed = [0; 32];
+        rng.fill_bytes(&mut seed);
+        let links = Links::new(configuration.links, configuration.keyring, seed, now);
         let node = Node::new(configuration.ring, boot, now);
         let mut endpoint =
             Endpoint { links, node, outputs: VecDeque::new(), events: VecDeque::new() };

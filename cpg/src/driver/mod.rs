@@ -59,7 +59,7 @@ use clock::Clock;
 use mio::{Events, Poll, Registry, Token};
 use numbers::Numbers;
 use outbound::Outbound;
-use rand::TryRngCore;
+use ring::rand::{SecureRandom, SystemRandom};
 use socket::LinkSocket;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
@@ -138,11 +138,8 @@ impl Driver {
         configuration.endpoint.check().map_err(refused)?;
         let node = configuration.endpoint.ring.node;
         let store = RingStore::open(&configuration.state_directory, node)?;
-        let mut seed = [0; 32];
-        rand::rngs::OsRng
-            .try_fill_bytes(&mut seed)
-            .map_err(|error| io::Error::other(error.to_string()))?;
-        let numbers = Numbers::start(store, rand::rngs::OsRng.try_next_u64().unwrap_or_default())?;
+        let seed = random_bytes()?;
+        let numbers = Numbers::start(store, u64::from_le_bytes(random_bytes()?))?;
         let clock = Clock::start();
         let endpoint = Endpoint::new(configuration.endpoint, numbers.first(), seed, clock.now());
         let ready = Events::with_capacity(64);
@@ -444,3 +441,9 @@ fn fit_to_buffer(limits: &mut FlowLimits, granted: usize) {
 
 #[cfg(test)]
 mod tests;
+
+fn random_bytes<const N: usize>() -> io::Result<[u8; N]> {
+    let mut bytes = [0; N];
+    let filled = SystemRandom::new().fill(&mut bytes);
+    filled.map(|()| bytes).map_err(|_| io::Error::other("the system gives no random numbers"))
+}

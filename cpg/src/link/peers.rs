@@ -15,8 +15,8 @@ use crate::report::Road;
 use crate::security::{DerivedKeys, Frame, Keyring, ReplayWindow, Sealer};
 use crate::time::{Time, due};
 use bytes::{Buf, Bytes, BytesMut};
-use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use chacha20::ChaCha12Rng;
+use chacha20::rand_core::{Rng, SeedableRng};
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -110,7 +110,7 @@ pub struct Links {
     /// Where this node listens, as far as it was told.
     own: Vec<LinkAddress>,
     sealer: Sealer,
-    rng: StdRng,
+    rng: ChaCha12Rng,
     peers: Vec<PeerState>,
     transmits: VecDeque<Transmit>,
     events: VecDeque<LinkEvent>,
@@ -134,8 +134,8 @@ impl Links {
         now: Time,
     ) -> Links {
         let configuration = configuration.fitted();
-        let mut rng = StdRng::from_seed(seed);
-        let sealer = Sealer::new(configuration.node, rng.random(), keyring);
+        let mut rng = ChaCha12Rng::from_seed(seed);
+        let sealer = Sealer::new(configuration.node, rng.next_u64(), keyring);
         let mut links = Links {
             sealer,
             rng,

@@ -12,7 +12,7 @@ use crate::report::Road;
 use crate::security::{Frame, MAX_OVERHEAD, ReplayWindow};
 use crate::time::Time;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use rand::Rng;
+use chacha20::rand_core::Rng;
 use std::time::Duration;
 
 /// To be answered at once.
@@ -217,7 +217,7 @@ impl Links {
     }
 
     fn ping(&mut self, at: usize, index: usize, now: Time) {
-        let (nonce, probe, token_nonce) = (self.rng.random(), self.rng.random(), self.rng.random());
+        let [nonce, probe, token_nonce] = std::array::from_fn(|_| self.rng.next_u64());
         let interval = self.interval(at, self.peers[at].paths[index].link);
         let before = self.peers.iter().take_while(|peer| peer.node < self.configuration.node);
         let leads = !before.into_iter().any(|peer| peer.reachable);

@@ -8,7 +8,7 @@ use super::{Links, PeerState};
 use crate::identity::NodeId;
 use crate::scale::is_large;
 use crate::time::Time;
-use rand::Rng;
+use chacha20::rand_core::Rng;
 use std::time::Duration;
 
 /// Reachable peers on each side that are pinged in every round.
@@ -52,7 +52,7 @@ impl Links {
     /// four rounds.
     pub(super) fn let_rest(&mut self, at: usize, link: u8, now: Time) {
         let mean = (self.configuration.pulse() * 4 * self.peers.len() as u32).min(LONGEST_REST);
-        let until = now + mean.mul_f32(self.rng.random_range(0.5..1.5));
+        let until = now + mean / 2 + mean * self.rng.next_u32() / u32::MAX;
         let paths = self.peers[at].paths.iter_mut();
         paths.filter(|path| path.link == link).for_each(|path| path.rest(until));
     }
