@@ -370,6 +370,16 @@ impl Protocol {
         }
     }
 
+    /// How far the token travels from the member that has sent last to this node.
+    #[cfg(feature = "driver")]
+    pub(crate) fn hops_from_sender(&self) -> u32 {
+        let Phase::Operational(operational) = &self.phase else { return 0 };
+        let members = operational.members();
+        let place = |node| members.binary_search(&node).unwrap_or(0);
+        let sender = place(operational.rotation().resting_place());
+        ((place(self.env.me) + members.len() - sender) % members.len()) as u32
+    }
+
     /// Whether the ring that is in force, or about to be, has no other member.
     fn is_alone(&self) -> bool {
         match &self.phase {

@@ -30,6 +30,7 @@
 //! ```
 #![allow(clippy::disallowed_methods)] // here, and only here, the clock, sockets and files are real
 
+mod batching;
 mod check;
 mod clock;
 mod key_file;
@@ -55,6 +56,7 @@ use crate::protocol::{Road, ScheduleMiss};
 use crate::ring::{FlowLimits, Reconfiguration, RingConfiguration};
 use crate::time::Time;
 use crate::usable::UnusableValue;
+use batching::{Arrival, Batching};
 use clock::Clock;
 use mio::{Events, Poll, Registry, Token};
 use numbers::Numbers;
@@ -119,6 +121,7 @@ pub struct Driver {
     socket_buffer: usize,
     numbers: Numbers,
     watch: Watch,
+    batching: Batching,
 }
 
 impl Driver {
@@ -156,6 +159,7 @@ impl Driver {
             socket_buffer,
             numbers,
             watch: Watch::default(),
+            batching: Batching::default(),
         };
         driver.flush()?;
         Ok(driver)
@@ -255,7 +259,7 @@ impl Driver {
         let now = self.clock.now();
         let token = self.endpoint.node().protocol().configuration().timing.token;
         self.watch.entered(now, token);
-        let timer = self.endpoint.poll_timeout().map(|at| at.since(now));
+        let timer = self.next_call().map(|at| at.since(now));
         let wait = match (timer, longest) {
             (Some(a), Some(b)) => Some(a.min(b)),
             (a, b) => a.or(b),
@@ -275,13 +279,19 @@ impl Driver {
                 foreign.push(token);
             }
         }
-        self.receive()?;
+        let arrival = self.receive()?;
         let now = self.clock.now();
         if self.endpoint.poll_timeout().is_some_and(|at| at <= now) {
             self.endpoint.handle_timeout(now);
             self.flush()?;
             let fewest = self.sockets.iter().map(LinkSocket::failures).min();
             self.watch.sends(fewest, now, token);
+        }
+        let members =
+            self.endpoint.node().protocol().ring().map_or(0, |(_, members)| members.len());
+        self.batching.turned(arrival, members, token, now);
+        for socket in &mut self.sockets {
+            socket.wake_for_data(self.batching.until().is_none(), self.poll.registry())?;
         }
         self.watch.left(now);
         Ok(foreign)
@@ -293,11 +303,23 @@ impl Driver {
         if self.is_behind() || self.has_events() {
             return Some(Duration::ZERO);
         }
-        self.endpoint.poll_timeout().map(|at| at.since(self.clock.now()))
+        self.next_call().map(|at| at.since(self.clock.now()))
+    }
+
+    fn next_call(&self) -> Option<Time> {
+        crate::time::earliest(self.endpoint.poll_timeout(), self.batching.until())
+    }
+
+    /// How many tokens and how many packets of data the ring has taken.
+    fn taken(&self) -> (u64, u64) {
+        let counted = self.endpoint.node().protocol().statistics();
+        (counted.orf_token_rx, counted.mcast_rx)
     }
 
     /// Reads what the sockets hold, a bounded number of batches per turn.
-    fn receive(&mut self) -> Result<(), DriverError> {
+    fn receive(&mut self) -> Result<Arrival, DriverError> {
+        let before = self.taken();
+        let mut on_own_socket = false;
         for index in 0..self.sockets.len() {
             for _ in 0..BATCHES_PER_TURN {
                 let data = self.sockets[index].receive()?;
@@ -312,8 +334,16 @@ impl Driver {
             for refused in self.sockets[index].take_refused() {
                 self.endpoint.handle_refused(refused, self.clock.now());
             }
+            on_own_socket |= self.sockets[index].take_read_tokens();
         }
-        self.flush()
+        self.flush()?;
+        Ok(match self.taken() {
+            (tokens, _) if tokens != before.0 => Arrival::Token { on_own_socket },
+            (_, data) if data != before.1 => {
+                Arrival::Data(self.endpoint.node().protocol().hops_from_sender())
+            }
+            _ => Arrival::Nothing,
+        })
     }
 
     fn handle_received(&mut self, index: usize) -> Result<(), DriverError> {
@@ -383,6 +413,7 @@ impl AsFd for Driver {
 }
 
 fn refused(unusable: UnusableValue) -> io::Error {
+    log::error!("the ring does not start: {unusable}");
     io::Error::new(io::ErrorKind::InvalidInput, unusable)
 }
 

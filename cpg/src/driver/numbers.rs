@@ -1,23 +1,14 @@
-//! Ring numbers, reserved ahead so that no ring waits for a disk.
-//!
-//! The file holds a number up to which the node may have used them. What a node promises with it: it never gives two
-//! rings the same number. It starts above what the file says, wherever a crash has stopped it, and a thread raises
-//! the reservation long before it is used up. Other nodes may lead beyond it, since they start above theirs, and a
-//! disk may fail; the ring goes on then. Should the node crash before a disk has taken a later reservation, a gap of
-//! random width keeps its next numbers apart from those it has used.
+//! Stores the [`Reservation`] of ring numbers, in a thread of its own.
 
 use super::DriverError;
 use super::store::{RingStore, StoreError};
+use crate::reservation::Reservation;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// How many numbers are reserved at once. A ring takes four.
-const AHEAD: u64 = 1024;
-/// Widest gap between the numbers of two starts.
-const GAP: u64 = 4096;
 /// After a failure the disk is tried again this often.
 const AGAIN: Duration = Duration::from_secs(10);
 
@@ -33,10 +24,9 @@ struct Disk {
 /// See the module's documentation.
 #[derive(Debug)]
 pub(super) struct Numbers {
-    first: u64,
+    reservation: Reservation,
     disk: Arc<Disk>,
-    /// Up to here the thread was asked for, and since when it has not answered.
-    asked: u64,
+    /// Since when the thread has not answered.
     waiting: Option<Instant>,
     told: bool,
     ask: Sender<u64>,
@@ -45,8 +35,8 @@ pub(super) struct Numbers {
 impl Numbers {
     /// Reserves the first numbers, for which it waits: their file is made now, as long as there is space.
     pub(super) fn start(mut store: RingStore, random: u64) -> Result<Numbers, DriverError> {
-        let first = store.sequence() + random % GAP;
-        let asked = first + AHEAD;
+        let reservation = Reservation::above(store.sequence(), random);
+        let asked = reservation.limit();
         let disk = Arc::new(Disk::default());
         let (ask, asks) = channel();
         match store.persist(asked) {
@@ -56,24 +46,23 @@ impl Numbers {
         let shared = disk.clone();
         let work = move || keep(store, asked, &asks, &shared);
         thread::Builder::new().name("ring-numbers".to_owned()).spawn(work)?;
-        Ok(Numbers { first, disk, asked, waiting: None, told: false, ask })
+        Ok(Numbers { reservation, disk, waiting: None, told: false, ask })
     }
 
     /// The number to begin after.
     pub(super) fn first(&self) -> u64 {
-        self.first
+        self.reservation.first()
     }
 
     /// The node uses this number. Never waits.
     pub(super) fn used(&mut self, number: u64) {
         let reserved = self.disk.reserved.load(Ordering::Relaxed);
-        if reserved >= self.asked {
+        if reserved >= self.reservation.limit() {
             (self.waiting, self.told) = (None, false);
         }
-        if number + AHEAD / 2 > self.asked {
-            self.asked = number + AHEAD;
+        if let Some(limit) = self.reservation.used(number) {
             self.waiting.get_or_insert_with(Instant::now);
-            let _ = self.ask.send(self.asked); // the thread lives as long as this
+            let _ = self.ask.send(limit); // the thread lives as long as this
         }
         let stuck = self.waiting.is_some_and(|since| since.elapsed() > AGAIN)
             && !self.disk.refuses.load(Ordering::Relaxed);

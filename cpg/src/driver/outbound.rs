@@ -38,7 +38,10 @@ impl Outbound {
 
     /// Sends everything, in order per destination.
     pub(super) fn send(&mut self, sockets: &mut [LinkSocket]) {
-        for destination in &mut self.destinations {
+        if self.is_empty() {
+            return;
+        }
+        for destination in self.destinations.iter_mut().filter(|d| !d.datagrams.is_empty()) {
             let socket = sockets.iter_mut().find(|socket| socket.link() == destination.link);
             if let Some(socket) = socket {
                 let (to, datagrams) = (destination.to, &destination.datagrams);

@@ -61,6 +61,9 @@ pub(super) struct LinkSocket {
     group: Option<UdpSocket>,
     tokens: UdpSocket,
     tokens_readable: bool,
+    read_tokens: bool,
+    /// The sockets for data are registered.
+    wakes_for_data: bool,
     state: UdpSocketState,
     /// Room for a batch of [`BUFFER`] bytes each. One piece straight from the kernel: what no datagram has
     /// reached yet takes no memory.
@@ -133,6 +136,8 @@ impl LinkSocket {
             group,
             tokens,
             tokens_readable: true,
+            read_tokens: false,
+            wakes_for_data: true,
             state,
             buffers: vec![0; BUFFER * BATCH_SIZE],
             received: VecDeque::new(),
@@ -163,6 +168,25 @@ impl LinkSocket {
         self.readable || self.tokens_readable
     }
 
+    /// While data does not wake the loop, each turn looks for it.
+    pub(super) fn wake_for_data(&mut self, wakes: bool, registry: &Registry) -> io::Result<()> {
+        if std::mem::replace(&mut self.wakes_for_data, wakes) == wakes {
+            return Ok(());
+        }
+        let token = Token(usize::from(self.link));
+        std::iter::once(&mut self.socket).chain(&mut self.group).try_for_each(
+            |socket| match wakes {
+                true => registry.register(socket, token, Interest::READABLE),
+                false => registry.deregister(socket),
+            },
+        )
+    }
+
+    /// Whether the socket for tokens has had something since the last call.
+    pub(super) fn take_read_tokens(&mut self) -> bool {
+        std::mem::take(&mut self.read_tokens)
+    }
+
     /// The port where tokens arrive.
     pub(super) fn token_port(&self) -> io::Result<u16> {
         Ok(self.tokens.local_addr()?.port())
@@ -175,6 +199,7 @@ impl LinkSocket {
         let read = self.receive_from(Source::Tokens)?;
         self.received.rotate_left(waiting);
         self.tokens_readable = read == BATCH_SIZE; // fewer: there are no more
+        self.read_tokens |= read > 0;
         Ok(read > 0)
     }
 
@@ -184,7 +209,7 @@ impl LinkSocket {
 
     /// Reads one batch; false when there is nothing to read.
     pub(super) fn receive(&mut self) -> io::Result<bool> {
-        if !self.readable {
+        if !self.readable && self.wakes_for_data {
             return Ok(false);
         }
         // Fewer than a batch: there are no more, and what comes later is told.

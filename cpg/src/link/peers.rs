@@ -313,22 +313,21 @@ impl Links {
             let Some(at) = self.peer(*node) else { continue };
             let (mode, priorities) = (self.configuration.mode, &self.configuration.priorities);
             let peer = &mut self.peers[at];
-            let mut up: Vec<&Path> = peer.paths.iter().filter(|path| path.up).collect();
-            if up.is_empty() {
-                up = peer.paths.iter().collect(); // perhaps it works again
-            }
-            let chosen: Vec<&Path> = match mode {
-                LinkMode::Active => up,
+            let any_up = peer.paths.iter().any(|path| path.up);
+            // With all links down each is tried: perhaps it works again.
+            let mut usable = peer.paths.iter().filter(|path| path.up || !any_up);
+            let target = |path| Target::on(path, road);
+            match mode {
+                LinkMode::Active => targets.extend(usable.map(target)),
                 LinkMode::Passive => {
-                    up.into_iter().min_by_key(|path| rank(priorities, path)).into_iter().collect()
+                    targets.extend(usable.min_by_key(|path| rank(priorities, path)).map(target))
                 }
                 LinkMode::RoundRobin => {
                     peer.turn = peer.turn.wrapping_add(1);
-                    let at = peer.turn % up.len().max(1);
-                    up.into_iter().nth(at).into_iter().collect()
+                    let at = peer.turn % usable.clone().count().max(1);
+                    targets.extend(usable.nth(at).map(target));
                 }
-            };
-            targets.extend(chosen.iter().map(|path| Target::on(path, road)));
+            }
         }
         let multicast = self.configuration.multicast.iter().any(Option::is_some);
         if multicast && to.len() > 1 { self.gather_multicast(targets) } else { targets }

@@ -7,6 +7,7 @@ use crate::identity::{NodeId, RingId};
 use crate::mutation::Mutation;
 use crate::recovery::OldRing;
 use crate::ring::Custody;
+use crate::scale::is_large;
 use crate::time::Time;
 use crate::wire::{CommitToken, Join, Packet};
 
@@ -80,6 +81,10 @@ impl Custody {
         let at = members.binary_search(&env.me).unwrap_or(0);
         let successor = members[(at + 1) % members.len()];
         let saved = env.unicast(successor, Packet::Commit(token));
+        if is_large(members.len()) {
+            // It takes many datagrams there, and a wait for each lost one would add up to the token time-out.
+            env.send_encoded(successor, saved.clone());
+        }
         self.passed(env, now, successor, saved, false);
     }
 }

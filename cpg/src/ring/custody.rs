@@ -79,6 +79,11 @@ impl Custody {
         self.again = Some(now + self.wait);
     }
 
+    /// The successor is known to have the token, so no copy is due.
+    pub(crate) fn confirmed(&mut self) {
+        self.again = None;
+    }
+
     /// Somebody waits for the token, which nobody seems to have: it may have been lost behind this node.
     pub(crate) fn hurry(&mut self, now: Time) {
         let soon = now + self.quickest;

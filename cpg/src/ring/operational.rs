@@ -21,6 +21,8 @@ const SOONER: u32 = 30;
 const HEARD: u32 = 2;
 /// The same while nodes outside are to be voted on: the votes take two rotations.
 const VOTED: u32 = 3;
+/// Most visits in a row in which a node sends nothing because the token is late.
+const PUT_OFF: u32 = 3;
 
 /// The reason to give the ring up, and whom to consider then.
 pub(crate) type Leave = (Reason, Candidates);
@@ -37,6 +39,8 @@ pub(crate) struct Operational {
     heard: u64,
     /// This node keeps the token of an idle ring until then.
     held: Option<(Time, Token)>,
+    /// Visits in a row in which sending was put off.
+    put_off: u32,
     cancel_again: Option<Time>,
     probe: Option<Time>,
     /// In a large cluster, announcements of other rings do not move the token before this.
@@ -46,7 +50,10 @@ pub(crate) struct Operational {
 }
 
 /// Client messages, packed at the moment of the visit.
-struct Clients;
+struct Clients {
+    /// They wait for the next visit.
+    put_off: bool,
+}
 
 impl Source for Clients {
     fn backlog(&self, env: &Environment) -> u32 {
@@ -54,6 +61,9 @@ impl Source for Clients {
     }
 
     fn next(&mut self, env: &mut Environment) -> Option<(Guarantee, Body)> {
+        if self.put_off {
+            return None;
+        }
         let room = env.configuration.payload;
         env.outbox.next_packet(room).map(|(guarantee, bytes)| (guarantee, Body::Chunks(bytes)))
     }
@@ -74,6 +84,7 @@ impl Operational {
             calm: (0, 0),
             heard: 0,
             held: None,
+            put_off: 0,
             cancel_again: None,
             probe: Some(now),
             next_vote: now,
@@ -119,6 +130,9 @@ impl Operational {
 
     pub(crate) fn on_data(&mut self, env: &mut Environment, data: Data) {
         if self.rotation.receive(env, data) {
+            if is_large(self.rotation.members.len()) && self.rotation.has_moved_on() {
+                self.custody.confirmed();
+            }
             self.deliver(env);
         }
     }
@@ -152,6 +166,10 @@ impl Operational {
             }
         }
         env.statistics.orf_token_rx += 1;
+        // When all members of a large ring send in one rotation, it can outlast the token time-out.
+        let is_late = is_large(self.rotation.members.len())
+            && self.custody.since_received(now) > env.configuration.timing.token / 3;
+        self.put_off = if is_late && self.put_off < PUT_OFF { self.put_off + 1 } else { 0 };
         self.custody.received(env, now);
         self.held = None;
         self.cancel_again = None;
@@ -161,7 +179,8 @@ impl Operational {
     fn visit(&mut self, env: &mut Environment, token: Token, now: Time) -> Option<Leave> {
         let unanimous = self.unanimous(env, &token, now);
         let limits = env.configuration.limits;
-        let visit = self.rotation.visit(env, token, limits, &mut Clients, now);
+        let mut clients = Clients { put_off: self.put_off > 0 };
+        let visit = self.rotation.visit(env, token, limits, &mut clients, now);
         let (seq, visits) = self.calm;
         self.calm = match (is_settled(&visit.token), visit.token.seq) {
             (true, same) if same == seq => (seq, visits.saturating_add(1)),

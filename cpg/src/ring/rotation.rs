@@ -116,6 +116,11 @@ impl Rotation {
         self.newest.1
     }
 
+    /// Whether a member has sent since this node passed the token on.
+    pub(crate) fn has_moved_on(&self) -> bool {
+        self.newest.0 > self.passed_seq
+    }
+
     fn know(&mut self, guarantee: Guarantee, seq: u64) {
         if guarantee == Guarantee::Safe {
             self.newest_safe = self.newest_safe.max(seq);

@@ -75,6 +75,7 @@ impl World {
             (self.now.since(began), (self.datagrams - datagrams) / well.len() as u64);
         println!("  {what}: {took:?}, {each} datagrams a node");
         self.pass(TOKEN * 5);
+
         assert_eq!(rings(self), expected, "{what}: rings of each node");
         took
     }

@@ -27,10 +27,21 @@ impl World {
         }
         let store = disk.store;
         drop(disk);
+        let at = self.end_of_write();
+        self.schedule(at, Event::Synced(node, store));
+    }
+
+    pub(super) fn end_of_write(&mut self) -> Duration {
         let usual = if self.random.u8(0..8) == 0 { 30_000 } else { 3_000 };
         let longest = if self.slow_disks { 3_000_000 } else { usual };
-        let at = self.now + Duration::from_micros(self.random.u64(50..longest));
-        self.schedule(at, Event::Synced(node, store));
+        self.now + Duration::from_micros(self.random.u64(50..longest))
+    }
+
+    pub(super) fn reserved(&mut self, node: NodeId) {
+        let Some(sim) = self.nodes.get(&node) else { return };
+        if !self.disks[&node].lock().unwrap().reserve(sim.numbers.limit()) {
+            self.schedule(self.now + Duration::from_secs(10), Event::Reserved(node));
+        }
     }
 
     /// The disk of a node takes nothing any more, or again; its CIB manager hears of that.

@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cib_model::Document;
+use cpg::Reservation;
 use cpg::identity::Incarnation;
 use cpg::node::Node;
 use cpg::protocol::{Boot, Output as RingOutput};
@@ -49,6 +50,7 @@ use crate::agents::{Reality, VirtualExecutor, VirtualFence};
 const EPOCH: u64 = 1_700_000_000;
 
 pub struct SimNode {
+    numbers: Reservation,
     ring: Node,
     messaging: Messaging,
     pub cib: CibManager,
@@ -117,6 +119,8 @@ pub enum Event {
     StartRemote(NodeId),
     /// The disk of a node has what this store gave it so far.
     Synced(NodeId, u64),
+    /// The disk of a node answers the write of the limit of its ring numbers.
+    Reserved(NodeId),
     /// A subsystem that crashed, and those that ended with it, are started again.
     Respawn(NodeId, Room),
     Fault(Fault),
@@ -306,14 +310,16 @@ impl World {
         self.boots += 1;
         self.reality.lock().unwrap().is_clean(node);
         let disk = self.disks[&node].clone();
-        let (sequence, votes) = {
-            let disk = disk.lock().unwrap();
-            (disk.ring_sequence, disk.votes)
+        let (numbers, votes) = {
+            let mut disk = disk.lock().unwrap();
+            let numbers = Reservation::above(disk.ring_sequence, self.random.u64(..));
+            disk.reserve(numbers.limit());
+            (numbers, disk.votes)
         };
         let peers = self.everyone.iter().map(|node| (*node).into()).collect();
         let mut ring = RingConfiguration::new(node.into(), peers);
         ring.timing = Timing::from_token(Duration::from_millis(1000));
-        let boot = Boot { ring_sequence: sequence, incarnation: Incarnation(self.boots) };
+        let boot = Boot { ring_sequence: numbers.first(), incarnation: Incarnation(self.boots) };
         let ring = Node::new(ring, boot, self.time());
         let configured: Vec<NodeName> =
             self.everyone.iter().map(|node| NodeName { id: *node, name: name(*node) }).collect();
@@ -342,6 +348,7 @@ impl World {
         let links = Box::new(VirtualLinks::new(node, self.lines.clone()));
         let sim = SimNode {
             ring,
+            numbers,
             messaging,
             cib: CibManager::new(node, &own, Box::new(VirtualStore::new(disk)), "pacemaker-3.9"),
             attributes: Attributes::new(node, &own),
@@ -392,15 +399,12 @@ impl World {
             sim.messaging.flush(&mut sim.ring, time);
             let mut idle = true;
             let mut sends = Vec::new();
+            let mut must_reserve = false;
             while let Some(output) = sim.ring.poll_output() {
                 idle = false;
                 match output {
                     RingOutput::Persist { ring_sequence } => {
-                        let mut disk = self.disks[&node].lock().unwrap();
-                        // The ring waits for no disk.
-                        if disk.errors == 0 {
-                            disk.ring_sequence = ring_sequence;
-                        }
+                        must_reserve |= sim.numbers.used(ring_sequence).is_some()
                     }
                     RingOutput::Send { to, bytes, .. } => {
                         sends.extend(to.iter().map(|to| (NodeId::from(*to), bytes.clone())));
@@ -414,6 +418,10 @@ impl World {
             while let Some(parcel) = sim.messaging.poll_parcel() {
                 let envelope = parcel.open().expect("of the same version");
                 sim.put(envelope.to.room(), envelope);
+            }
+            if must_reserve {
+                let at = self.end_of_write();
+                self.schedule(at, Event::Reserved(node));
             }
             for (to, bytes) in sends {
                 self.transmit(node, to, bytes);

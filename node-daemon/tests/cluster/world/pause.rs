@@ -48,6 +48,7 @@ impl World {
             Event::Packet { to: node, .. }
             | Event::Evidence { of: node, .. }
             | Event::Synced(node, _)
+            | Event::Reserved(node)
             | Event::Unhang(node, _)
             | Event::Respawn(node, _) => *node,
             Event::Fault(

@@ -66,6 +66,14 @@ impl Disk {
         self.allowed = vec![version(document, Certificate::default())];
     }
 
+    /// Stores the limit of the ring numbers, which needs no space and cannot tear. False if the disk fails.
+    pub(super) fn reserve(&mut self, limit: u64) -> bool {
+        if self.errors == 0 {
+            self.ring_sequence = limit;
+        }
+        self.errors == 0
+    }
+
     pub(super) fn has_work(&self) -> bool {
         !self.full && !self.pending.is_empty()
     }

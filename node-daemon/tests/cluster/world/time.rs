@@ -82,13 +82,17 @@ impl World {
         for node in self.going().map(|(node, _)| *node).collect::<Vec<_>>() {
             let (time, now) = (self.time(), self.moment(node));
             let Some(sim) = self.nodes.get_mut(&node) else { continue };
-            if sim.ring.poll_timeout().is_some_and(|at| at <= time) {
+            let ring_is_due = sim.ring.poll_timeout().is_some_and(|at| at <= time);
+            if ring_is_due {
                 sim.ring.handle_timeout(time);
             }
-            if sim.messaging.poll_timeout().is_some_and(|at| at <= now.elapsed) {
+            let messaging_is_due = sim.messaging.poll_timeout().is_some_and(|at| at <= now.elapsed);
+            if messaging_is_due {
                 sim.messaging.handle_timeout(now);
             }
-            self.ring_work(node);
+            if ring_is_due || messaging_is_due || sim.messaging.is_waiting() {
+                self.ring_work(node);
+            }
             for room in ROOMS {
                 let Some(sim) = self.nodes.get_mut(&node) else { break };
                 if sim.gone.contains(&room) || sim.hanging.contains(&room) {
@@ -205,6 +209,7 @@ impl World {
             Event::Start(node) => self.start(node),
             Event::StartRemote(node) => self.start_remote(node),
             Event::Synced(node, store) => self.synced(node, store),
+            Event::Reserved(node) => self.reserved(node),
             Event::Respawn(node, room) => self.respawn(node, room),
             Event::Fault(fault) => self.fault(fault),
             Event::GoOn(node) => self.go_on(node),
