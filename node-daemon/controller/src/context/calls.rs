@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster_mailbox::{CibOperation, CibRequest, CibUpdate, NodeId, Operation, Room, Scope};
+use cluster_mailbox::{
+    CibOperation, CibRequest, CibUpdate, ExecutorPlace, NodeId, Operation, Room, Scope,
+};
 
 use super::Context;
 
@@ -39,8 +41,7 @@ pub(crate) enum Call {
 pub(crate) struct Beginning {
     /// The DC that wants it.
     pub from: NodeId,
-    /// The Pacemaker Remote node.
-    pub node: String,
+    pub place: ExecutorPlace,
     pub operation: Operation,
     /// The ring whose members are told.
     pub ring: u64,

@@ -1,5 +1,8 @@
-//! Nothing is begun on a Pacemaker Remote node before all cluster nodes know of it. The machine goes on when the node
-//! that had it begun is lost: the others would take the service for stopped there, and start it elsewhere.
+//! Operations that begin only when all cluster nodes know of them. Otherwise the others could take the service for
+//! stopped, and start it elsewhere:
+//!
+//! - A Pacemaker Remote node goes on when the node that had the operation begun is lost.
+//! - A cluster node that is lost together with the DC is fenced only if the CIB shows a service there.
 
 use cluster_mailbox::operation::acceptance;
 use cluster_mailbox::{
@@ -15,25 +18,26 @@ use crate::status::{delete_all, modify_status};
 
 impl Resources {
     /// Tells all that something is about to begin there, also where operations under way are not to be shown.
-    pub(super) fn begin_there(
+    pub(super) fn announce(
         &mut self,
         cx: &mut Context,
         from: NodeId,
-        node: &str,
+        place: ExecutorPlace,
         operation: Operation,
     ) {
-        let place = ExecutorPlace::Remote(node.to_owned());
+        let node = cx.name_at(&place);
         let Some(accepted) = acceptance(cx.now, node, &operation, None) else {
             return cx.ask_executor(&place, ExecutorRequest::Execute(operation));
         };
         let (resource, agent) = (&accepted.resource, &accepted.agent);
-        let state = history_document(node, node, resource, agent, &[&accepted.entry], None);
+        let id = if place == ExecutorPlace::Here { cx.me.to_string() } else { node.to_owned() };
+        let state = history_document(&id, node, resource, agent, &[&accepted.entry], None);
         self.places.begun(&place, accepted);
         if let Some(known) = self.places.known(&place, &operation.resource) {
             known.announced = Some(operation.key.clone());
         }
-        let (node, ring) = (node.to_owned(), cx.ring());
-        let call = Call::Begin(Box::new(Beginning { from, node, operation, ring }));
+        let ring = cx.ring();
+        let call = Call::Begin(Box::new(Beginning { from, place, operation, ring }));
         let update = modify_status(state);
         cx.cib(CibOperation::Update { update, dry_run: false }, Some(call));
     }
@@ -46,8 +50,8 @@ impl Resources {
         is_told: bool,
         state: State,
     ) {
-        let Beginning { from, node, operation, ring } = beginning;
-        let place = ExecutorPlace::Remote(node.clone());
+        let Beginning { from, place, operation, ring } = beginning;
+        let node = cx.name_at(&place).to_owned();
         // A later order takes its place, and what was ordered through a connection ends with it.
         let known = self.places.known(&place, &operation.resource);
         let is_wanted = known

@@ -62,19 +62,22 @@ impl Known {
         self.pending.retain(|_, entry| get(entry, "transition-key") != Some(key));
     }
 
+    fn is_service(&self) -> bool {
+        !self.agent.is_fence_device() && !self.agent.is_connection()
+    }
+
     /// Whether it is a service that was not last seen stopped.
-    fn may_serve(&self) -> bool {
+    fn was_active(&self) -> bool {
         let is_stopped = |entry: &Entry| {
             let found = (get(entry, "operation"), get(entry, "rc-code"));
             matches!(found, (Some("stop"), Some("0")) | (Some("monitor"), Some("5" | "7")))
         };
-        let is_service = !self.agent.is_fence_device() && !self.agent.is_connection();
-        is_service
-            && match &self.last {
-                _ if self.pending.keys().any(|(action, _)| action != "monitor") => true,
-                Some(last) => !is_stopped(last),
-                None => !self.recurring.is_empty(),
-            }
+        self.is_service()
+            && self.last.as_ref().map_or(!self.recurring.is_empty(), |last| !is_stopped(last))
+    }
+
+    fn is_changing(&self) -> bool {
+        self.is_service() && self.pending.keys().any(|(action, _)| action != "monitor")
     }
 
     fn entries(&self) -> Vec<&Entry> {
@@ -187,7 +190,17 @@ impl Places {
     /// Whether services may run on this node. Connections and fencing devices are none.
     pub fn may_serve(&self) -> bool {
         let here = self.0.get(&ExecutorPlace::Here);
-        here.is_some_and(|here| here.0.values().any(Known::may_serve))
+        here.is_some_and(|here| {
+            here.0.values().any(|known| known.was_active() || known.is_changing())
+        })
+    }
+
+    /// Whether this is a service, and none is steadily active on this node.
+    pub fn is_first_service(&self, resource: &str) -> bool {
+        self.0.get(&ExecutorPlace::Here).is_some_and(|Place(here)| {
+            here.get(resource).is_some_and(Known::is_service)
+                && !here.values().any(|known| known.was_active() && !known.is_changing())
+        })
     }
 
     /// Whether a resource has an operation that is repeated.

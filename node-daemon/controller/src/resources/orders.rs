@@ -131,11 +131,16 @@ impl Resources {
             parameters: parameters.into(),
             key: action.transition_key.clone(),
         };
-        match place {
-            ExecutorPlace::Remote(node) if task.begins_a_service() => {
-                self.begin_there(cx, from, node, operation);
+        let all_must_know = match place {
+            ExecutorPlace::Remote(_) => task.begins_a_service(),
+            ExecutorPlace::Here => {
+                task == Task::Start && self.places.is_first_service(&operation.resource)
             }
-            _ => cx.ask_executor(place, ExecutorRequest::Execute(operation)),
+        };
+        if all_must_know {
+            self.announce(cx, from, place.clone(), operation);
+        } else {
+            cx.ask_executor(place, ExecutorRequest::Execute(operation));
         }
     }
 

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use cib_model::Document;
 use node_daemon::controller::State;
-use node_daemon::subsystem::{Body, NodeId, Room};
+use node_daemon::subsystem::{Body, CibUpdate, NodeId, Room, Scope, Subsystem};
 
 use crate::agents::FenceMode;
 use crate::scene::{Bed, Scene, each_seed};
@@ -307,6 +308,31 @@ fn nobody_hears_of_success_for_what_a_minority_changed_and_a_join_undoes() {
         }
         assert!(late > 0, "the disk was always in time");
         scene.reality().fencing = FenceMode::Works;
+        heal(&mut scene);
+        scene.finish();
+    });
+}
+
+/// The others fence such a node only if their CIB shows the start.
+#[test]
+fn an_idle_node_that_is_cut_off_with_the_dc_as_it_begins_a_start_is_fenced() {
+    each_seed(|seed| {
+        let mut scene = Bed::of(5).meta("target-role", "Stopped").settled(seed);
+        scene.delete("//clone");
+        scene.settle();
+        let dc = scene.dc();
+        let idle = scene.other_than(&[dc, id(1)]);
+        let there = format!("<rsc_location id='there' rsc='d' node='{}' score='100'/>", name(idle));
+        let content = Document::parse(&there).unwrap().into();
+        scene
+            .update(dc, CibUpdate::Create { scope: Scope::Section("constraints".into()), content });
+        scene.settle();
+        scene.set_meta("target-role", "Started");
+        scene.until("the order", |world| world.nodes[&idle].executor.poll_timeout().is_some());
+        scene.world.fault(Fault::Cut(vec![dc, idle]));
+        scene.run(15.0);
+        assert_eq!(scene.did("d", "start")[0], idle);
+        assert!(scene.fenced().contains(&name(idle)), "{:?}", scene.fenced());
         heal(&mut scene);
         scene.finish();
     });
