@@ -6,7 +6,9 @@ use super::attribute::FromAttribute;
 use crate::scalar::scan_integer;
 
 /// `ACTION:TRANSITION:TARGET_RC:UUID`: the action of a transition, and the exit code it expects.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize,
+)]
 pub struct TransitionKey {
     /// The number of the action.
     pub action: i32,

@@ -54,7 +54,7 @@ impl Run {
         let option = |name| self.executor.transition().attribute(name).unwrap_or_default();
         let mut steps = Steps {
             ledger,
-            transition: self.basis.version.cast_signed(),
+            transition: (self.basis.version % (1 << 31)) as i32,
             fencing_timeout: Duration::from_millis(
                 parse_interval_ms(option("fencing-timeout")).unwrap_or(60_000),
             ),
@@ -69,7 +69,7 @@ impl Run {
 
 struct Steps<'s> {
     ledger: &'s Ledger,
-    transition: i64,
+    transition: i32,
     fencing_timeout: Duration,
     failed_start_bans: bool,
     awaited: &'s mut BTreeMap<String, u32>,
@@ -97,7 +97,7 @@ impl Driver for Steps<'_> {
 
 impl Steps<'_> {
     fn order(&self, action: &GraphAction) -> Result<Order, Refusal> {
-        let key = action.key(self.transition, EXECUTOR);
+        let key = action.key(self.transition, EXECUTOR).to_string();
         let (name, id) = action.head.node.as_deref().ok_or("it names no node")?;
         let target = id.parse()?;
         let (node, work) = match action.cluster_task() {

@@ -17,6 +17,7 @@ mod write;
 
 pub use attributes::Attributes;
 pub(crate) use build::build;
+pub use cib_model::elements::TransitionKey;
 pub use cluster_task::{ClusterTask, FenceTask};
 pub(crate) use dot::dot;
 
@@ -150,10 +151,15 @@ impl GraphAction {
         i32::try_from(self.number("CRM_meta_op_target_rc")).unwrap_or(0)
     }
 
-    /// The text by which history ties its result to this action. `transition` is the number that whoever executes the
+    /// The key by which history ties its result to this action. `transition` is the number that whoever executes the
     /// transition gives it, `executor` a UUID that tells one executor from another.
-    pub fn key(&self, transition: i64, executor: &str) -> String {
-        format!("{}:{transition}:{}:{executor}", self.head.id, self.expected_exit())
+    pub fn key(&self, transition: i32, executor: &str) -> TransitionKey {
+        TransitionKey {
+            action: self.head.id.cast_signed(),
+            transition,
+            target_rc: self.expected_exit(),
+            uuid: executor.to_owned(),
+        }
     }
 
     fn number(&self, name: &str) -> u64 {

@@ -15,9 +15,7 @@ use crate::task::Task;
 
 impl Run {
     pub fn transition_key(&self, cx: &Context, action: &GraphAction) -> String {
-        let target = action.attributes.get("CRM_meta_op_target_rc").unwrap_or("0");
-        let id = self.id;
-        format!("{}:{id}:{target}:{}", action.head.id, cx.uuid)
+        action.key(self.id, &cx.uuid).to_string()
     }
 
     pub fn initiate(&mut self, cx: &mut Context, action: &GraphAction) {

@@ -219,8 +219,7 @@ impl Leader {
         let recurring = number("interval").is_some_and(|interval| interval > 0);
         let ours = key.uuid == cx.uuid;
         let run = self.run.as_ref();
-        let is_of =
-            |id| i64::from(key.transition) == id || Mistake::ConfirmByOldResult.is_planted();
+        let is_of = |id| key.transition == id || Mistake::ConfirmByOldResult.is_planted();
         let current = run.is_some_and(|run| ours && is_of(run.id) && !run.is_over());
         let action = run.filter(|_| current && key.action >= 0);
         let action = action.and_then(|run| run.action(key.action as u32)).cloned();

@@ -15,7 +15,7 @@ use crate::task::Task;
 /// A transition being carried out.
 pub(super) struct Run {
     pub executor: TransitionExecutor,
-    pub id: i64,
+    pub id: i32,
     pub network_delay: Duration,
     pub fencing_timeout: Duration,
     pub failed_start_offset: Option<String>,
