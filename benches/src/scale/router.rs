@@ -52,7 +52,7 @@ impl Router {
         in_switch(cluster, &script)?;
         let delayer = Command::new("nsenter")
             .args(["-t", &cluster.switch().pid(), "-n", "--"])
-            .args(["setpriv", "--pdeathsig", "KILL", "chrt", "--rr", "1"])
+            .args(["setpriv", "--pdeathsig", "KILL", "nice", "-n", "-20"])
             .arg(std::env::current_exe()?)
             .args(["delay", &delay.as_micros().to_string()])
             .spawn()?;

@@ -167,11 +167,8 @@ impl Document {
 
     /// The same with only the element's name and attributes.
     pub(crate) fn without_children(source: Element<'_>) -> Document {
-        let mut document = Document::new(source.name());
-        let root = document.root_id();
-        for (name, value) in source.attributes() {
-            document.set_attribute(root, name, value);
-        }
+        let mut document = Document::rootless(source.document().names.clone());
+        document.root = document.copy_one(source.as_node()).0;
         document
     }
 
@@ -213,11 +210,16 @@ impl Document {
         let Some(element) = source.as_element() else {
             return self.new_text(source.kind(), source.text());
         };
-        let id = self.new_element(element.name());
+        let theirs = element.document();
+        let name = self.names.adopt(element.tag(), &theirs.names);
+        let id = self.new_node(NodeKind::Element, name, 0, 0);
         let start = self.attributes.len() as u32;
-        for (name, value) in element.attributes() {
-            let name = self.names.intern(name);
-            let (value_start, len) = self.add_text(value);
+        let slots = theirs.attributes_of(source.id);
+        self.attributes.reserve(slots.len());
+        self.text.reserve(slots.iter().map(|slot| slot.len as usize).sum());
+        for slot in slots {
+            let name = self.names.adopt(slot.name, &theirs.names);
+            let (value_start, len) = self.add_text(theirs.text_at(slot.start, slot.len));
             self.attributes.push(AttributeData { name, start: value_start, len });
         }
         let len = self.attributes.len() as u32 - start;

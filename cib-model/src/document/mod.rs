@@ -125,18 +125,22 @@ pub struct Document {
 impl Document {
     /// A document that consists of one element without attributes.
     pub fn new(root_name: &str) -> Document {
-        let mut document = Document {
+        let mut document = Document::rootless(Names::default());
+        document.root = document.new_element(root_name).0;
+        document
+    }
+
+    fn rootless(names: Names) -> Document {
+        Document {
             text: String::new(),
             nodes: Vec::new(),
             attributes: Vec::new(),
-            names: Names::default(),
+            names,
             root: 0,
             free: NONE,
             dead_text: 0,
             dead_attributes: 0,
-        };
-        document.root = document.new_element(root_name).0;
-        document
+        }
     }
 
     /// The outermost element; a document always has one.

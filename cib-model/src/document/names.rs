@@ -98,13 +98,26 @@ impl Name {
 /// these small documents.
 const FAMILIAR: &[&str] = &[
     "admin_epoch",
+    "attr_dampening",
+    "attr_host",
+    "attr_host_id",
+    "attr_is_private",
+    "attr_is_remote",
+    "attr_name",
+    "attr_set_type",
+    "attr_value",
+    "attr_version",
+    "attr_writer",
+    "attrd",
+    "attrd_is_force_write",
+    "confirm",
     "attributes",
-    "cib",
-    "cib-last-written",
     "change",
     "change-attr",
     "change-list",
     "change-result",
+    "cib",
+    "cib-last-written",
     "cluster_property_set",
     "configuration",
     "crm-debug-origin",
@@ -123,16 +136,23 @@ const FAMILIAR: &[&str] = &[
     "lrm",
     "lrm_resources",
     "meta_attributes",
+    "node",
     "node_state",
     "num_updates",
     "nvpair",
+    "op",
+    "operations",
     "path",
     "position",
     "primitive",
     "queue-time",
     "result",
     "source",
+    "src",
+    "t",
     "target",
+    "task",
+    "timeout",
     "transient_attributes",
     "uname",
     "update-client",
@@ -171,6 +191,16 @@ impl Names {
             let names = Arc::make_mut(&mut self.0);
             Name(names.insert_full(Cow::Owned(name.to_owned())).0 as u32)
         })
+    }
+
+    /// The number here of a name of another document.
+    pub(super) fn adopt(&mut self, name: Name, theirs: &Names) -> Name {
+        let is_common = (name.0 as usize) < VOCABULARY.len() + FAMILIAR.len();
+        if is_common || Arc::ptr_eq(&self.0, &theirs.0) {
+            name
+        } else {
+            self.intern(theirs.get(name))
+        }
     }
 
     /// Interns `name`, trying `guess` first: documents repeat themselves.

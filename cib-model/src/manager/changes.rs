@@ -34,8 +34,14 @@ impl<H: Host> Manager<H> {
             && rights.are_unlimited()
             && let Some(merges) = StatusMerges::of(&self.document, updates)
         {
-            if let Some(patch) = merges.make(Arc::make_mut(&mut self.document)) {
-                self.changed(now, patch, origin.clone());
+            let document = Arc::make_mut(&mut self.document);
+            let mut interests = self.subscribers.values().map(|subscriber| subscriber.interest);
+            if interests.any(|interest| matches!(interest, Interest::Leading | Interest::All)) {
+                if let Some(patch) = merges.make(document) {
+                    self.changed(now, patch, origin.clone());
+                }
+            } else if merges.make_unrecorded(document) {
+                self.count_change(now);
             }
             return Ok(());
         }
@@ -99,15 +105,19 @@ impl<H: Host> Manager<H> {
         self.changed(now, patch, origin);
     }
 
-    /// The replica has changed: it is saved, and subscribers are told.
-    fn changed(&mut self, now: Now, patch: Patch, origin: UpdateOrigin) {
-        let configuration = patch.touches_configuration();
+    fn count_change(&mut self, now: Now) {
         if self.certified {
             self.certificate = Certificate::new(self.unity.ring(), &self.document);
         }
         self.applied += 1;
         self.pinged = None;
         self.quiet_at = Some(now.elapsed + QUIET);
+    }
+
+    /// The replica has changed: it is saved, and subscribers are told.
+    fn changed(&mut self, now: Now, patch: Patch, origin: UpdateOrigin) {
+        self.count_change(now);
+        let configuration = patch.touches_configuration();
         let changed = CibChanged { origin, patch: SharedPatch::new(patch) };
         if configuration {
             self.save(Some(changed.patch.clone()));

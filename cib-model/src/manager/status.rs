@@ -5,7 +5,7 @@
 use super::message::{CibUpdate, Scope};
 use crate::document::{Document, Element, ElementId};
 use crate::operation::Merge;
-use crate::patch::{Growth, Patch};
+use crate::patch::{Growth, Patch, bump};
 
 /// What is merged, how, and into which `node_state`.
 pub(super) struct StatusMerges<'u>(Vec<(Element<'u>, Merge, ElementId)>);
@@ -31,11 +31,24 @@ impl<'u> StatusMerges<'u> {
 
     /// Makes them and raises the version. None if they change nothing.
     pub fn make(self, cib: &mut Document) -> Option<Patch> {
+        self.merge(cib).record(cib)
+    }
+
+    /// The same without the patch, which costs more than the change. False if they change nothing.
+    pub fn make_unrecorded(self, cib: &mut Document) -> bool {
+        let has_changed = self.merge(cib).has_changed(cib);
+        if has_changed {
+            bump(cib, false);
+        }
+        has_changed
+    }
+
+    fn merge(self, cib: &mut Document) -> Growth {
         let mut growth = Growth::default();
         for (data, merge, state) in self.0 {
             merge.onto_noting(cib, state, data, &mut |element| growth.note(element));
         }
-        growth.record(cib)
+        growth
     }
 }
 
@@ -52,6 +65,7 @@ mod tests {
         let cib = Document::parse(cib).unwrap();
         let updates = [
             "<node_state id='1' a='1'/>",
+            "<node_state id='1' a='2'/>",
             "<node_state b='2' id='1' a='2'><!--c--><!--d--></node_state>",
             "<node_state id='1'><lrm><r id='z'/><r id='y'><op id='p'/></r><r id='x' v='v++'/></lrm></node_state>",
             "<node_state id='1'><lrm><r id='z' v='1'><op id='o'/></r><r v='1'/></lrm></node_state>",
@@ -74,6 +88,9 @@ mod tests {
                 let patch = StatusMerges::of(&cib, &both).unwrap().make(&mut in_place);
                 assert_eq!(text(patch), text(crate::patch::record(&cib, &mut copy)));
                 assert_eq!(in_place, copy);
+                let mut unrecorded = cib.clone();
+                StatusMerges::of(&cib, &both).unwrap().make_unrecorded(&mut unrecorded);
+                assert_eq!(unrecorded, copy);
             }
         }
     }

@@ -82,17 +82,21 @@ impl Merge {
         data: Element<'_>,
         note: &mut dyn FnMut(Element<'_>),
     ) {
-        note(document.element(target));
         for (name, value) in data.attributes().filter(|(name, _)| *name != "replace") {
             let old = document.element(target).attribute(name);
             let change = old.filter(|_| self.compute).and_then(|old| computed(name, old, value));
-            document.set_attribute(target, name, change.as_deref().unwrap_or(value));
+            let value = change.as_deref().unwrap_or(value);
+            if old != Some(value) {
+                note(document.element(target));
+                document.set_attribute(target, name, value);
+            }
         }
         let has_many = |parent: Element<'_>| parent.children().nth(MANY_CHILDREN).is_some();
         let (mut index, many_sought) = (None, has_many(data));
         for node in data.child_nodes() {
             let Some(child) = node.as_element() else {
                 if node.kind() == NodeKind::Comment {
+                    note(document.element(target));
                     self.comment(document, target, node.text());
                 }
                 continue;
@@ -107,6 +111,7 @@ impl Merge {
             match counterpart {
                 Some(counterpart) => self.onto_noting(document, counterpart, child, note),
                 None => {
+                    note(document.element(target));
                     let added = document.append_element(target, child.name());
                     self.onto(document, added, child);
                     if let Some(index) = &mut index {

@@ -87,7 +87,10 @@ pub(super) fn matches(
 /// The first element at or below `start`, in document order, with this name and id; no id means one
 /// without.
 pub(super) fn find<'d>(start: Element<'d>, name: &str, id: Option<&str>) -> Option<Element<'d>> {
-    start.descendants().find(|element| element.name() == name && element.xml_id() == id)
+    let is_it = |element: &Element<'_>| element.name() == name && element.xml_id() == id;
+    // The state of a node is not looked for in the histories of all others first.
+    let state = if name == "node_state" { start.children().find(is_it) } else { None };
+    state.or_else(|| start.descendants().find(is_it))
 }
 
 /// Copies an element of another document as the last child, without the legacy attribute `replace`.

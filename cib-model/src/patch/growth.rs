@@ -1,13 +1,13 @@
 //! The patch of a change that is made in place, at a cost that does not grow with the document.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::difference::{attributes, create, modify};
 use super::{AttributeOrder, Change, Patch, complete, path};
 use crate::document::{Document, Element, ElementId};
 
 /// Elements as they were before attributes were set on them and children appended. Nothing else may happen to the
-/// document.
+/// document, and nothing to its root.
 #[derive(Default)]
 pub(crate) struct Growth {
     /// A copy of each without children, and how many it had.
@@ -17,37 +17,45 @@ pub(crate) struct Growth {
 impl Growth {
     /// To be called before an element is changed.
     pub fn note(&mut self, element: Element<'_>) {
-        for element in element.ancestors() {
-            if self.before.contains_key(&element.id()) {
-                return;
-            }
-            self.before.insert(
-                element.id(),
-                (Document::without_children(element), element.child_nodes().count()),
-            );
-        }
+        let copy = || (Document::without_children(element), element.child_nodes().count());
+        self.before.entry(element.id()).or_insert_with(copy);
+    }
+
+    /// Whether [`Growth::record`] would find a change.
+    pub fn has_changed(&self, document: &Document) -> bool {
+        self.before.iter().any(|(id, (old, children))| {
+            let element = document.element(*id);
+            !old.root().attributes().eq(element.attributes())
+                || element.child_nodes().count() != *children
+        })
     }
 
     /// As [`record`](super::record): the patch, with the document's version raised. None if there is no change.
     pub fn record(self, document: &mut Document) -> Option<Patch> {
         let mut patch = Patch::default();
-        self.walk(document.root(), &mut patch.changes);
-        let (root, _) =
-            self.before.get(&document.root_id()).filter(|_| !patch.changes.is_empty())?;
-        complete(patch, root, document)
+        let noted = self.before.keys().map(|id| document.element(*id));
+        let ways = noted.flat_map(Element::ancestors).map(Element::id).collect();
+        self.walk(document.root(), &ways, &mut patch.changes);
+        if patch.changes.is_empty() {
+            return None;
+        }
+        complete(patch, &Document::without_children(document.root()), document)
     }
 
-    fn walk(&self, element: Element<'_>, changes: &mut Vec<Change>) {
-        let Some((old, children)) = self.before.get(&element.id()) else { return };
-        let list = attributes(old.root(), element, AttributeOrder::Significant);
-        if !list.is_empty() {
+    /// `ways` has the noted elements and their ancestors.
+    fn walk(&self, element: Element<'_>, ways: &BTreeSet<ElementId>, changes: &mut Vec<Change>) {
+        let before = self.before.get(&element.id());
+        let list =
+            before.map(|(old, _)| attributes(old.root(), element, AttributeOrder::Significant));
+        if let Some(list) = list.filter(|list| !list.is_empty()) {
             changes.push(modify(path::of(element), element, list));
         }
         for (position, node) in element.child_nodes().enumerate() {
-            if position >= *children {
+            if before.is_some_and(|(_, children)| position >= *children) {
                 changes.push(create(path::of(element), position, node));
-            } else if let Some(child) = node.as_element() {
-                self.walk(child, changes);
+            } else if let Some(child) = node.as_element().filter(|child| ways.contains(&child.id()))
+            {
+                self.walk(child, ways, changes);
             }
         }
     }

@@ -107,6 +107,15 @@ impl<'e, 'd> Context<'e, 'd> {
         left: &Expression,
         right: &Expression,
     ) -> Result<Value<'d>, XPathError> {
+        // Nearly every predicate is `@name='text'`, which needs no set of nodes.
+        if let (Some(name), Operator::Equal, Expression::Literal(text)) =
+            (left.as_attribute(), operator, right)
+            && let XNode::Node(node) = self.node
+            && let Some(element) = node.as_element()
+        {
+            self.run.visit(element.attribute_count())?;
+            return Ok(Value::Boolean(element.attribute(name) == Some(text)));
+        }
         let left = self.value(left)?;
         Ok(match operator {
             Operator::Or => Value::Boolean(left.to_boolean() || self.value(right)?.to_boolean()),

@@ -202,3 +202,18 @@ impl Expression {
         }
     }
 }
+
+impl Expression {
+    /// The name, if this is no more than `@name`.
+    pub(super) fn as_attribute(&self) -> Option<&str> {
+        let Expression::Path(Path { start: Start::Context, steps }) = self else { return None };
+        match steps.as_slice() {
+            [Step { axis: Axis::Attribute, test: NodeTest::Name(name), predicates }]
+                if predicates.is_empty() =>
+            {
+                Some(name)
+            }
+            _ => None,
+        }
+    }
+}

@@ -131,7 +131,7 @@ impl Attributes {
         let known: Vec<String> = known.map(|(name, _)| format!("@name='{name}'")).collect();
         let which =
             if known.is_empty() { String::new() } else { format!("[not({})]", known.join(" or ")) };
-        let state = format!("//node_state[@uname='{}']", self.name);
+        let state = format!("/cib/status/node_state[@uname='{}']", self.name);
         let expression = format!("{state}/transient_attributes//nvpair{which}");
         let scope = Scope::XPath { expression, multiple: true };
         cib(out, 0, vec![CibUpdate::Delete { scope, content: None }], None);
@@ -239,7 +239,8 @@ impl Attributes {
             }
             Output::Write(write) => self.write(write, out),
             Output::Erase { node } => {
-                let expression = format!("//node_state[@uname='{node}']/transient_attributes");
+                let expression =
+                    format!("/cib/status/node_state[@uname='{node}']/transient_attributes");
                 let scope = Scope::XPath { expression, multiple: true };
                 cib(out, 0, vec![CibUpdate::Delete { scope, content: None }], None);
             }

@@ -292,6 +292,10 @@ impl<T: Fn()> Writer<T> {
         } else {
             state.waiting = vec![Step::Missed];
         }
+        if state.waiting.is_empty() && self.whole_at.is_none() {
+            // Kept, it would become a second copy of the status section at the next change of that.
+            state.latest = None;
+        }
         let goes_on = !state.closing || kept && !state.waiting.is_empty();
         drop(state);
         if news {

@@ -99,6 +99,9 @@ enum Reading {
 
 /// Least time between readings in the long run, of a configuration that changes all the time.
 const PACE: Duration = Duration::from_millis(20);
+/// The same among more than [`FEW`] nodes, where a reading costs more than the change.
+const PACE_OF_MANY: Duration = Duration::from_millis(500);
+const FEW: usize = 16;
 /// So many readings may be without a pause.
 const BURST: u32 = 6;
 
@@ -387,18 +390,22 @@ impl<A: FenceAgents> FencerRoom<A> {
 
     /// Asks for the configuration, now or at the pace for one that changes all the time.
     fn read(&mut self, now: Now, out: &mut Outputs) {
-        if self.paced > now.elapsed + PACE * BURST {
+        if self.paced > now.elapsed + self.pace() * BURST {
             self.reading = Reading::Later;
             return;
         }
-        self.paced = self.paced.max(now.elapsed) + PACE;
+        self.paced = self.paced.max(now.elapsed) + self.pace();
         self.reading = Reading::Asked;
         ask(out);
     }
 
+    fn pace(&self) -> Duration {
+        if self.names.len() > FEW { PACE_OF_MANY } else { PACE }
+    }
+
     fn next_reading(&self) -> Option<Duration> {
         match self.reading {
-            Reading::Later => Some(self.paced.saturating_sub(PACE * BURST)),
+            Reading::Later => Some(self.paced.saturating_sub(self.pace() * BURST)),
             Reading::Current => self.rules_change,
             Reading::Asked | Reading::Again => None,
         }
@@ -448,6 +455,8 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
             }
             Body::GroupView(view) => self.membership(now, view.members),
             Body::Membership(membership) => {
+                // Fencing may follow: a reading that was put off is due.
+                self.paced = Duration::ZERO;
                 self.take_quorum(now, &membership);
                 let named = membership.configured.into_iter().map(|node| (node.id, node.name));
                 self.names.extend(named);
