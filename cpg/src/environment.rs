@@ -36,6 +36,8 @@ pub(crate) struct Environment {
     pub reachable: BTreeSet<NodeId>,
     /// Nodes of which nothing at all was heard for the transport's time-out.
     pub silent: BTreeSet<NodeId>,
+    /// Nodes that were out of reach at some time since the token of an installed ring came last.
+    pub interrupted: BTreeSet<NodeId>,
     /// Rings outside of ours, by the node that announced them.
     pub sightings: BTreeMap<NodeId, Sighting>,
     /// Nodes that are not let in, with the digest of their configuration.
@@ -70,6 +72,7 @@ impl Environment {
             outbox: Outbox::default(),
             reachable: Default::default(),
             silent: Default::default(),
+            interrupted: Default::default(),
             sightings: Default::default(),
             refused: Default::default(),
             flapping: Default::default(),

@@ -115,6 +115,7 @@ impl Protocol {
             self.env.reachable.insert(node)
         } else {
             self.env.sightings.remove(&node);
+            self.env.interrupted.insert(node);
             self.env.reachable.remove(&node)
         };
         if let (Phase::Operational(operational), true, true) = (&mut self.phase, reachable, changed)
@@ -500,7 +501,7 @@ impl Protocol {
         reason: Reason,
         now: Time,
     ) {
-        candidates.learn(join, self.env.me, mates);
+        candidates.learn(join, self.env.me, mates, &self.env.interrupted);
         self.gather(candidates, reason, now);
         self.count_vote(join, now);
     }

@@ -35,8 +35,15 @@ impl Candidates {
         self.consider.difference(&self.exclude).copied().collect()
     }
 
-    /// Takes in what `join` says. `ring_mates` are the members of the last installed ring.
-    pub(crate) fn learn(&mut self, join: &Join, me: NodeId, ring_mates: &[NodeId]) -> JoinEffect {
+    /// Takes in what `join` says. `ring_mates` are the members of the last installed ring, `interrupted`
+    /// the nodes that were out of reach a moment ago.
+    pub(crate) fn learn(
+        &mut self,
+        join: &Join,
+        me: NodeId,
+        ring_mates: &[NodeId],
+        interrupted: &BTreeSet<NodeId>,
+    ) -> JoinEffect {
         if join.proc == self.consider && join.fail == self.exclude {
             return JoinEffect::Agrees;
         }
@@ -49,6 +56,7 @@ impl Candidates {
         let before = (self.consider.len(), self.exclude.len());
         self.consider.extend(&join.proc);
         let mate = ring_mates.contains(&join.originator);
+        let is_steady = |node| ring_mates.contains(node) && !interrupted.contains(node);
         if join.fail.contains(&me) {
             self.exclude.insert(join.originator);
             if !mate {
@@ -56,6 +64,11 @@ impl Candidates {
                 let side = join.proc.difference(&join.fail);
                 self.exclude.extend(side.filter(|node| !ring_mates.contains(node)));
             }
+        } else if interrupted.contains(&join.originator)
+            && join.fail.difference(&self.exclude).any(is_steady)
+        {
+            // The silence that it blames on others was its own.
+            self.exclude.insert(join.originator);
         } else {
             // Ring mates are trusted about everyone, others about nodes outside of my ring.
             let trusted = join.fail.iter().filter(|node| mate || !ring_mates.contains(node));
@@ -107,7 +120,7 @@ mod tests {
         ];
         for ((consider, exclude), join, effect, (after, excluded)) in cases {
             let mut mine = Candidates { consider: set(consider), exclude: set(exclude) };
-            assert_eq!(mine.learn(&join, me, &mates), effect, "{join:?}");
+            assert_eq!(mine.learn(&join, me, &mates, &set(&[])), effect, "{join:?}");
             assert_eq!((mine.consider, mine.exclude), (set(after), set(excluded)), "{join:?}");
         }
     }

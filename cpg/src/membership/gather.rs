@@ -134,7 +134,7 @@ impl Gather {
         if let Some(audience) = &mut self.audience {
             audience.heard(join.originator);
         }
-        match self.candidates.learn(join, env.me, &self.old.members) {
+        match self.candidates.learn(join, env.me, &self.old.members, &env.interrupted) {
             JoinEffect::Agrees => {
                 if !join.leave {
                     self.agreed.insert(join.originator);

@@ -170,6 +170,7 @@ impl Operational {
         let is_late = is_large(self.rotation.members.len())
             && self.custody.since_received(now) > env.configuration.timing.token / 3;
         self.put_off = if is_late && self.put_off < PUT_OFF { self.put_off + 1 } else { 0 };
+        env.interrupted.retain(|node| !env.reachable.contains(node));
         self.custody.received(env, now);
         self.held = None;
         self.cancel_again = None;

@@ -9,18 +9,23 @@ use cpg::link::LinkMode;
 use std::ops::Range;
 use std::time::Duration;
 
-const TOKEN: Duration = Duration::from_secs(1);
+pub(super) const TOKEN: Duration = Duration::from_secs(1);
 const STEP: Duration = Duration::from_millis(10);
 
 /// One-way delay in microseconds, and the share of datagrams that is lost.
 type Quality = (u64, f64);
-const FAST: Quality = (100, 0.0);
+pub(super) const FAST: Quality = (100, 0.0);
 const LOSSY: Quality = (100, 0.01);
 const SLOW: Quality = (1000, 0.001);
 const QUALITIES: [Quality; 3] = [FAST, LOSSY, SLOW];
 
 impl World {
-    fn switched_on(seed: u64, nodes: usize, links: usize, (delay, loss): Quality) -> World {
+    pub(super) fn switched_on(
+        seed: u64,
+        nodes: usize,
+        links: usize,
+        (delay, loss): Quality,
+    ) -> World {
         let (token, senders, mode) = (TOKEN, 0..0, LinkMode::Passive);
         let limits = cpg::ring::RingConfiguration::new(cpg::NodeId::new(1).unwrap(), vec![]).limits;
         let quiet = Scenario::quiet(seed, nodes);
@@ -31,7 +36,7 @@ impl World {
         world
     }
 
-    fn pass(&mut self, time: Duration) {
+    pub(super) fn pass(&mut self, time: Duration) {
         self.until(self.now + time).unwrap();
     }
 
@@ -42,7 +47,7 @@ impl World {
         (self.datagrams - before) / u64::from(seconds) / self.slots.len() as u64
     }
 
-    fn connect(&mut self, rack: &Range<usize>, open: bool) {
+    pub(super) fn connect(&mut self, rack: &Range<usize>, open: bool) {
         for other in (0..self.slots.len()).filter(|node| !rack.contains(node)) {
             for inside in rack.clone() {
                 self.networks[0].link(inside, other).open = open;

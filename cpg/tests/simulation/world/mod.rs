@@ -1,6 +1,7 @@
 //! The simulated world: nodes, their disks and clocks, their applications, and what befalls them.
 
 mod application;
+mod brief_cuts;
 mod faults;
 mod large;
 mod life;

@@ -212,14 +212,14 @@ impl World {
             Fault::Pause(node, time) => self.pause(node, time),
             Fault::Clock(node, wrong) => drop(self.clocks.insert(node, wrong)),
             Fault::OneWay(from, to) => {
-                self.cut.insert((from, to));
+                self.cut.entry((from, to)).or_insert(self.now);
                 self.spread_evidence(&[from]);
             }
             Fault::Cut(side) => {
                 for a in &side {
                     for b in self.everyone.clone().iter().filter(|b| !side.contains(b)) {
-                        self.cut.insert((*a, *b));
-                        self.cut.insert((*b, *a));
+                        self.cut.entry((*a, *b)).or_insert(self.now);
+                        self.cut.entry((*b, *a)).or_insert(self.now);
                     }
                 }
                 self.spread_evidence(&side);

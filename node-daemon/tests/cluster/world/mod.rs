@@ -144,8 +144,8 @@ pub struct World {
     disks: BTreeMap<NodeId, Arc<Mutex<Disk>>>,
     queue: BTreeMap<(Duration, u64), Event>,
     sequence: u64,
-    /// Nothing gets from the one to the other.
-    cut: BTreeSet<(NodeId, NodeId)>,
+    /// Nothing gets from the one to the other, since then.
+    cut: BTreeMap<(NodeId, NodeId), Duration>,
     /// Machines that stand still, and until when.
     paused: BTreeMap<NodeId, Duration>,
     /// By how many seconds the wall clock of a node is wrong.
@@ -221,7 +221,7 @@ impl World {
             lines: Arc::default(),
             queue: BTreeMap::new(),
             sequence: 0,
-            cut: BTreeSet::new(),
+            cut: BTreeMap::new(),
             paused: BTreeMap::new(),
             clocks: BTreeMap::new(),
             encode_all: random.u8(0..8) == 0,

@@ -7,6 +7,9 @@ use node_daemon::subsystem::NodeId;
 
 use super::{Event, World};
 
+/// The token time-out.
+const SILENCE: Duration = Duration::from_secs(1);
+
 impl World {
     pub(super) fn transmit(&mut self, from: NodeId, to: NodeId, bytes: Bytes) {
         let copies = match self.random.f64() {
@@ -23,7 +26,8 @@ impl World {
 
     pub(super) fn arrive(&mut self, to: NodeId, from: NodeId, bytes: Bytes) {
         let time = self.time();
-        let Some(sim) = self.nodes.get_mut(&to).filter(|_| !self.cut.contains(&(from, to))) else {
+        let Some(sim) = self.nodes.get_mut(&to).filter(|_| !self.cut.contains_key(&(from, to)))
+        else {
             return;
         };
         sim.ring.handle_packet(bytes, time);
@@ -33,7 +37,7 @@ impl World {
     /// Whether something that the one says now gets to the other.
     fn is_open(&self, from: NodeId, to: NodeId) -> bool {
         let is_there = |node| self.nodes.contains_key(&node) && !self.paused.contains_key(&node);
-        is_there(from) && is_there(to) && !self.cut.contains(&(from, to))
+        is_there(from) && is_there(to) && !self.cut.contains_key(&(from, to))
     }
 
     /// The cluster stack of a node has ended.
@@ -62,9 +66,18 @@ impl World {
         }
         let is_heard = self.is_open(other, of);
         let answers = is_heard && self.is_open(of, other);
+        // As with real links, a cut makes a node unreachable well before it counts as silent.
+        let silent_from = self.cut.get(&(other, of)).map(|since| *since + SILENCE);
+        let is_early = silent_from.is_some_and(|from| self.now < from);
+        if let Some(from) = silent_from.filter(|_| is_early) {
+            let at = from + Duration::from_millis(self.random.u64(0..125));
+            self.schedule(at, Event::Evidence { of, other });
+        }
         let time = self.time();
         if let Some(node) = self.nodes.get_mut(&of) {
-            node.ring.handle_silent(other.into(), !is_heard, time);
+            if !is_early {
+                node.ring.handle_silent(other.into(), !is_heard, time);
+            }
             node.ring.handle_reachable(other.into(), answers, time);
             self.ring_work(of);
         }

@@ -129,7 +129,7 @@ impl World {
 
     /// Nothing gets through between a node and a machine any more.
     pub fn cut_line(&mut self, node: NodeId, machine: NodeId) {
-        self.cut.insert((node, machine));
+        self.cut.entry((node, machine)).or_insert(self.now);
     }
 
     /// The machine asks to be let go.
@@ -193,7 +193,7 @@ impl World {
         let found = self.remotes.keys().copied().find(|node| name(*node) == server);
         let Some(node) = found.or(self.addresses.get(server).copied()) else { return };
         let now = self.moment(node);
-        let cut = self.cut.contains(&(end.0, node));
+        let cut = self.cut.contains_key(&(end.0, node));
         let Some(host) = self.remotes.get_mut(&node) else { return };
         if cut {
             // A stream that lacks something is broken, also once the line is whole again.
