@@ -1,8 +1,8 @@
 //! What every phase of the protocol shares: configuration, identity, the outputs, the counters.
 
 use crate::identity::{Incarnation, NodeId, RingId};
-use crate::membership::{Flapping, Sighting};
 use crate::mutation::Mutation;
+use crate::outsiders::{Flapping, Sighting};
 use crate::packing::Outbox;
 use crate::report::{Configuration, Delivery, Fault, MANY_ATTEMPTS, Output, Road, Trouble};
 use crate::ring::RingConfiguration;

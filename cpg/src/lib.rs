@@ -120,6 +120,9 @@ pub mod wire;
 mod environment;
 pub mod membership;
 pub mod mutation;
+mod operational;
+mod ordering;
+mod outsiders;
 pub mod protocol;
 mod recovery;
 mod report;
@@ -127,6 +130,7 @@ mod reservation;
 pub mod ring;
 mod scale;
 pub mod statistics;
+mod window;
 
 pub mod group;
 pub mod memory;

@@ -16,11 +16,14 @@ pub use crate::report::{
 
 use crate::environment::Environment;
 use crate::identity::{NodeId, RingId};
-use crate::membership::{Candidates, Commit, Gather, GatherStep, Reason, Sighting};
+use crate::membership::{Candidates, Commit, Gather, GatherStep, Reason};
 #[cfg(feature = "mutations")]
 use crate::mutation::Mutation;
-use crate::recovery::{OldRing, Recovery, RecoveryStep};
-use crate::ring::{Operational, Reconfiguration, RingConfiguration};
+use crate::operational::Operational;
+use crate::ordering::OldRing;
+use crate::outsiders::Sighting;
+use crate::recovery::{Recovery, RecoveryStep};
+use crate::ring::{Reconfiguration, RingConfiguration};
 use crate::statistics::RingStatistics;
 use crate::time::Time;
 use crate::wire::{CommitToken, Guarantee, Join, Packet, Probe, Token};

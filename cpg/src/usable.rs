@@ -3,7 +3,8 @@
 
 use crate::endpoint::EndpointConfiguration;
 use crate::link::{LinkConfiguration, Probing};
-use crate::ring::{FlowLimits, LARGEST_ROTATION, Reconfiguration, RingConfiguration, Timing};
+use crate::ring::{FlowLimits, Reconfiguration, RingConfiguration, Timing};
+use crate::window::LARGEST_ROTATION;
 use std::fmt::Debug;
 use std::time::Duration;
 

@@ -8,7 +8,7 @@ use super::reader::Reader;
 use super::resources::Resource;
 use super::sets::ValueSet;
 use super::status::Status;
-use super::version::CibVersion;
+use crate::cib_version::CibVersion;
 use crate::document::{Document, Element};
 use crate::elements::{self, NodeKind};
 use crate::scalar::{Score, Version};

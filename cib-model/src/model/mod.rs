@@ -34,8 +34,8 @@ mod resources;
 mod rules;
 mod sets;
 mod status;
-mod version;
 
+pub use crate::cib_version::CibVersion;
 pub use crate::elements::{
     Access, Action, BooleanOp, Comparison, ComparisonType, DateOperation, Discovery, LossPolicy,
     NodeKind, OnFail, OrderKind, Presence, ResourceClass, Role, SetOrdering, TransitionKey,
@@ -57,7 +57,6 @@ pub use resources::{
 pub use rules::{Condition, DateFields, Rule, RuleBody, RuleScore};
 pub use sets::{NameValue, ValueSet};
 pub use status::{NodeState, ResourceHistory, Status, TicketState};
-pub use version::CibVersion;
 
 #[cfg(test)]
 mod tests;

@@ -23,9 +23,7 @@
 //! # Ok::<(), cib_model::document::ParseError>(())
 //! ```
 
-mod values;
-
-pub use values::NameValues;
+pub use crate::name_values::NameValues;
 
 use std::cmp::Reverse;
 use std::ops::Range;

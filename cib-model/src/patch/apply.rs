@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::{Change, Content, Patch, PatchError, Versions, path};
+use crate::cib_version::CibVersion;
 use crate::digest;
 use crate::document::{Document, ElementId, NodeId};
-use crate::model::CibVersion;
 
 impl Patch {
     /// The document with the patch applied.

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::skips::Skips;
 use super::{AttributeChange, Change, Content, Patch, Versions, path};
+use crate::cib_version::CibVersion;
 use crate::document::{Document, Element, Kinship, Node, NodeId, NodeKind};
-use crate::model::CibVersion;
 
 /// Whether the order of attributes counts as a difference.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-use crate::model::CibVersion;
+use crate::cib_version::CibVersion;
 
 /// Why a patch cannot be read or applied.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]

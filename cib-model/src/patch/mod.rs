@@ -33,8 +33,8 @@ pub(crate) use growth::Growth;
 pub(crate) use path::{of as path_of, resolve};
 pub use versions::{bump, complete, record, versioned};
 
+use crate::cib_version::CibVersion;
 use crate::document::Document;
-use crate::model::CibVersion;
 
 /// The changes that lead from one version of a CIB to another.
 #[derive(Clone, Debug, Default)]

@@ -1,9 +1,9 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::cib_version::CibVersion;
 use crate::digest;
 use crate::document::Kinship;
-use crate::model::CibVersion;
 
 fn cib(version: [i64; 3], sections: &str) -> Document {
     let [admin_epoch, epoch, num_updates] = version;

@@ -1,8 +1,8 @@
 //! Raises the version of a CIB when its content changes.
 
 use super::{AttributeOrder, Patch, Versions};
+use crate::cib_version::CibVersion;
 use crate::document::Document;
-use crate::model::CibVersion;
 
 /// Raises the version: `epoch` if the configuration has changed, which resets `num_updates` to 0;
 /// otherwise `num_updates`.

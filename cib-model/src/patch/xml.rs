@@ -1,8 +1,8 @@
 //! The XML form of a patch.
 
 use super::{AttributeChange, Change, Content, Patch, PatchError, Versions};
+use crate::cib_version::CibVersion;
 use crate::document::{Document, Element, ElementId, Node, NodeKind};
-use crate::model::CibVersion;
 use crate::scalar::parse_integer;
 
 impl Patch {

@@ -4,7 +4,7 @@ use std::borrow::{Borrow, Cow};
 use std::collections::BTreeMap;
 
 use crate::date::DateTime;
-use crate::nvpair::NameValues;
+use crate::name_values::NameValues;
 
 /// A table in which a rule looks up values by name.
 pub trait Lookup {

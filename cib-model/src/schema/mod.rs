@@ -8,10 +8,10 @@
 mod to_2_0;
 mod to_3_0;
 mod to_4_0;
+mod too_large;
 mod upgrade;
-mod version;
 
+pub use crate::schema_version::{Schema, SchemaSet, UnknownSchema};
 pub use upgrade::{
     UpgradeError, UpgradeReport, VALIDATION_DISABLED, Walk, WalkError, claimed, upgrade, upgrade_to,
 };
-pub use version::{Schema, SchemaSet, UnknownSchema};

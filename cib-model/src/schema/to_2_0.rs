@@ -1,6 +1,6 @@
 //! 1.3 → 2.0: new syntax of access control lists.
 
-use super::upgrade::TooLarge;
+use super::too_large::TooLarge;
 use crate::document::{Document, ElementId};
 
 /// Converts a document that conforms to 1.3.

@@ -1,5 +1,6 @@
 //! Upgrades a document, schema by schema, from the one that it claims to a newer one.
 
+use super::too_large::TooLarge;
 use super::{Schema, SchemaSet, to_2_0, to_3_0, to_4_0};
 use crate::document::Document;
 use crate::validate::conforming;
@@ -190,10 +191,6 @@ pub fn upgrade_to(
     }
     Ok(walk)
 }
-
-/// The document would outgrow all bounds if its references were expanded.
-#[derive(Copy, Clone, Debug, PartialEq, Eq)]
-pub(super) struct TooLarge;
 
 type Conversion = fn(&mut Document, &mut Vec<String>) -> Result<(), TooLarge>;
 

@@ -4,7 +4,7 @@ use super::finding::{Finding, Problem};
 use super::grammar::{Alternative, AttributeRule, ChildRule, Choice, ElementRule, When};
 use super::identity::Identities;
 use crate::document::Element;
-use crate::schema::SchemaSet;
+use crate::schema_version::SchemaSet;
 
 /// State of one validation.
 pub(super) struct Checker<'d> {

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::document::{Element, ElementId};
-use crate::schema::SchemaSet;
+use crate::schema_version::SchemaSet;
 
 /// One violation of the grammar or of id integrity.
 #[derive(Clone, Debug, PartialEq, Eq)]

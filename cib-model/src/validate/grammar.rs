@@ -4,7 +4,7 @@
 //! a document answers for all of them at once.
 
 use super::value::Value;
-use crate::schema::{Schema, SchemaSet};
+use crate::schema_version::{Schema, SchemaSet};
 
 /// What one kind of element may hold.
 pub(crate) struct ElementRule {

@@ -3,7 +3,7 @@
 use super::check::Checker;
 use super::finding::Problem;
 use crate::document::Element;
-use crate::schema::SchemaSet;
+use crate::schema_version::SchemaSet;
 
 /// The ids and references met on the walk.
 #[derive(Default)]

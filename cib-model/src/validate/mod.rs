@@ -16,7 +16,7 @@ pub use finding::{Finding, Problem};
 pub use patched::validate_patched;
 
 use crate::document::Document;
-use crate::schema::{Schema, SchemaSet};
+use crate::schema_version::{Schema, SchemaSet};
 
 /// The schemas to which `document` conforms, whatever schema it claims.
 pub fn conforming(document: &Document) -> SchemaSet {

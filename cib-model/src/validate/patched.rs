@@ -10,7 +10,7 @@ use super::grammar::ElementRule;
 use super::{sections, sorted, validate};
 use crate::document::{Document, Element, Node};
 use crate::patch::{self, Change, Patch};
-use crate::schema::{Schema, SchemaSet};
+use crate::schema_version::{Schema, SchemaSet};
 
 /// As [`validate`], for a document that `patch` has made of one that conformed to the same schema. What it costs
 /// follows the size of most patches, not that of the document.

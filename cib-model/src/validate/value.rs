@@ -1,6 +1,6 @@
 //! What an attribute may hold, and since which schema.
 
-use crate::schema::SchemaSet;
+use crate::schema_version::SchemaSet;
 
 /// The type of an attribute in the grammar.
 #[derive(Copy, Clone)]
@@ -140,7 +140,7 @@ fn is_device(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schema::Schema;
+    use crate::schema_version::Schema;
 
     #[test]
     fn values_are_told_apart() {

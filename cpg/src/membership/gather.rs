@@ -4,7 +4,7 @@ use super::audience::Audience;
 use super::{Candidates, JoinEffect, Reason};
 use crate::environment::Environment;
 use crate::identity::NodeId;
-use crate::recovery::OldRing;
+use crate::ordering::OldRing;
 use crate::scale::is_large;
 use crate::time::{Time, earliest};
 use crate::wire::{CommitToken, Join, Packet};

@@ -7,28 +7,11 @@
 //! for. Nodes that come and go are not vouched for during a penalty time, which doubles.
 
 use crate::environment::Environment;
-use crate::identity::{NodeId, RingId};
-use crate::ring::Rotation;
+use crate::identity::NodeId;
+use crate::ordering::Rotation;
+use crate::outsiders::Sighting;
 use crate::time::Time;
 use std::collections::BTreeSet;
-
-/// A ring outside of ours, as one of its members announced it.
-#[derive(Debug, Clone)]
-pub(crate) struct Sighting {
-    pub ring: RingId,
-    pub members: Vec<NodeId>,
-    pub vouched: Vec<NodeId>,
-    pub at: Time,
-}
-
-/// How often a node came and went.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Flapping {
-    step: u32,
-    until: Time,
-    /// When it was last merged, or a merge with it was last tried.
-    tried: Time,
-}
 
 /// Longest penalty, as a power of two of the consensus time-out.
 const LONGEST_PENALTY: u32 = 3;
@@ -39,12 +22,6 @@ const TOLD: usize = 2;
 const QUIET: u32 = 3;
 /// Most merge periods for which it waits.
 const LONGEST_WAIT: u32 = 50;
-
-impl Flapping {
-    pub(crate) fn is_penalised(&self, now: Time) -> bool {
-        now < self.until
-    }
-}
 
 /// The representative's view of possible merges.
 #[derive(Debug, Default)]

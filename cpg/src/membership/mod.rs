@@ -9,7 +9,7 @@ mod merge;
 pub(crate) use candidates::{Candidates, JoinEffect};
 pub(crate) use commit::Commit;
 pub(crate) use gather::{Gather, GatherStep};
-pub(crate) use merge::{Flapping, MergeWatch, Sighting};
+pub(crate) use merge::MergeWatch;
 
 /// Why a node gave up its ring, or started over forming one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,12 +1,13 @@
 //! Installs the new ring. Delivered are, in this order: the old ring's messages up to the first
 //! gap, the transitional change, the remaining old messages, the regular change.
 
-use super::{OldRing, Recovery};
+use super::Recovery;
 use crate::environment::Environment;
 use crate::identity::NodeId;
 use crate::mutation::Mutation;
+use crate::operational::Operational;
+use crate::ordering::OldRing;
 use crate::report::{Configuration, ConfigurationKind};
-use crate::ring::Operational;
 use crate::time::Time;
 use crate::wire::Guarantee;
 

@@ -2,10 +2,9 @@
 //! above learns of the change in an order that keeps extended virtual synchrony.
 
 mod install;
-mod old_ring;
+
 mod plan;
 mod progress;
 
-pub(crate) use old_ring::OldRing;
 pub(crate) use plan::RecoveryPlan;
 pub(crate) use progress::{Recovery, RecoveryStep};

@@ -1,8 +1,8 @@
 //! Who re-originates which old-ring packet: each missing packet is sent again by one node only, the
 //! lowest that lists it.
 
-use super::OldRing;
 use crate::identity::NodeId;
+use crate::ordering::OldRing;
 use crate::wire::{CommitEntry, CommitToken};
 
 /// One node that comes from the same old ring.

@@ -1,11 +1,13 @@
 //! The recovery phase: old-ring packets travel on the new ring until everyone has them.
 
-use super::{OldRing, RecoveryPlan};
+use super::RecoveryPlan;
 use crate::environment::Environment;
 use crate::identity::RingId;
 use crate::membership::{Candidates, Commit};
 use crate::mutation::Mutation;
-use crate::ring::{Acceptance, Custody, FlowLimits, Rotation, Source};
+use crate::ordering::OldRing;
+use crate::ordering::{Acceptance, Custody, Rotation, Source};
+use crate::ring::FlowLimits;
 use crate::time::Time;
 use crate::wire::{Body, CommitToken, Data, Guarantee, Join, Packet, Token};
 use std::collections::VecDeque;

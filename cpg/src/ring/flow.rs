@@ -141,7 +141,7 @@ fn window(token: &Token) -> u32 {
 mod tests {
     use super::*;
     use crate::identity::{Incarnation, NodeId, RingId};
-    use crate::ring::Rotation;
+    use crate::ordering::Rotation;
 
     const LIMITS: FlowLimits =
         FlowLimits { rotation: 50, visit: 17, accelerated: 0, bytes: 1 << 20 };

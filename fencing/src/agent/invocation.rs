@@ -1,7 +1,7 @@
 //! Which parameters an agent gets, and the text that carries them on its standard input.
 
 use crate::agent::Action;
-use crate::device::DeviceOptions;
+use crate::agent::options::DeviceOptions;
 use crate::name::NodeName;
 use crate::secret::Parameters;
 

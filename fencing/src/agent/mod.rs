@@ -2,6 +2,7 @@
 
 mod invocation;
 mod metadata;
+pub(crate) mod options;
 
 pub use invocation::{InvocationError, StdinScript, build_parameters};
 pub use metadata::{

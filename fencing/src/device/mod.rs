@@ -1,9 +1,10 @@
 //! Fence devices as one fencer knows them.
 
-mod options;
+mod offer;
 mod registry;
 
-pub use options::{ActionLimit, DEFAULT_TRIES, Delay, DeviceOptions, HostCheck};
+pub use crate::agent::options::{ActionLimit, DEFAULT_TRIES, Delay, DeviceOptions, HostCheck};
+pub use offer::{ActionTerms, Offer};
 pub use registry::{Registration, Registry, Source};
 
 use std::sync::Arc;
@@ -11,7 +12,7 @@ use std::time::Duration;
 
 use crate::agent::{Action, Metadata};
 use crate::clock::Seconds;
-use crate::message::{ActionTerms, Offer};
+
 use crate::name::{AgentName, DeviceId, NodeName};
 use crate::secret::Parameters;
 

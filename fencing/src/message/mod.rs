@@ -4,13 +4,14 @@
 
 mod wire;
 
+pub use crate::device::{ActionTerms, Offer};
 pub use wire::{MAX_ENTRIES, MAX_MESSAGE, MAX_OFFERS, WireError};
 
 use std::time::Duration;
 
 use crate::agent::Action;
 use crate::clock::Seconds;
-use crate::device::Delay;
+
 use crate::name::{DeviceId, NodeName, OperationId};
 use crate::outcome::Outcome;
 
@@ -78,40 +79,6 @@ pub struct QueryReply {
     pub incarnation: u64,
     /// The devices that can fence the target.
     pub offers: Vec<Offer>,
-}
-
-/// A device that one fencer can use for an operation.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Offer {
-    /// Id of the device.
-    pub device: DeviceId,
-    /// Whether it answered this fencer since its registration.
-    pub verified: bool,
-    /// Whether its agent has `on`.
-    pub supports_on: bool,
-    /// Whether its agent has `reboot`.
-    pub supports_reboot: bool,
-    /// Whether nodes need it to let them in.
-    pub automatic_unfencing: bool,
-    /// Terms for the requested action.
-    pub requested: ActionTerms,
-    /// Terms for `off`, in answer to a reboot.
-    pub off: Option<ActionTerms>,
-    /// Terms for `on`, in answer to a reboot.
-    pub on: Option<ActionTerms>,
-}
-
-/// Terms under which a fencer runs one action of a device.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct ActionTerms {
-    /// Unfencing is incomplete without it.
-    pub required: bool,
-    /// This fencer may not run it.
-    pub disallowed: bool,
-    /// Its own time limit; zero stands for that of the operation.
-    pub timeout: Seconds,
-    /// How long it waits before a fencing action.
-    pub delay: Delay,
 }
 
 /// Request to run a device, or the best device, against a target.

@@ -186,7 +186,7 @@ mod tests {
     fn a_line_belongs_to_the_subsystem_of_the_module_that_wrote_it() {
         for (target, expected) in [
             ("cpg::link::peers", "KNET"),
-            ("cpg::ring::custody", "TOTEM"),
+            ("cpg::ordering::custody", "TOTEM"),
             ("cpg::node", "SYNC"),
             ("quorum", "QUORUM"),
             ("quorum::votes", "VOTEQ"),

@@ -1,7 +1,7 @@
 //! Actions, the relations between them, and the store that owns both.
 
 use super::flags::Flags;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::task::{Key, Task};
 use cib_model::Score;

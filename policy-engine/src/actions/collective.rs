@@ -4,7 +4,7 @@
 use super::notify;
 use crate::actions::Graph;
 use crate::actions::flags::Event;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::cluster::resource::Variant;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, ResourceId};

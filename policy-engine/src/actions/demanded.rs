@@ -3,7 +3,8 @@
 use super::relations::{anti_colocation, configured};
 use crate::actions::Graph;
 use crate::actions::flags::Event;
-use crate::actions::relations::{End, Order};
+use crate::actions::order::Order;
+use crate::actions::relations::End;
 use crate::cluster::demand::{Clearing, Demand};
 use crate::cluster::situation::Situation;
 use crate::model::ids::ActionId;

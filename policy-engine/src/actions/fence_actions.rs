@@ -2,7 +2,7 @@
 
 use crate::actions::Graph;
 use crate::actions::flags::Event;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::cluster::fencing::can_fence;
 use crate::cluster::node::NodeKind;
 use crate::cluster::situation::Situation;

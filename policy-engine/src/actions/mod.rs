@@ -15,6 +15,7 @@ mod fencing;
 pub mod flags;
 mod migration;
 pub mod notify;
+pub mod order;
 mod probes;
 mod recurring;
 mod redefined;

@@ -3,7 +3,7 @@
 
 use crate::actions::Graph;
 use crate::actions::flags::Event;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::role::Role;

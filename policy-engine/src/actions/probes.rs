@@ -4,7 +4,8 @@
 use super::unseen;
 use crate::actions::Graph;
 use crate::actions::flags::Event;
-use crate::actions::relations::{End, Order};
+use crate::actions::order::Order;
+use crate::actions::relations::End;
 use crate::cluster::history::entry::rc;
 use crate::cluster::resource::Variant;
 use crate::cluster::situation::Situation;

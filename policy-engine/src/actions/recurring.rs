@@ -2,7 +2,8 @@
 
 use crate::actions::Graph;
 use crate::actions::flags::Event;
-use crate::actions::relations::{End, Order};
+use crate::actions::order::Order;
+use crate::actions::relations::End;
 use crate::cluster::demand::Site;
 use crate::cluster::history::entry::rc;
 use crate::cluster::situation::Situation;

@@ -2,7 +2,8 @@
 
 use super::demanded::clear_failcount;
 use crate::actions::Graph;
-use crate::actions::relations::{End, Order};
+use crate::actions::order::Order;
+use crate::actions::relations::End;
 use crate::cluster::demand::{Clearing, Site};
 use crate::cluster::history::definition_changes::{Redefinition, Remedy};
 use crate::cluster::history::entry::Entry;

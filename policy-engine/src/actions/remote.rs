@@ -3,7 +3,8 @@
 
 use crate::actions::Graph;
 use crate::actions::action::Action;
-use crate::actions::relations::{End, Order};
+use crate::actions::order::Order;
+use crate::actions::relations::End;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::role::Role;

@@ -2,7 +2,7 @@
 
 use crate::actions::Graph;
 use crate::actions::flags::Event;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::cluster::resource::{Migration, MultipleActive};
 use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};

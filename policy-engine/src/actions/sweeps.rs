@@ -9,7 +9,7 @@
 //! instructions. `tests/random` holds that the transition is the same either way.
 
 use crate::actions::action::Action;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::cluster::history::entry::rc;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::task::{Key, Task};

@@ -1,7 +1,7 @@
 //! What made actions required or impossible; kept only for explanations.
 
 use super::flags::Flags;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::model::ids::{ActionId, ResourceId};
 use crate::placement::trace::Placed;
 use std::collections::HashMap;

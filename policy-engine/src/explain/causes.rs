@@ -3,7 +3,7 @@
 use super::chain::Chains;
 use super::roots;
 use crate::actions::Graph;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::actions::trace::{Became, By, Change};
 use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, ResourceId};

@@ -6,6 +6,7 @@ pub mod duration;
 pub mod ids;
 pub mod merge_sort;
 pub mod notes;
+pub mod on_fail;
 pub mod role;
 pub mod score_line;
 pub mod score_trace;

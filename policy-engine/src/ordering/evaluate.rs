@@ -6,7 +6,7 @@ use super::propagate::{update, update_after};
 use crate::actions::Graph;
 use crate::actions::effective::{Effective, instances_for};
 use crate::actions::flags::{Event, Link};
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::cluster::resource::Variant;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, NodeId, ResourceId};

@@ -4,7 +4,7 @@
 use super::evaluate::{self, Changed};
 use crate::actions::Graph;
 use crate::actions::effective::{effective, instances_for};
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::cluster::resource::Variant;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, NodeId, ResourceId};

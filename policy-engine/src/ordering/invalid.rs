@@ -2,7 +2,7 @@
 
 use super::trigger::is_trigger;
 use crate::actions::Graph;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::cluster::situation::Situation;
 use crate::model::ids::ActionId;
 use crate::model::task::Task;

@@ -1,7 +1,8 @@
 //! Turns deferred relations into relations between actions.
 
 use crate::actions::Graph;
-use crate::actions::relations::{Deferred, End, Order};
+use crate::actions::order::Order;
+use crate::actions::relations::{Deferred, End};
 use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, ResourceId};
 use crate::model::role::Role;

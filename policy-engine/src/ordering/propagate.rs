@@ -6,7 +6,7 @@ use crate::actions::Graph;
 use crate::actions::action::Relation;
 use crate::actions::effective::{instances_for, seen_from};
 use crate::actions::flags::Event;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::task::{Key, NotifyPhase, Task};

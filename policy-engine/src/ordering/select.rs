@@ -5,7 +5,7 @@ use super::trigger::{Verdict, belongs, judge};
 use crate::actions::action::Relations;
 use crate::actions::effective::effective;
 use crate::actions::flags::Event;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::actions::{Graph, notify};
 use crate::cluster::resource::Variant;
 use crate::cluster::situation::Situation;

@@ -1,7 +1,7 @@
 //! The graph in Graphviz DOT format.
 
 use crate::actions::Graph;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::cluster::situation::Situation;
 use crate::model::ids::ActionId;
 use crate::model::task::{Key, NotifyPhase, Task};

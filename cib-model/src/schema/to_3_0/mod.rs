@@ -4,7 +4,7 @@ mod options;
 mod references;
 mod resources;
 
-use super::upgrade::TooLarge;
+use super::too_large::TooLarge;
 use crate::document::{Document, Element, ElementId};
 
 /// Prefix of the ids this conversion makes.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::upgrade::TooLarge;
+use super::super::too_large::TooLarge;
 use super::{Place, configuration, ids_where};
 use crate::document::{Document, ElementId};
 

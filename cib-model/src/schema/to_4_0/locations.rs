@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::upgrade::TooLarge;
+use super::super::too_large::TooLarge;
 use super::references::remove_rescuing;
 use super::{PREFIX, children_where, configuration, id_of, ids_where};
 use crate::document::{Document, Element, ElementId};

@@ -3,7 +3,7 @@
 use super::super::grammar::{Alternative, ChildRule, Choice, ElementRule, many, opt, req};
 use super::super::value::Value;
 use super::ALWAYS;
-use crate::schema::{Schema, SchemaSet};
+use crate::schema_version::{Schema, SchemaSet};
 
 const FIRST: SchemaSet = SchemaSet::until(Schema::V1_3);
 const PRESENT: SchemaSet = SchemaSet::since(Schema::V2_0);

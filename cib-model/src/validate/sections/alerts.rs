@@ -3,7 +3,7 @@
 use super::super::grammar::{ElementRule, many, maybe, opt, req};
 use super::super::value::Value;
 use super::nvset::ALERT_SET;
-use crate::schema::{Schema, SchemaSet};
+use crate::schema_version::{Schema, SchemaSet};
 
 pub(super) static ALERTS: ElementRule =
     ElementRule { children: &[many("alert", &ALERT)], ..ElementRule::EMPTY };

@@ -4,7 +4,7 @@ use super::super::grammar::{Alternative, Choice, ElementRule, many, maybe, opt, 
 use super::super::value::Value;
 use super::rule::LOCATION_RULE;
 use super::{ALWAYS, ROLE};
-use crate::schema::{Schema, SchemaSet};
+use crate::schema_version::{Schema, SchemaSet};
 
 pub(super) static CONSTRAINTS: ElementRule = ElementRule {
     children: &[

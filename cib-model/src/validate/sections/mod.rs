@@ -12,7 +12,7 @@ mod rule;
 pub(super) use outline::CIB;
 
 use super::value::Value;
-use crate::schema::{Schema, SchemaSet};
+use crate::schema_version::{Schema, SchemaSet};
 
 const ALWAYS: SchemaSet = SchemaSet::ALL;
 

@@ -4,7 +4,7 @@ use super::super::grammar::{ElementRule, many, opt, req};
 use super::super::value::Value;
 use super::ALWAYS;
 use super::nvset::PLAIN_SET;
-use crate::schema::{Schema, SchemaSet};
+use crate::schema_version::{Schema, SchemaSet};
 
 pub(super) static NODES: ElementRule =
     ElementRule { children: &[many("node", &NODE)], ..ElementRule::EMPTY };

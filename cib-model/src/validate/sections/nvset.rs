@@ -3,7 +3,7 @@
 use super::super::grammar::{Alternative, Ban, Choice, ElementRule, many, maybe, opt, req};
 use super::super::value::Value;
 use super::rule::{LOCATION_RULE, OPTION_RULE, RESOURCE_RULE};
-use crate::schema::{Schema, SchemaSet};
+use crate::schema_version::{Schema, SchemaSet};
 
 /// A set whose pairs may refer to others since `$reference`, with rules of one grammar and names
 /// that are banned.

@@ -8,7 +8,7 @@ use super::constraints::CONSTRAINTS;
 use super::nodes::NODES;
 use super::nvset::{CLUSTER_PROPERTIES, OP_DEFAULTS_META, RSC_DEFAULTS_META};
 use super::resources::RESOURCES;
-use crate::schema::{Schema, SchemaSet};
+use crate::schema_version::{Schema, SchemaSet};
 
 /// The root element `cib`.
 pub(in super::super) static CIB: ElementRule = ElementRule {

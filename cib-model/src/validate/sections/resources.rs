@@ -6,7 +6,7 @@ use super::super::grammar::{
 use super::super::value::Value;
 use super::nvset::{COLLECTIVE_META, INSTANCE, META, OP_INSTANCE, OP_META, PLAIN_SET};
 use super::{ALWAYS, ROLE};
-use crate::schema::{Schema, SchemaSet};
+use crate::schema_version::{Schema, SchemaSet};
 
 pub(super) static RESOURCES: ElementRule = ElementRule {
     children: &[

@@ -6,7 +6,7 @@
 use super::super::grammar::{Alternative, Choice, ElementRule, When, many, maybe, one, opt, req};
 use super::super::value::Value;
 use super::ALWAYS;
-use crate::schema::{Schema, SchemaSet};
+use crate::schema_version::{Schema, SchemaSet};
 
 /// `rule` with an `expression` that knows `value-source` since `$source`, and with resource and
 /// operation expressions since `$typed`.

@@ -2,7 +2,7 @@
 
 use super::Admission;
 use crate::actions::effective::Effective;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::model::ids::{ActionId, ResourceId};
 
 /// Something that may change the flags of an action.

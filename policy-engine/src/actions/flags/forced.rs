@@ -3,7 +3,7 @@
 use super::Link;
 use crate::actions::Graph;
 use crate::actions::flags::Event;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 
 #[inline(always)]
 pub(super) fn rule(graph: &Graph<'_, '_>, event: Event) -> Option<bool> {

@@ -5,7 +5,7 @@ use super::conditions::{is_required_while_promoted, restarts};
 use crate::actions::Graph;
 use crate::actions::action::Action;
 use crate::actions::flags::Event;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 
 #[inline(always)]
 pub(super) fn rule(graph: &Graph<'_, '_>, action: &Action<'_>, event: Event) -> Option<bool> {

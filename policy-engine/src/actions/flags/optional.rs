@@ -5,7 +5,7 @@ use super::conditions::{is_required_while_promoted, restarts, waits_in_vain};
 use crate::actions::Graph;
 use crate::actions::action::Action;
 use crate::actions::flags::Event;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::cluster::situation::Situation;
 use crate::model::task::Task;
 

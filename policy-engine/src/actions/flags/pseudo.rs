@@ -4,7 +4,7 @@ use super::Link;
 use crate::actions::Graph;
 use crate::actions::action::Action;
 use crate::actions::flags::Event;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::model::task::Task;
 
 #[inline(always)]

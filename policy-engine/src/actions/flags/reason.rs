@@ -4,7 +4,7 @@ use super::Flags;
 use crate::actions::Graph;
 use crate::actions::action::Action;
 use crate::actions::flags::Event;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::actions::trace::By;
 use crate::cluster::situation::Situation;
 use crate::model::ids::ActionId;

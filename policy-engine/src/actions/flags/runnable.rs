@@ -5,7 +5,7 @@ use super::conditions::{restarts, waits_in_vain};
 use crate::actions::Graph;
 use crate::actions::action::{Action, Needs};
 use crate::actions::flags::Event;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::cluster::demand::{Reach, Site};
 use crate::cluster::history::entry::rc;
 use crate::cluster::options::NoQuorumPolicy;

@@ -2,7 +2,8 @@
 //! other gets there.
 
 use crate::actions::Graph;
-use crate::actions::relations::{End, Order};
+use crate::actions::order::Order;
+use crate::actions::relations::End;
 use crate::cluster::constraint::Colocation;
 use crate::model::ids::ResourceId;
 use crate::model::role::Role;

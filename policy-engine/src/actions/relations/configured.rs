@@ -2,7 +2,8 @@
 
 use crate::actions::Graph;
 use crate::actions::flags::Event;
-use crate::actions::relations::{End, Order};
+use crate::actions::order::Order;
+use crate::actions::relations::End;
 use crate::cluster::constraint::{Kind, Ordered, OrderedSet, Ordering, Symmetry};
 use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, ResourceId};

@@ -2,7 +2,7 @@
 //! migration.
 
 use crate::actions::Graph;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, ResourceId};
 use crate::model::task::{Key, Task};

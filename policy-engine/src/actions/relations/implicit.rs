@@ -3,7 +3,8 @@
 
 use crate::actions::Graph;
 use crate::actions::flags::Event;
-use crate::actions::relations::{End, Order};
+use crate::actions::order::Order;
+use crate::actions::relations::End;
 use crate::cluster::resource::{Replica, Variant};
 use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};

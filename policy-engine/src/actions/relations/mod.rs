@@ -5,7 +5,5 @@ pub(super) mod anti_colocation;
 pub(super) mod configured;
 mod defer;
 pub(super) mod implicit;
-mod kinds;
 
 pub use defer::{Deferred, End};
-pub use kinds::Order;

@@ -6,8 +6,8 @@ use super::interpret::record_failed;
 use super::state::Reading;
 use crate::cluster::Cluster;
 use crate::cluster::fencing::can_fence;
-use crate::cluster::input::OnFail;
 use crate::model::notes::Level;
+use crate::model::on_fail::OnFail;
 use crate::model::role::Role;
 
 /// Status and exit code after the correction.

@@ -5,7 +5,7 @@ use super::interpret::set_active;
 use super::migration;
 use super::state::Reading;
 use crate::cluster::Cluster;
-use crate::cluster::input::OnFail;
+use crate::model::on_fail::OnFail;
 use crate::model::role::Role;
 
 /// Updates role and failure level for a result with exit code `code`.

@@ -1,6 +1,7 @@
 //! Readers for the sections of the CIB, all but the history of resources.
 
 mod blocks;
+mod bundle_description;
 mod constraints;
 pub(super) mod counts;
 mod discovery;
@@ -24,7 +25,7 @@ pub(super) mod fixture;
 
 pub use generate::generate;
 pub use lookups::Lookups;
-pub use on_fail::OnFail;
+
 pub use options::present_name;
 
 use crate::cluster::Cluster;

@@ -3,7 +3,7 @@
 use super::element::Elements;
 use crate::actions::Graph;
 use crate::actions::action::Action;
-use crate::actions::relations::Order;
+use crate::actions::order::Order;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, ResourceId};
 use crate::ordering::is_trigger;

@@ -2,7 +2,7 @@
 //! the resource inside.
 
 use super::connection::Connection;
-use crate::cluster::input::resources::bundle_description::BundleDescription;
+use crate::cluster::input::bundle_description::BundleDescription;
 use cib_model::scalar::sanitize_id;
 use cib_model::{Document, Element, ElementId};
 use foldhash::HashSet;

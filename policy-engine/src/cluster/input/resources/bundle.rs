@@ -1,8 +1,8 @@
 //! Bundles: the inner clone, and the replicas around its instances.
 
-use super::bundle_description::BundleDescription;
 use super::{Place, unpack_one};
 use crate::cluster::Cluster;
+use crate::cluster::input::bundle_description::BundleDescription;
 use crate::cluster::input::generate::connection::is_connection;
 use crate::cluster::node::{Node, NodeKind};
 use crate::cluster::resource::{BundleVariant, Replica, Variant};

@@ -1,7 +1,7 @@
 //! Resources of all kinds.
 
 mod bundle;
-pub(super) mod bundle_description;
+
 mod clone;
 mod default_location;
 mod definition;

@@ -1,7 +1,7 @@
 //! The last installed ring, carried through the phases until the next one is installed.
 
 use crate::identity::{NodeId, RingId};
-use crate::ring::Window;
+use crate::window::Window;
 use crate::wire::{CommitEntry, Data, MAX_ENTRY_RANGES};
 
 #[derive(Debug)]

@@ -1,13 +1,14 @@
 //! The operational phase: an installed ring orders and delivers messages.
 
-use super::{Acceptance, Custody, Rotation, Source, Window};
 use crate::environment::Environment;
 use crate::identity::{NodeId, RingId};
 use crate::membership::{self, Candidates, Reason};
 use crate::mutation::Mutation;
-use crate::recovery::OldRing;
+use crate::ordering::OldRing;
+use crate::ordering::{Acceptance, Custody, Rotation, Source};
 use crate::scale::is_large;
 use crate::time::{Time, due, earliest};
+use crate::window::Window;
 use crate::wire::{Body, Data, Guarantee, HoldCancel, Join, Packet, Probe, Token};
 use std::sync::Arc;
 use std::time::Duration;

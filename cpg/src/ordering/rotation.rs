@@ -1,12 +1,12 @@
 //! The ordering state of one ring and what a visit of the token does to it. The operational phase
 //! uses it, and recovery, which orders old-ring packets on the new ring.
 
-use super::flow::{Budget, FlowControl, FlowLimits, Spent};
-use super::window::{WINDOW_SLOTS, Window};
 use crate::environment::Environment;
 use crate::identity::{NodeId, RingId};
 use crate::mutation::Mutation;
+use crate::ring::flow::{Budget, FlowControl, FlowLimits, Spent};
 use crate::time::Time;
+use crate::window::{WINDOW_SLOTS, Window};
 use crate::wire::{Body, Data, Guarantee, MAX_REQUESTS, Packet, SeqRange, Token};
 use std::sync::Arc;
 use std::time::Duration;

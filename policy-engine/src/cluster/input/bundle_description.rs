@@ -11,7 +11,7 @@ const MAX_REPLICAS: i32 = 1000;
 
 /// A mount of host storage in the container.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::cluster::input) struct Mount<'a> {
+pub(super) struct Mount<'a> {
     pub source: &'a str,
     pub target: &'a str,
     pub options: Option<&'a str>,
@@ -21,7 +21,7 @@ pub(in crate::cluster::input) struct Mount<'a> {
 
 /// A bundle as described.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::cluster::input) struct BundleDescription<'a> {
+pub(super) struct BundleDescription<'a> {
     pub agent: ContainerAgent,
     pub promoted_max: u32,
     pub replicas: u32,
