@@ -56,7 +56,9 @@ impl Candidates {
         let before = (self.consider.len(), self.exclude.len());
         self.consider.extend(&join.proc);
         let mate = ring_mates.contains(&join.originator);
-        let is_steady = |node| ring_mates.contains(node) && !interrupted.contains(node);
+        let is_steady = |node: &NodeId| ring_mates.contains(node) && !interrupted.contains(node);
+        let most_are_steady =
+            || 2 * ring_mates.iter().filter(|node| is_steady(node)).count() > ring_mates.len();
         if join.fail.contains(&me) {
             self.exclude.insert(join.originator);
             if !mate {
@@ -66,6 +68,7 @@ impl Candidates {
             }
         } else if interrupted.contains(&join.originator)
             && join.fail.difference(&self.exclude).any(is_steady)
+            && most_are_steady()
         {
             // The silence that it blames on others was its own.
             self.exclude.insert(join.originator);

@@ -66,16 +66,22 @@ impl World {
         }
         let is_heard = self.is_open(other, of);
         let answers = is_heard && self.is_open(of, other);
-        // As with real links, a cut makes a node unreachable well before it counts as silent.
-        let silent_from = self.cut.get(&(other, of)).map(|since| *since + SILENCE);
-        let is_early = silent_from.is_some_and(|from| self.now < from);
-        if let Some(from) = silent_from.filter(|_| is_early) {
+        // As with real links, a cut makes a node unreachable after half the time that makes it silent.
+        let since = |from, to| self.cut.get(&(from, to)).copied();
+        let ahead = |at: &Duration| self.now < *at;
+        let silent_from = since(other, of).map(|since| since + SILENCE).filter(ahead);
+        let down_from =
+            since(other, of).or(since(of, other)).map(|since| since + SILENCE / 2).filter(ahead);
+        if let Some(from) = down_from.or(silent_from) {
             let at = from + Duration::from_millis(self.random.u64(0..125));
             self.schedule(at, Event::Evidence { of, other });
         }
+        if down_from.is_some() {
+            return;
+        }
         let time = self.time();
         if let Some(node) = self.nodes.get_mut(&of) {
-            if !is_early {
+            if silent_from.is_none() {
                 node.ring.handle_silent(other.into(), !is_heard, time);
             }
             node.ring.handle_reachable(other.into(), answers, time);
