@@ -1,7 +1,8 @@
 //! Who may ask.
 //!
 //! The page shows what its user may see of the cluster. On loopback, that user and root are let in, as the kernel says
-//! who is at the other end; everybody else needs the token. Beyond loopback there is no page without a token and TLS.
+//! who is at the other end; so are users who may see as much anyway. Everybody else needs the token.
+//! Beyond loopback there is no page without a token and TLS.
 
 use crate::http::Request;
 use rustls::pki_types::pem::PemObject;
@@ -18,6 +19,7 @@ pub const SHORTEST_TOKEN: usize = 20;
 pub struct Access {
     token: Option<String>,
     tls: Option<Identity>,
+    readers: Option<Arc<dyn Fn(u32) -> bool + Send + Sync>>,
 }
 
 /// Certificate and key of the server.
@@ -94,6 +96,12 @@ impl Access {
         }
     }
 
+    /// On loopback, lets in the users who may read all that the page shows. It is asked at each request, by user id.
+    #[must_use]
+    pub fn with_readers(self, may_read: impl Fn(u32) -> bool + Send + Sync + 'static) -> Access {
+        Access { readers: Some(Arc::new(may_read)), ..self }
+    }
+
     /// Speaks TLS, with a chain of certificates and a key from PEM files.
     ///
     /// # Errors
@@ -165,9 +173,10 @@ impl Access {
             return Ok(());
         }
         let me = rustix::process::getuid().as_raw();
-        let is_owner =
-            is_loopback(here.ip()) && owner().is_some_and(|user| user == 0 || user == me);
-        if is_owner { Ok(()) } else { Err(Refusal::Stranger) }
+        let may_read = |user| self.readers.as_ref().is_some_and(|may_read| may_read(user));
+        let is_known = is_loopback(here.ip())
+            && owner().is_some_and(|user| user == 0 || user == me || may_read(user));
+        if is_known { Ok(()) } else { Err(Refusal::Stranger) }
     }
 
     /// Is this a name or address of the server?

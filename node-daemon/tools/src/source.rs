@@ -22,7 +22,7 @@ const FILE_VARIABLE: &str = "CIB_file";
 /// Names a copy of the CIB, made by `crm_shadow`, to be used instead; it comes first.
 const SHADOW_VARIABLE: &str = "CIB_shadow";
 /// Names the user on whose behalf files are read and changed, as far as their access control lets it.
-const USER_VARIABLE: &str = "CIB_user";
+pub(crate) const USER_VARIABLE: &str = "CIB_user";
 /// Names the directory of such copies.
 const SHADOW_DIRECTORY_VARIABLE: &str = "CIB_shadow_dir";
 /// Where root and the cluster's user have them otherwise, as the classic tools do.

@@ -42,6 +42,12 @@ impl Authority {
         allowed.then_some(Access { pid: client.pid, user, privileged })
     }
 
+    /// The same for a client of which only the user is known.
+    pub fn access_of_user(&self, uid: u32) -> Option<Access> {
+        let gid = User::from_uid(Uid::from_raw(uid)).ok()??.gid.as_raw();
+        self.access(Credentials { pid: 0, uid, gid })
+    }
+
     fn is_member(&self, client: Credentials, user: Option<&User>) -> bool {
         let Some(group) = self.cluster_group else { return false };
         if client.gid == group.as_raw() {

@@ -5,6 +5,7 @@ mod failure;
 mod fencing;
 mod hanging;
 mod leaving;
+mod page;
 mod partition;
 mod remote;
 mod start;

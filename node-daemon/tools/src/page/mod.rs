@@ -10,16 +10,17 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, SystemTime};
 
-use cib_model::{DateTime, Document};
+use cib_model::{DateTime, Document, acl};
 use clap::Args;
 use cluster_client::cib::Changes;
 use cluster_client::{ClientError, Place};
 use cluster_configuration::settings;
-use cluster_page::{Access, Board, Server};
+use cluster_ipc::server::Authority;
+use cluster_page::{Access, Board, Contact, Server};
 
 use crate::crm_verify::advised_timeouts;
 use crate::simulate::{Voice, input};
-use crate::source::{Source, now};
+use crate::source::{Source, USER_VARIABLE, now};
 
 const TOOL: &str = "node-daemon page";
 const VOICE: Voice = Voice { tool: TOOL, classic: false };
@@ -68,7 +69,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
 }
 
 fn serve(arguments: &Arguments) -> Result<(), String> {
-    let access = access(arguments)?;
+    let mut access = access(arguments)?;
     let board = match &arguments.cib {
         Some(path) => open(path)?,
         None => {
@@ -78,6 +79,7 @@ fn serve(arguments: &Arguments) -> Result<(), String> {
             let board = Arc::new(board.with_agents(advised_timeouts()));
             let shown = Arc::clone(&board);
             thread::spawn(move || follow_cluster(&shown));
+            access = access.with_readers(readers(Arc::clone(&board)));
             board
         }
     };
@@ -116,6 +118,21 @@ fn access(arguments: &Arguments) -> Result<Access, String> {
         access = access.with_tls(certificate, key).map_err(|error| error.to_string())?;
     }
     Ok(access)
+}
+
+/// Who could read the whole CIB with `cibadmin`: the cluster's user, and its group while access control is off.
+fn readers(board: Arc<Board>) -> impl Fn(u32) -> bool {
+    let authority = Authority::of_system();
+    // A view that ACLs restrict may lack the option that enables them.
+    let own = authority.access_of_user(rustix::process::geteuid().as_raw());
+    let sees_all = own.is_some_and(|own| acl::is_exempt(&own.user))
+        && std::env::var_os(USER_VARIABLE).is_none();
+    move |user| {
+        let glance = board.glance();
+        let seen = glance.seen.filter(|_| sees_all && glance.contact == Contact::Present);
+        let is_open = seen.is_some_and(|seen| !acl::is_enabled(&seen.cib, now()));
+        authority.access_of_user(user).is_some_and(|access| access.privileged || is_open)
+    }
 }
 
 fn show_file(board: &Board, path: &Path) -> Result<(), String> {

@@ -1,0 +1,38 @@
+//! The page of a running node.
+
+use std::fs;
+
+use nix::unistd::Group;
+
+use crate::bed::Bed;
+
+#[test]
+#[ignore = "needs root, curl and Debian's pacemaker"]
+fn the_clusters_group_reads_advice_until_access_control_is_on() {
+    let hasty = "<primitive id='hasty' class='ocf' provider='heartbeat' type='Dummy'><operations>
+        <op id='hasty-start' name='start' interval='0' timeout='7s'/></operations></primitive>";
+    let resources = Some((hasty.to_owned(), String::new()));
+    let cluster = Bed { resources, ocf_root: Some("/usr/lib/ocf".into()), ..Bed::three() }.dark();
+    cluster.nodes().iter().for_each(|node| node.launch().unwrap());
+    cluster.settle();
+
+    let node = cluster.node("node1");
+    let group = Group::from_name("haclient").unwrap().unwrap().gid;
+    let users = fs::read_to_string("/etc/passwd").unwrap()
+        + &format!("member:x:4711:{group}::/:/bin/sh\nstranger:x:4712:4712::/:/bin/sh\n");
+    fs::write(node.in_run("passwd"), users).unwrap();
+    node.run("mount --bind /run/passwd /etc/passwd").unwrap();
+    let mut page = node.command(env!("CARGO_BIN_EXE_node-daemon")).arg("page").spawn().unwrap();
+    let advice = |user: &str| {
+        let ask = "curl --silent --noproxy 127.0.0.1 http://127.0.0.1:7680/api/advice";
+        node.run(&format!("setpriv --reuid {user} {ask}")).unwrap_or_default()
+    };
+
+    cluster.wait("the member is told of the time-out", || advice("member").contains("hasty"));
+    assert!(advice("stranger").contains("token"));
+    cluster.run("crm_attribute --name enable-acl --update true");
+    cluster.wait("the member is refused", || advice("member").contains("token"));
+    assert!(advice("hacluster").contains("hasty"));
+    cluster.finish();
+    page.wait().unwrap();
+}
