@@ -16,8 +16,7 @@ chmod 1777 /dev/shm
 mkdir /run/lock /run/resource-agents
 echo \"$2\" >/proc/sys/kernel/ns_last_pid
 : >/run/ready
-trap '' CHLD
-exec sleep 1800";
+exec env --ignore-signal=CHLD sleep 1800";
 
 const SWITCH: &str = "ip link set lo up; ip link add bridge type bridge mcast_snooping 0
 ip link set bridge up; exec sleep 1800";

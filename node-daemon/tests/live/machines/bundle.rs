@@ -60,7 +60,7 @@ fn container(cluster: &Cluster, node: &str, replica: usize) -> Option<String> {
 }
 
 #[test]
-#[ignore = "needs root and machines/install.sh; minutes of real time"]
+#[ignore = "run by .ci/machines: needs root, and minutes of real time"]
 fn a_replica_comes_back_when_its_container_dies_and_when_its_node_does() {
     let group = ControlGroup(format!("understudy-test-{}", fastrand::u32(..)));
     let bundle = format!(

@@ -1,4 +1,6 @@
-//! The files of a container: busybox, our daemon with its libraries, and one agent.
+//! The files of a container or a virtual machine: busybox, our daemon with its libraries, and one agent.
+//!
+//! `IMAGE_DAEMON` names another build for it. Under emulation a debug build is too slow to feed its watchdog.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -6,6 +8,11 @@ use std::process::Command;
 
 use crate::bed::Cluster;
 use crate::bed::namespaces::output;
+
+/// Where `install.sh` puts Debian's kernel and the modules for the emulated devices.
+pub const KERNEL: &str = "/usr/local/lib/understudy-tests/kernel";
+/// Emulation on a busy host fails the kernel's check of the timer.
+pub const KERNEL_OPTIONS: &str = "console=ttyS0 quiet no_timer_check";
 
 const FILES: &str = r#"mkdir -p bin dev etc/pacemaker proc run sys tmp usr/sbin var/lib var/log usr/lib/ocf/resource.d/bed
 cp /bin/busybox bin/
@@ -17,15 +24,22 @@ cp --parents $gnutls $(ldd "$DAEMON" $gnutls | grep -o '/[^ ]* (' | tr -d '(' | 
 cp "$AGENT" usr/lib/ocf/resource.d/bed/Service
 echo root:x:0:0::/:/bin/sh >etc/passwd"#;
 
+const BOOT: &str = "#!/bin/sh
+export PATH=/bin:/usr/sbin
+mount -t proc proc /proc
+mount -t sysfs sys /sys
+mount -t devtmpfs dev /dev
+mkdir /dev/shm
+for module in e1000 watchdog i6300esb; do insmod /$module.ko*; done
+ip link set lo up
+ip link set eth0 up";
+
 pub struct Image(PathBuf);
 
 impl Image {
     /// In it `ocf:bed:Service` is the agent `Dummy`.
     pub fn new(cluster: &Cluster) -> Image {
-        assert!(
-            Path::new("/usr/bin/podman").exists(),
-            "needs node-daemon/tests/live/machines/install.sh"
-        );
+        assert!(Path::new(KERNEL).exists(), "needs node-daemon/tests/live/machines/install.sh");
         let image = Image(cluster.folder().join("image"));
         fs::create_dir(&image.0).unwrap();
         image.run(FILES);
@@ -37,7 +51,23 @@ impl Image {
         let agent =
             concat!(env!("CARGO_MANIFEST_DIR"), "/../lrm/agents/resource.d/understudy/Dummy");
         let mut shell = Command::new("sh");
-        shell.envs([("DAEMON", env!("CARGO_BIN_EXE_node-daemon")), ("AGENT", agent)]);
+        let daemon = std::env::var("IMAGE_DAEMON");
+        shell.envs([
+            ("DAEMON", daemon.as_deref().unwrap_or(env!("CARGO_BIN_EXE_node-daemon"))),
+            ("AGENT", agent),
+        ]);
         output(shell.args(["-ec", script]).current_dir(&self.0)).unwrap();
+    }
+
+    /// An initial RAM disk that takes this address, starts `daemon`, and has a shell on its console.
+    pub fn bootable(self, address: &str, daemon: &str) -> PathBuf {
+        let init = format!(
+            "{BOOT}\nip addr add {address}/24 dev eth0\n{daemon} &\necho $! >/run/daemon.pid\nexec sh\n"
+        );
+        fs::write(self.0.join("init"), init).unwrap();
+        self.run(&format!(
+            "chmod +x init; cp {KERNEL}/*.ko* .; find . | busybox cpio -o -H newc >../initrd"
+        ));
+        self.0.with_file_name("initrd")
     }
 }
