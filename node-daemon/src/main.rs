@@ -47,9 +47,13 @@ enum Command {
     Run(supervisor::RunArguments),
     /// Run this machine as a Pacemaker Remote node
     Remote(remote::RemoteArguments),
-    /// Run one subsystem of a node; the supervisor does it
-    #[command(hide = true)]
-    Subsystem(supervisor::SubsystemArguments),
+}
+
+/// The line of `subsystem` alone: a node starts eight, and defining all other commands would delay each.
+#[derive(Parser)]
+struct SubsystemCli {
+    #[command(flatten)]
+    arguments: supervisor::SubsystemArguments,
 }
 
 /// Every name but its own under which this program is a command, with the options of those that have them from `clap`.
@@ -71,6 +75,9 @@ fn main() -> ExitCode {
     match name {
         Some("crm_simulate") => simulate::main_as_tool(args),
         Some(name) if remote::LINK_NAMES.contains(&name) => remote::main_as_daemon(&args),
+        _ if is_node && args[1] == "subsystem" => {
+            supervisor::run_subsystem(&SubsystemCli::parse_from(&args[1..]).arguments)
+        }
         _ => match Cli::parse_from(args).command {
             Command::Simulate(arguments) => simulate::run("node-daemon simulate", *arguments),
             Command::Survey(arguments) => survey::run(&arguments),
@@ -89,7 +96,6 @@ fn main() -> ExitCode {
             Command::Check(arguments) => check::run(&arguments),
             Command::Run(arguments) => supervisor::run(&arguments),
             Command::Remote(arguments) => remote::run(&arguments),
-            Command::Subsystem(arguments) => supervisor::run_subsystem(&arguments),
         },
     }
 }

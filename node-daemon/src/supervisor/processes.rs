@@ -33,6 +33,14 @@ const MAX_RESTARTS: u32 = 100;
 /// How long a subsystem may take to begin.
 const BEGIN: Duration = Duration::from_secs(10);
 
+/// Subsystems that start together, before the controller. Each may ask those of earlier waves at once.
+const WAVES: [&[Room]; 4] = [
+    &[Room::Cib, Room::Scheduler],
+    &[Room::Fencer, Room::Attributes],
+    &[Room::Executor],
+    &[Room::Clients],
+];
+
 /// Runs one subsystem in this process.
 pub(super) fn run_one(
     room: Room,
@@ -136,10 +144,11 @@ fn supervise(
         let _ = std::fs::remove_file(socket::socket(&node.state));
         family.start(Room::Messaging)?;
         begun(receiver, &socket::socket(&node.state))?;
-        for room in ORDER.into_iter().filter(|room| *room != Room::Controller) {
-            family.start(room)?;
-            // The next one may ask this one at once.
-            begun(receiver, &socket::marker(&node.state, room))?;
+        for wave in WAVES {
+            wave.iter().try_for_each(|room| family.start(*room))?;
+            for room in wave {
+                begun(receiver, &socket::marker(&node.state, *room))?;
+            }
         }
     }
     let guard = watchdog::guard(node, taken_over, sender.clone(), |mailbox| {
