@@ -5,8 +5,8 @@ use crate::change::{Change, ChangeError};
 use crate::picture::Picture;
 use cib_model::{DateTime, Document, schema, validate};
 use policy_engine::report::summary::Summary;
-use policy_engine::simulate;
-use policy_engine::simulate::{Bounds, Ending, Event, Place};
+
+use policy_engine::simulate::{Bounds, Ending, Event, Place, simulate_in};
 use policy_engine::survey::{Outcome, Survey, Surveyor};
 use serde::Serialize;
 use std::num::NonZero;
@@ -108,7 +108,8 @@ pub fn changed(cib: &Document, changes: &[Change]) -> Result<(Document, Vec<Even
 pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
     let (cib, events) = settled(seen, changes)?;
     let quorum_lost = events.first() == Some(&Event::Quorum(false));
-    let simulation = simulate(&cib, &events, seen.now, &BOUNDS);
+    let commands = changes.iter().filter_map(|change| change.command(&cib)).collect();
+    let simulation = simulate_in(cib, &events, seen.now, &BOUNDS);
     let stable = simulation.ending == Ending::Stable;
     let after = match stable {
         true => Picture::before(&simulation.cib, seen.now, Summary::default()),
@@ -131,7 +132,7 @@ pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
         moved: moved.collect(),
         plan: simulation.rounds.into_iter().map(|round| round.summary).collect(),
         skipped: simulation.skipped,
-        commands: changes.iter().filter_map(|change| change.command(&cib)).collect(),
+        commands,
         after,
     })
 }
@@ -142,7 +143,7 @@ pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
 /// As [`changed`].
 pub fn after(seen: &Seen, changes: &[Change]) -> Result<Seen, WhatIfError> {
     let (cib, events) = settled(seen, changes)?;
-    let simulation = simulate(&cib, &events, seen.now, &BOUNDS);
+    let simulation = simulate_in(cib, &events, seen.now, &BOUNDS);
     Ok(Seen::new(seen.number, Document::clone(&simulation.cib), seen.now))
 }
 
@@ -226,7 +227,7 @@ pub fn survey(
     changes: &[Change],
 ) -> Result<Vec<Failure>, WhatIfError> {
     let (cib, events) = changed(cib, changes)?;
-    let start = simulate(&cib, &events, now, &BOUNDS).cib;
+    let start = simulate_in(cib, &events, now, &BOUNDS).cib;
     let surveyor = Surveyor::prepare(&start, now, &Survey { bounds: BOUNDS, ..Survey::default() });
     let scenarios = surveyor.scenarios();
     if scenarios.len() > MOST_FAILURES {

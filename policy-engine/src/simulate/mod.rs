@@ -18,6 +18,6 @@ pub use opspec::{OperationKey, OperationSpec, OperationSpecError};
 pub use places::{Overload, Place, Places};
 pub use report::{Artifacts, End, Request, RunData, SimulationReport, run};
 pub(crate) use story::run as run_story;
-pub use story::{Bounds, Ending, Event, Round, Simulation, simulate};
+pub use story::{Bounds, Ending, Event, Round, Simulation, simulate, simulate_in};
 pub(crate) use working::Working;
 pub use working::WorkingError;

@@ -148,7 +148,17 @@ pub fn simulate(
     now: DateTime,
     bounds: &Bounds,
 ) -> Simulation {
-    let document = Arc::new(document.clone());
+    simulate_in(document.clone(), events, now, bounds)
+}
+
+/// As [`simulate`], for a document that the caller has no more use for: it is not copied first.
+pub fn simulate_in(
+    document: Document,
+    events: &[Event],
+    now: DateTime,
+    bounds: &Bounds,
+) -> Simulation {
+    let document = Arc::new(document);
     let before = Places::of(&read(&document, &crate::cluster::input::generate(&document), now));
     run(Working::new(document, now.epoch()), before, events, now, bounds)
 }
@@ -205,7 +215,9 @@ struct Story<'w> {
 
 impl Story<'_> {
     fn inject(&mut self, events: &[Event]) -> Result<(), WorkingError> {
-        let start = self.working.snapshot();
+        // Keeping the start costs a copy of the document, and only results need it.
+        let has_results = events.iter().any(|event| matches!(event, Event::Result(_)));
+        let start = has_results.then(|| self.working.snapshot());
         let generated = OnceCell::new();
         let mut cluster = None;
         for event in events {
@@ -233,9 +245,9 @@ impl Story<'_> {
             self.working.create_nodes = matches!(event, Event::NodeUp(_));
             let mut injected = inject::apply(self.working, &one)?;
             self.working.create_nodes = false;
-            if !one.operations.is_empty() {
-                let generated = generated.get_or_init(|| crate::cluster::input::generate(&start));
-                let cluster = &*cluster.get_or_insert_with(|| read(&start, generated, self.now));
+            if let Some(start) = start.as_ref().filter(|_| !one.operations.is_empty()) {
+                let generated = generated.get_or_init(|| crate::cluster::input::generate(start));
+                let cluster = &*cluster.get_or_insert_with(|| read(start, generated, self.now));
                 inject::apply_operations(self.working, cluster, &one, &mut injected)?;
             }
             self.skipped.extend(injected.skipped);
