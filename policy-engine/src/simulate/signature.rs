@@ -3,8 +3,8 @@
 
 use cib_model::scalar::parse_integer;
 use cib_model::{Document, Element};
-use std::collections::hash_map::DefaultHasher;
-use std::hash::{Hash, Hasher};
+use foldhash::quality::FixedState;
+use std::hash::{BuildHasher, Hash, Hasher};
 
 /// Attributes of operations in history that change without meaning anything else.
 const VOLATILE: [&str; 7] = [
@@ -19,14 +19,14 @@ const VOLATILE: [&str; 7] = [
 
 /// The signature of a document's status.
 pub fn of(document: &Document) -> u64 {
-    let mut hasher = DefaultHasher::new();
+    let mut hasher = FixedState::default().build_hasher();
     if let Some(status) = document.root().child("status") {
         element(status, &mut hasher);
     }
     hasher.finish()
 }
 
-fn element(e: Element<'_>, hasher: &mut DefaultHasher) {
+fn element(e: Element<'_>, hasher: &mut impl Hasher) {
     e.name().hash(hasher);
     let operation = e.name() == "lrm_rsc_op";
     for (name, value) in e.attributes() {

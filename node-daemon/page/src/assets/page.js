@@ -82,7 +82,14 @@ function contact(news, reason) {
   if ($("contact").textContent !== text) $("contact").textContent = text;
 }
 
-function show() {
+// The rows of a long table that are out of sight.
+function unseenRows() {
+  const isUnseen = ({ top, bottom }) => bottom < 0 || top > innerHeight;
+  return new Set([...document.querySelectorAll("#grid.long tbody tr")].filter((row) => isUnseen(row.getBoundingClientRect())));
+}
+
+// Rows in `unseen` are brought up to date when the others have been painted.
+function show(unseen = new Set()) {
   const cluster = view.state.cluster;
   const name = cluster?.options.find((option) => option.name === "cluster-name")?.value;
   document.title = $("title").textContent = name ?? view.state.title;
@@ -93,7 +100,8 @@ function show() {
     cluster.dc ? `led by ${cluster.dc}` : "no leader", `CIB ${cluster.version}`,
   ].join(" · ");
   $("notices").replaceChildren(...cluster.notices.map((text) => make("li", {}, text)));
-  grid(cluster, then);
+  grid(cluster, then, unseen);
+  if (unseen.size) afterPaint(() => setTimeout(show));
   $("legend").textContent = then
     ? `● started, ◆ promoted, ◇ unpromoted; where something changes, ${view.transition ? "before → after" : "today → then"}`
     : "● started, ◆ promoted, ◇ unpromoted, … under way, ? on a lost node";
@@ -125,7 +133,7 @@ function upcoming(plan) {
   section("next", lines.length, "change", "the cluster is about to make", lines.map((line) => make("li", {}, line)));
 }
 
-function grid(cluster, then) {
+function grid(cluster, then, unseen) {
   const hadFocus = $("grid").contains(document.activeElement);
   const columns = cluster.nodes.map((node) => node.name).join("\n");
   if (columns !== drawn.columns || drawn.size > 10000) drawn.clear();
@@ -141,7 +149,8 @@ function grid(cluster, then) {
   const rows = [];
   const laterRows = new Map(then ? flat(then.resources).map((row) => [row.id, row]) : []);
   const add = (row, depth) => {
-    rows.push(line(cluster, row, then ? laterRows.get(row.id) : row, depth, later));
+    const last = drawn.get(row.id)?.element;
+    rows.push(unseen.has(last) ? last : line(cluster, row, then ? laterRows.get(row.id) : row, depth, later));
     if (row.parts && view.open.has(row.id)) row.parts.forEach((part) => add(part, depth + 1));
   };
   cluster.resources.forEach((row) => add(row, 0));
@@ -178,7 +187,8 @@ function line(cluster, row, then, depth, later) {
   const key = JSON.stringify([row, then?.on, places, depth, view.open.has(row.id), row.id === view.chosen]);
   const last = drawn.get(row.id);
   if (last?.key === key) return last.element;
-  const element = draw(cluster, row, then, depth, later);
+  const element = last?.element ?? make("tr");
+  element.replaceChildren(...draw(cluster, row, then, depth, later));
   drawn.set(row.id, { key, element });
   return element;
 }
@@ -201,7 +211,7 @@ function draw(cluster, row, then, depth, later) {
     const kind = !next || isLost(nodeThen) ? "gone" : "new";
     return make("td", { class: kind }, ...cell(now, row, node.state), " → ", ...cell(next, row, nodeThen));
   });
-  return make("tr", {}, head, ...cells);
+  return [head, ...cells];
 }
 
 function cell(state, row, node) {
@@ -421,7 +431,7 @@ async function whatIf() {
   }
   if (asked !== whatIf.count) return;
   view.answer = answer;
-  show();
+  show(unseenRows());
   panel.replaceChildren(make("h2", {}, "What if"), list(view.changes.map(told)),
     make("button", { type: "button", click: undo }, "Undo the last"),
     make("button", { type: "button", click: () => { view.changes = []; again(); } }, "Undo all"),

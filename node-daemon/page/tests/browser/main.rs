@@ -256,6 +256,7 @@ fn a_crowd_is_shown_and_asked_quickly() {
         browser.wait_for("document.getElementById('if').dataset.ms");
         let time = browser.evaluate("Number(document.getElementById('if').dataset.ms)");
         answered.push(time.as_f64().expect("a number"));
+        browser.wait_for("[...unseenRows()].some((row) => row.querySelector('.gone'))");
     }
     browser.resize(1180, 640, false);
     picture(&mut browser, "page-crowd.png");
