@@ -292,7 +292,7 @@ impl<T: Fn()> Writer<T> {
         } else {
             state.waiting = vec![Step::Missed];
         }
-        if state.waiting.is_empty() && self.whole_at.is_none() {
+        if work.steps.is_empty() && state.waiting.is_empty() && self.whole_at.is_none() {
             // Kept, it would become a second copy of the status section at the next change of that.
             state.latest = None;
         }
