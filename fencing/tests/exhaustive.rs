@@ -299,11 +299,13 @@ fn hold(need: Need, steps: u32) {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "ten seconds without optimisation")]
 fn one_device_is_enough_without_topology() {
     hold(Need::Any, 20);
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "ten seconds without optimisation")]
 fn a_level_needs_both_devices() {
     hold(Need::BothOff, 20);
 }

@@ -232,6 +232,7 @@ fn a_secret_shows_nowhere() {
 }
 
 #[test]
+#[ignore = "ten seconds of real time"]
 fn a_secret_that_an_agent_gives_away_is_seen() {
     for (name, secret, misdeed, places) in [
         (

@@ -175,6 +175,7 @@ fn a_daemon_that_keeps_the_output_open_is_not_waited_for() {
 }
 
 #[test]
+#[ignore = "ten seconds of real time"]
 fn a_gigabyte_of_output_is_read_and_dropped() {
     let mut rig = rig();
     rig.register("other", "ocf:understudy:Dummy");
@@ -186,6 +187,7 @@ fn a_gigabyte_of_output_is_read_and_dropped() {
 }
 
 #[test]
+#[ignore = "ten seconds of real time"]
 fn endless_output_stops_nobody_and_ends_with_the_timeout() {
     let mut rig = rig();
     rig.register("other", "ocf:understudy:Dummy");

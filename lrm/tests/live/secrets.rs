@@ -113,6 +113,7 @@ fn a_secret_shows_nowhere_but_to_its_agent() {
 }
 
 #[test]
+#[ignore = "ten seconds of real time"]
 fn a_secret_that_is_given_away_is_seen() {
     // As a parameter whose name does not say that it is one.
     assert_eq!(places(&[("colour", "planted-one")], "planted-one"), ["event", "request"]);

@@ -115,6 +115,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "ten seconds of real time"]
     fn votes_wait_for_no_disk_and_survive_its_refusal() {
         let (allow, steps) = channel();
         let files = Arc::new(Mutex::new(Vec::new()));

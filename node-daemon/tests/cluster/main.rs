@@ -219,7 +219,7 @@ fn changed_while_cut_off(seed: u64) -> World {
 
 #[test]
 fn a_node_that_was_cut_off_does_not_undo_what_the_cluster_acknowledged() {
-    for seed in 1..=12 {
+    for seed in crate::thinned(1..=12) {
         check(&changed_while_cut_off(seed));
     }
 }
@@ -245,7 +245,7 @@ fn changed_before_it_dies_unheard(seed: u64) -> World {
 
 #[test]
 fn what_only_a_dying_node_has_heard_is_acknowledged_to_nobody() {
-    for seed in 1..=12 {
+    for seed in crate::thinned(1..=12) {
         check(&changed_before_it_dies_unheard(seed));
     }
 }
@@ -273,7 +273,7 @@ fn changed_while_joining(seed: u64) -> World {
 
 #[test]
 fn what_is_changed_while_the_cib_is_sent_to_all_stays() {
-    for seed in 1..=12 {
+    for seed in crate::thinned(1..=12) {
         let world = changed_while_joining(seed);
         assert!(world.acknowledged.len() > 100, "{}", world.acknowledged.len());
         check(&world);
@@ -314,7 +314,7 @@ fn written_before_a_join(seed: u64) -> World {
 
 #[test]
 fn what_a_quorum_changes_before_a_join_is_acknowledged_only_if_it_stays() {
-    for seed in 1..=12 {
+    for seed in crate::thinned(1..=12) {
         let world = written_before_a_join(seed);
         assert!(world.acknowledged.contains(&format!("{seed}-after")), "no answer after the join");
         check(&world);
@@ -387,4 +387,9 @@ fn failure_of(work: impl FnOnce()) -> Option<String> {
 
 fn variable(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
+}
+
+/// Every fourth case in the quick tests, all in an optimised build.
+fn thinned<T>(cases: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
+    cases.step_by(if cfg!(debug_assertions) { 4 } else { 1 })
 }

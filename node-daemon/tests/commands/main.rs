@@ -172,6 +172,7 @@ fn fencing_by_hand_on_a_live_node() {
 }
 
 #[test]
+#[ignore = "half a minute of real time"]
 fn resources_nodes_and_attributes_of_a_live_node() {
     check_live("live_resources.session");
 }

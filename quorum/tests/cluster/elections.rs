@@ -401,6 +401,7 @@ fn random_elections_end_with_one_leader() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "ten seconds without optimisation")]
 fn no_interleaving_of_two_or_three_candidates_elects_two() {
     let two = [("3.19.7", 3, "ada"), ("3.19.7", 3, "bob")];
     let three = [("3.19.7", 1, "ada"), ("3.20.0", 9, "bob"), ("3.19.7", 2, "cleo")];

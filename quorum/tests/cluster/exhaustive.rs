@@ -169,6 +169,7 @@ pub fn explore(budget: Budget) -> Result<usize, String> {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "ten seconds without optimisation")]
 fn no_interleaving_of_two_or_three_nodes_breaks_an_invariant() {
     let more: u32 = std::env::var("QUORUM_CHANGES").ok().map_or(0, |text| text.parse().unwrap());
     let two =

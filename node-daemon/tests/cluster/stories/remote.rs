@@ -349,7 +349,7 @@ fn what_a_lost_node_had_begun_on_a_remote_node_is_started_nowhere_else() {
         format!("<rsc_location id='r-prefers' rsc='r' node='{}' score='50'/>", name(node))
     };
     each_seed(|seed| {
-        for tenths in 0..12 {
+        for tenths in crate::thinned(0..12) {
             let mut bed = Bed::three().remotes(1).resource(&service("Stopped"));
             bed.constraints += &prefers(machine());
             let mut scene = bed.settled(seed);

@@ -65,7 +65,7 @@ fn promoted_once(seed: u64, batch: &'static str) {
 
 #[test]
 fn a_promotable_clone_is_promoted_once_and_where_its_agents_want_it() {
-    for seed in 1..=30 {
+    for seed in crate::thinned(1..=30) {
         promoted_once(seed, "0");
         promoted_once(seed, "2");
     }

@@ -230,7 +230,7 @@ fn a_stop_that_ends_while_its_node_is_let_in_by_the_next_dc_is_recorded() {
         for resource in ["d", "r"] {
             let stop = (resource.to_owned(), "stop".to_owned());
             scene.reality().slow.insert(stop, Duration::from_millis(40));
-            for step in 0..20 {
+            for step in crate::thinned(0..20) {
                 let before = scene.reality().deeds.len();
                 scene.world.modify(id(1), 0, "resources", &role(resource, "Stopped"));
                 scene.until("the stop", |world| {
