@@ -14,9 +14,14 @@ pub const SOON: Duration = Duration::from_secs(90);
 /// What a machine has for itself, besides its network and processes.
 const PREPARE: &str = r#"
 set -e
+exec 3<"$PROGRAM"
 for place in /dev/shm /run /tmp /var/log /var/lib/pacemaker /var/lib/corosync /etc/corosync; do
     mount -t tmpfs -o mode=1777 tmpfs "$place"
 done
+if [ ! -e "$PROGRAM" ]; then # it was built below one of these places
+    install -D /dev/null "$PROGRAM"
+    mount --no-canonicalize --bind /proc/self/fd/3 "$PROGRAM"
+fi
 # The panic of a cluster node is not this machine's.
 [ ! -e /proc/sysrq-trigger ] || mount --bind /dev/null /proc/sysrq-trigger
 mkdir -p /run/lock /run/crm /var/log/pacemaker /var/lib/pacemaker/cib /var/lib/pacemaker/pengine \
@@ -48,6 +53,7 @@ fn hold(namespaces: &[&str], script: &str, name: &str) -> Holder {
         .args(["--pdeathsig", "KILL"])
         .arg(command.get_program())
         .args(command.get_args())
+        .env("PROGRAM", env!("CARGO_BIN_EXE_node-daemon"))
         .stdin(Stdio::null())
         .spawn();
     Holder(command.expect("unshare and setpriv of util-linux"))
