@@ -116,7 +116,9 @@ impl Cluster {
 
     fn turn(&mut self) {
         let mut events = Events::with_capacity(16);
-        self.poll.poll(&mut events, Some(Duration::from_millis(5))).unwrap();
+        if let Err(error) = self.poll.poll(&mut events, Some(Duration::from_millis(5))) {
+            assert_eq!(error.kind(), std::io::ErrorKind::Interrupted);
+        }
         let now = self.begin.elapsed();
         for node in self.nodes.values_mut() {
             node.device.turn(now);
