@@ -233,3 +233,9 @@ fn a_lost_node_of_which_the_cluster_has_forgotten_all_is_fenced() {
 fn who_is_in_already_tells_its_history_again_when_the_cib_of_another_is_taken() {
     check(&odd_history(415952));
 }
+
+/// The only member with an acknowledged change loses its controller, and one that lacks the change is elected.
+#[test]
+fn the_cib_of_a_member_whose_controller_starts_anew_is_not_passed_over() {
+    check(&history(3059015));
+}

@@ -57,6 +57,11 @@ impl Leader {
         self.halt_transition();
         if !matches!(self.stage, Stage::Integration(_)) {
             self.enter(cx, Stage::Integration(Integration::new(cx)));
+            // The choice of the CIB begins anew, and theirs may be the best.
+            let waiting = cx.peers.iter().filter(|(_, peer)| peer.phase == Phase::Integrated);
+            for node in waiting.map(|(node, _)| node).collect::<Vec<_>>() {
+                offer(cx, node);
+            }
         }
         offer(cx, from);
         if from != cx.me && cx.peers.get(cx.me).is_some_and(|me| me.phase != Phase::Welcomed) {
@@ -133,6 +138,8 @@ impl Leader {
                     }
                 } else if is_quiet && finalization.is_outdated(cx) {
                     self.offer_to_all(cx);
+                } else if let Some(until) = finalization.waits_until(cx) {
+                    self.timers.arm(Timer::Unheard, until);
                 } else if is_quiet {
                     finalization.synchronise(cx);
                 }

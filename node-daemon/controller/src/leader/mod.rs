@@ -57,6 +57,8 @@ enum Timer {
     Count,
     /// An attribute that has just changed is not yet in the CIB.
     Written,
+    /// Too few members have said how new their CIB is.
+    Unheard,
 }
 
 /// What a controller has while it leads.
@@ -152,7 +154,7 @@ impl Leader {
             Some(Timer::Stage) => return self.stage_timed_out(cx),
             Some(Timer::QuorumGained) => self.restart_transition(cx, "Quorum gained"),
             Some(Timer::TransitionDelay) => self.want_calculation(),
-            Some(Timer::Pace | Timer::Count | Timer::Written) => {}
+            Some(Timer::Pace | Timer::Count | Timer::Written | Timer::Unheard) => {}
             None => {
                 if let Some(number) = self.run.as_mut().and_then(|run| run.deadlines.pop_due(now)) {
                     self.action_lost(cx, number);

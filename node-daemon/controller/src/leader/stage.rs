@@ -1,11 +1,16 @@
 //! The phases of a DC, each with what is known only in it.
 
+use std::time::Duration;
+
 use cib_model::schema::Schema;
 use cluster_mailbox::recent::Recent;
 use cluster_mailbox::{Certificate, CibOperation, JoinGeneration, NodeId};
 
 use crate::context::{Call, Context, Phase};
 use crate::state::State;
+
+/// How long the choice of the CIB waits for a controller that is started anew.
+const UNHEARD: Duration = Duration::from_secs(5);
 
 /// The phase of the DC. How far another node has come in joining is its `Phase`.
 pub(super) enum Stage {
@@ -69,6 +74,7 @@ impl Integration {
             ring: self.ring,
             source: self.best.map_or(cx.me, |(node, _)| node),
             synchronising: false,
+            began: cx.now.elapsed,
         }
     }
 }
@@ -78,6 +84,7 @@ pub(super) struct Finalization {
     ring: u64,
     /// The node whose CIB the cluster takes.
     source: NodeId,
+    began: Duration,
     /// That CIB is on its way.
     pub synchronising: bool,
 }
@@ -89,6 +96,16 @@ impl Finalization {
         let unasked = self.ring != cx.ring();
         // Another node's CIB may lack what those who are in already have told since.
         unasked || (self.source != cx.me && cx.peers.any_in(Phase::Confirmed))
+    }
+
+    /// Until when to wait for members without a controller. If the quorum rests on them, they alone may have what was
+    /// acknowledged, and the chosen CIB would replace theirs.
+    pub fn waits_until(&self, cx: &Context) -> Option<Duration> {
+        let configured = cx.membership.as_ref()?.configured.len();
+        let members = || cx.peers.iter().filter(|(_, peer)| peer.member);
+        let heard = members().filter(|(_, peer)| peer.phase >= Phase::Integrated).count();
+        let too_few = cx.is_quorate() && 2 * heard < configured && heard < members().count();
+        Some(self.began + UNHEARD).filter(|until| too_few && cx.now.elapsed < *until)
     }
 
     pub fn synchronise(&mut self, cx: &mut Context) {
