@@ -62,6 +62,7 @@ pub mod scalar;
 pub mod date;
 
 pub mod elements;
+
 // What several of the later modules share; `nvpair`, `schema` and `model` export it.
 mod cib_version;
 mod name_values;

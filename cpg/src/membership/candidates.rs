@@ -62,7 +62,8 @@ impl Candidates {
         if join.fail.contains(&me) {
             self.exclude.insert(join.originator);
             if !mate {
-                // The sender's side will believe it. Excluding the sender alone would split that side, if this node is heard first.
+                // The sender's side will believe it, unless this node is heard first: excluding the sender
+                // alone would split that side then.
                 let side = join.proc.difference(&join.fail);
                 self.exclude.extend(side.filter(|node| !ring_mates.contains(node)));
             }
