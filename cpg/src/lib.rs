@@ -52,7 +52,7 @@
 //! | module | what it does | without I/O |
 //! |---|---|---|
 //! | [`link`], [`security`] | which paths work; frames that are authentic, secret and new | yes |
-//! | [`protocol`] on [`ring`], [`membership`] | the total order and who takes part in it | yes |
+//! | [`protocol`], [`membership`], configured by [`ring`] | the total order and who takes part in it | yes |
 //! | [`group`] in [`node`] | process groups, views, fragmentation, flow control | yes |
 //! | [`endpoint`] | all of the above as one state machine | yes |
 //! | [`driver`] | an endpoint on sockets, a clock and a disk | no |

@@ -26,8 +26,10 @@ fn others_stay_together(seed: u64) -> bool {
 
 #[test]
 fn those_who_were_not_cut_off_stay_together() {
-    let seeds =
-        number("CPG_SIMULATION_SEEDS").unwrap_or(if cfg!(debug_assertions) { 30 } else { 600 });
-    let split: Vec<u64> = (0..seeds).filter(|seed| !others_stay_together(*seed)).collect();
+    let count =
+        number("CPG_SIMULATION_SEEDS").unwrap_or(if cfg!(debug_assertions) { 10 } else { 600 });
+    // With these seeds the cut ends when a victim has given up some members and not others.
+    let seeds = [127, 221, 314, 356, 428, 433].into_iter().chain(0..count);
+    let split: Vec<u64> = seeds.filter(|seed| !others_stay_together(*seed)).collect();
     assert_eq!(split, [0; 0]);
 }
