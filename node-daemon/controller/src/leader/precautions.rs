@@ -1,8 +1,9 @@
 //! Waits that the DC adds to a plan. The planner decides as the reference does, which has none of them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use policy_engine::transition::{ActionKind, GraphAction, Synapse, Transition};
+use policy_engine::transition::{ActionKind, ActionRef, GraphAction, Synapse, Transition};
 
 use super::run::{base, is_probe, task};
 use crate::task::Task;
@@ -48,11 +49,54 @@ pub(super) fn wait_for_probes(transition: &mut Transition) {
         awaited.push((position, of.iter().map(|probe| probe.head.clone()).collect::<Vec<_>>()));
     }
     for (position, probes) in awaited {
-        let inputs = &mut transition.synapses_mut()[position].inputs;
-        inputs.extend(probes);
-        inputs.sort_by_key(|input| input.id);
-        inputs.dedup_by_key(|input| input.id);
+        add_inputs(&mut transition.synapses_mut()[position], probes);
     }
+}
+
+/// A guest node is fenced by the stop of its machine. If the history of that machine is lost, the plan has no such stop,
+/// and takes the guest for fenced at once. So that waits until the machine was looked for, or its possible hosts are
+/// fenced. The plan does not tell which resource the machine is.
+pub(super) fn find_guests_before_fencing(transition: &mut Transition) {
+    let fences_guest = |step: &Synapse| {
+        step.action.head.kind == ActionKind::Pseudo && task(&step.action) == Task::Fence
+    };
+    if !transition.synapses().iter().any(fences_guest) {
+        return;
+    }
+    let later = with_followers(transition, fences_guest);
+    let actions = transition.synapses().iter().map(|step| &step.action);
+    let awaited: Vec<_> = actions
+        .filter(|action| is_probe(action) || task(action) == Task::Fence)
+        .filter(|action| !later.contains(&action.head.id))
+        .map(|action| action.head.clone())
+        .collect();
+    for step in transition.synapses_mut().iter_mut().filter(|step| fences_guest(step)) {
+        add_inputs(step, awaited.clone());
+    }
+}
+
+/// The numbers of the chosen actions, and of all that wait for them, directly or not.
+fn with_followers(transition: &Transition, is_chosen: impl Fn(&Synapse) -> bool) -> BTreeSet<u32> {
+    let mut followers: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
+    for step in transition.synapses() {
+        for input in &step.inputs {
+            followers.entry(input.id).or_default().push(step.action.head.id);
+        }
+    }
+    let chosen = transition.synapses().iter().filter(|step| is_chosen(step));
+    let mut open: Vec<u32> = chosen.map(|step| step.action.head.id).collect();
+    let mut found = BTreeSet::new();
+    while let Some(number) = open.pop() {
+        found.insert(number);
+        open.extend(followers.remove(&number).unwrap_or_default());
+    }
+    found
+}
+
+fn add_inputs(step: &mut Synapse, inputs: Vec<Arc<ActionRef>>) {
+    step.inputs.extend(inputs);
+    step.inputs.sort_by_key(|input| input.id);
+    step.inputs.dedup_by_key(|input| input.id);
 }
 
 /// When the start of a connection has failed and is tried elsewhere, a plan may have the second half of a migration to

@@ -7,7 +7,7 @@ use cluster_mailbox::{CibUpdate, NodeId};
 use policy_engine::transition::Transition;
 use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 
-use super::precautions::{hold_back_arrivals, wait_for_probes};
+use super::precautions::{find_guests_before_fencing, hold_back_arrivals, wait_for_probes};
 use super::results::record_lost;
 use super::run::{Collector, Run};
 use super::stage::Stage;
@@ -29,6 +29,7 @@ impl Leader {
         source: Option<String>,
     ) {
         wait_for_probes(&mut transition);
+find_guests_before_fencing(&mut transition);
         hold_back_arrivals(&mut transition, |node| cx.remotes.host(node).is_some());
         let mut run = Run::new(transition, source);
         if let Some(last) = self.run.take_if(|_| Mistake::KeepFencingTokens.is_planted()) {

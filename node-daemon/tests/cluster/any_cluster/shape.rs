@@ -73,10 +73,13 @@ pub struct Shape {
 }
 
 impl Shape {
-    pub fn drawn(random: &mut fastrand::Rng) -> Shape {
+    /// It has at least the features that `CLUSTER_FEATURES` names.
+pub fn drawn(random: &mut fastrand::Rng) -> Shape {
+let wanted = std::env::var("CLUSTER_FEATURES").unwrap_or_default();
         loop {
             let nodes = random.choice([2, 2, 3, 3, 3, 3, 4, 4, 5, 6, 7]).unwrap();
-            let features = FEATURES.into_iter().filter(|_| random.u8(0..4) == 0).collect();
+            let is_wanted = |feature: &Feature| wanted.contains(&format!("{feature:?}"));
+let features = FEATURES.into_iter().filter(|one| random.u8(0..4) == 0 || is_wanted(one)).collect();
             let shape = Shape { nodes, features };
             if shape.is_sensible() {
                 return shape;
