@@ -63,14 +63,9 @@ impl<'t> Builder<'t> {
             source,
             draft: Draft {
                 document: Document {
-                    text: String::new(),
                     nodes: Vec::with_capacity(source.len() / 64),
                     attributes: Vec::with_capacity(source.len() / 32),
-                    names: Names::default(),
-                    root: 0,
-                    free: NONE,
-                    dead_text: 0,
-                    dead_attributes: 0,
+                    ..Document::rootless(Names::default())
                 },
                 appended: String::new(),
             },

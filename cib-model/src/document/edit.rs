@@ -107,6 +107,7 @@ impl Document {
 
     /// Removes all children of an element.
     pub fn remove_children(&mut self, element: ElementId) {
+        self.packed.remove(&element);
         while self.data(element.0).first_child != NONE {
             self.remove(NodeId(self.data(element.0).first_child));
         }
@@ -140,6 +141,9 @@ impl Document {
         let mut copies = vec![(source, top)];
         while let Some((original, copy)) = copies.pop() {
             let Some(element) = original.as_element() else { continue };
+            if let Some(packed) = element.packed() {
+                packed.append_to(self, copy);
+            }
             for child in element.child_nodes() {
                 let child_copy = self.copy_one(child);
                 self.link(child_copy.0, copy.0, NONE);
@@ -159,6 +163,9 @@ impl Document {
     pub fn from_subtree(source: Element<'_>) -> Document {
         let mut document = Document::without_children(source);
         let root = document.root_id();
+        if let Some(packed) = source.packed() {
+            packed.append_to(&mut document, root);
+        }
         for child in source.child_nodes() {
             document.copy_node_at(root, usize::MAX, child);
         }
@@ -268,6 +275,7 @@ impl Document {
     fn release(&mut self, id: u32) {
         match self.data(id).kind {
             NodeKind::Element => {
+                self.packed.remove(&NodeId(id));
                 self.clear_attributes(NodeId(id));
                 self.dead_attributes += self.data(id).capacity as usize;
             }
@@ -297,7 +305,7 @@ impl Document {
         (self.attributes[slot].start, self.attributes[slot].len) = (start, len);
     }
 
-    fn add_attribute(&mut self, id: u32, name: Name, value: &str) {
+    pub(super) fn add_attribute(&mut self, id: u32, name: Name, value: &str) {
         let NodeData { start, len, capacity, .. } = *self.data(id);
         let (value_start, value_len) = self.add_text(value);
         let slot = AttributeData { name, start: value_start, len: value_len };

@@ -33,6 +33,7 @@ mod error;
 mod guard;
 mod kinship;
 mod names;
+mod packed;
 mod parse;
 mod plain;
 mod references;
@@ -47,7 +48,11 @@ pub use references::{IdIndex, ReferenceError, References};
 
 pub(crate) use kinship::Kinship;
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use names::Names;
+use packed::Packed;
 
 /// Names a node (an element, a comment or a CDATA section) within its document.
 ///
@@ -120,6 +125,8 @@ pub struct Document {
     dead_text: usize,
     /// Attribute slots no element owns any more.
     dead_attributes: usize,
+    /// By parent.
+    packed: BTreeMap<ElementId, Arc<Packed>>,
 }
 
 impl Document {
@@ -140,6 +147,7 @@ impl Document {
             free: NONE,
             dead_text: 0,
             dead_attributes: 0,
+            packed: BTreeMap::new(),
         }
     }
 
@@ -214,6 +222,7 @@ impl Clone for Document {
             nodes: Vec::with_capacity(room(self.nodes.len())),
             attributes: Vec::with_capacity(room(self.attributes.len())),
             names: self.names.clone(),
+            packed: BTreeMap::new(),
             ..*self
         };
         copy.clone_from(self);
@@ -221,11 +230,12 @@ impl Clone for Document {
     }
 
     fn clone_from(&mut self, source: &Document) {
-        let Document { text, nodes, attributes, names, .. } = self;
+        let Document { text, nodes, attributes, names, packed, .. } = self;
         text.clone_from(&source.text);
         nodes.clone_from(&source.nodes);
         attributes.clone_from(&source.attributes);
         names.clone_from(&source.names);
+        packed.clone_from(&source.packed);
         (self.root, self.free) = (source.root, source.free);
         (self.dead_text, self.dead_attributes) = (source.dead_text, source.dead_attributes);
     }

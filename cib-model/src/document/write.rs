@@ -72,13 +72,17 @@ fn write(
     let mut node = top;
     let mut level = depth;
     loop {
-        indent(layout, level, out)?;
-        let first_child = start(node, keep, out)?;
-        end_line(layout, out)?;
-        if let Some(child) = first_child {
-            node = child;
-            level += 1;
-            continue;
+        if let Some(packed) = node.as_element().filter(|element| element.packed().is_some()) {
+            write(Document::from_subtree(packed).root().as_node(), layout, level, keep, out)?;
+        } else {
+            indent(layout, level, out)?;
+            let first_child = start(node, keep, out)?;
+            end_line(layout, out)?;
+            if let Some(child) = first_child {
+                node = child;
+                level += 1;
+                continue;
+            }
         }
         // Up until there is a next sibling, closing elements on the way.
         loop {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use cluster_types::Now;
 
 use super::certificate::Certificate;
+use super::history;
 use super::interface::{Host, Output};
 use super::message::{CibChanged, CibError, CibUpdate, Interest, UpdateOrigin};
 use super::shared::SharedPatch;
@@ -32,7 +33,8 @@ impl<H: Host> Manager<H> {
         let rights = origin.rights(&self.document);
         if !dry_run
             && rights.are_unlimited()
-            && let Some(merges) = StatusMerges::of(&self.document, updates)
+            && let Some(merges) =
+                StatusMerges::of(&self.document, updates, self.settings.pack_above)
         {
             let document = Arc::make_mut(&mut self.document);
             let mut interests = self.subscribers.values().map(|subscriber| subscriber.interest);
@@ -96,10 +98,13 @@ impl<H: Host> Manager<H> {
     pub(super) fn become_document(
         &mut self,
         now: Now,
-        document: Document,
+        mut document: Document,
         patch: Patch,
         origin: UpdateOrigin,
     ) {
+        if history::has_more_nodes(&document, self.settings.pack_above) {
+            history::pack_all(&mut document);
+        }
         self.former = Some(std::mem::replace(&mut self.document, Arc::new(document)));
         self.conforms = false;
         self.changed(now, patch, origin);
@@ -110,6 +115,7 @@ impl<H: Host> Manager<H> {
             self.certificate = Certificate::new(self.unity.ring(), &self.document);
         }
         self.applied += 1;
+        self.unpacked.take();
         self.pinged = None;
         self.quiet_at = Some(now.elapsed + QUIET);
     }
@@ -199,7 +205,8 @@ fn conforms(
     rights: &Rights<'_>,
 ) -> Result<(), CibError> {
     check(changed, patch).map_err(|finding| {
-        let rejected = rights.visible(changed).map(|visible| visible.into_owned().into());
+        let rejected =
+            rights.visible(changed).map(|visible| visible.unpacked().into_owned().into());
         CibError::Schema { finding, rejected }
     })
 }

@@ -21,12 +21,21 @@ pub struct Settings {
     pub name: String,
     /// How long an answer waits for the disk before it is an error.
     pub disk_timeout: Duration,
+    /// With more nodes than this in the status, the histories of resources are kept compressed. That saves memory and
+    /// time for changes, and costs time for queries of the whole CIB. A join then sends the CIB only if a node may
+    /// lack it. Nodes may differ in this number.
+    pub pack_above: usize,
 }
 
 impl Settings {
-    /// Settings with a disk time-out of 15 seconds.
+    /// Settings with a disk time-out of 15 seconds, which pack histories above 16 nodes.
     pub fn new(node: NodeId, name: &str) -> Settings {
-        Settings { node, name: name.to_owned(), disk_timeout: Duration::from_secs(15) }
+        Settings {
+            node,
+            name: name.to_owned(),
+            disk_timeout: Duration::from_secs(15),
+            pack_above: 16,
+        }
     }
 }
 
@@ -157,7 +166,7 @@ pub enum Output<C> {
     Outdated(C),
     /// Begin to store a CIB and its certificate, both or neither. Later outputs need not wait for it.
     Save {
-        /// The CIB; its status need not be kept.
+        /// The CIB. Its status need not be kept, and its elements may lack the histories of resources.
         document: Arc<Document>,
         /// The record for a journal: what made it of the CIB before. None if only the certificate is new.
         patch: Option<SharedPatch>,

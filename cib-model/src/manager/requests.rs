@@ -50,9 +50,7 @@ impl<H: Host> Manager<H> {
             }
             CibOperation::Synchronise { from: node, ring } => {
                 if let Some(number) = self.remember(from, token) {
-                    self.awaited.insert(number, node);
-                    let asked_by = self.settings.node;
-                    self.broadcast(CibPeer::SendYours { from: node, number, asked_by, ring });
+                    self.begin_synchronisation(origin, number, node, ring);
                 }
             }
         }
@@ -66,7 +64,7 @@ impl<H: Host> Manager<H> {
     ) -> Result<SharedDocument, CibError> {
         let visible = origin.rights(&self.document).visible(&self.document);
         match (scope, visible.ok_or(CibError::Denied)?) {
-            (Scope::All, Cow::Borrowed(_)) if children => Ok(self.document.clone().into()),
+            (Scope::All, Cow::Borrowed(_)) if children => Ok(self.whole().into()),
             (Scope::All, Cow::Owned(visible)) if children => Ok(visible.into()),
             (_, visible) => update::query(&visible, scope, children).map(SharedDocument::new),
         }
@@ -113,7 +111,7 @@ impl<H: Host> Manager<H> {
         if updates.len() > 1 {
             return Err(CibError::Invalid("an upgrade is no part of a transaction".to_owned()));
         }
-        let mut upgraded = Document::clone(&self.document);
+        let mut upgraded = self.document.unpacked().into_owned();
         update::make(&mut upgraded, &Change::Upgrade(self.host.newest_schema()))?;
         let patch = Patch::between(&self.document, &upgraded, AttributeOrder::Significant);
         Ok(patch.map(SharedPatch::new).map(CibUpdate::Patch).into_iter().collect())
@@ -127,7 +125,11 @@ impl<H: Host> Manager<H> {
         let mut changed = (*self.document).clone();
         // One that cannot be made is refused when its turn comes.
         let made = updates.iter().all(|update| update::apply(&mut changed, update).is_ok());
-        if made { self.host.approve(&self.document, &changed) } else { Ok(()) }
+        if made {
+            self.host.approve(&self.document.unpacked(), &changed.unpacked())
+        } else {
+            Ok(())
+        }
     }
 
     /// Whether changes would have to be durable, as far as is known before their place in the order has come.

@@ -1,7 +1,8 @@
 //! The state of a manager, and the dispatch of its inputs.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cluster_types::{NodeId, Now};
@@ -34,7 +35,10 @@ pub(super) struct Subscriber {
 pub struct Manager<H: Host> {
     pub(super) settings: Settings,
     pub(super) host: H,
+    /// Its histories may be packed.
     pub(super) document: Arc<Document>,
+    /// What [`Manager::document`] has given since the last change.
+    pub(super) unpacked: OnceLock<Arc<Document>>,
     /// The replica is known to conform to its schema.
     pub(super) conforms: bool,
     /// A former replica, whose memory the next one takes over.
@@ -62,6 +66,8 @@ pub struct Manager<H: Host> {
     /// Questions for whole CIBs, and who is to send them.
     pub(super) awaited: BTreeMap<u64, NodeId>,
     pub(super) questions: Questions,
+    /// Synchronisations that wait for their place in the order before a CIB is asked for, with their rings.
+    pub(super) perhaps_needless: BTreeMap<u64, u64>,
     /// Who is told of which changes.
     pub(super) subscribers: BTreeMap<H::Client, Subscriber>,
     pub(super) next_number: u64,
@@ -95,6 +101,7 @@ impl<H: Host> Manager<H> {
             settings,
             host,
             document: Arc::new(document),
+            unpacked: OnceLock::new(),
             conforms: checked.is_ok(),
             former: None,
             own: 0,
@@ -112,6 +119,7 @@ impl<H: Host> Manager<H> {
             certified: false,
             awaited: BTreeMap::new(),
             questions: Questions::default(),
+            perhaps_needless: BTreeMap::new(),
             subscribers: BTreeMap::new(),
             next_number: 1,
             under_way: BTreeMap::new(),
@@ -123,9 +131,21 @@ impl<H: Host> Manager<H> {
         }
     }
 
-    /// This node's replica of the CIB.
+    /// This node's replica of the CIB. Above [`Settings::pack_above`] nodes, the first call after a change makes a copy.
     pub fn document(&self) -> &Document {
-        &self.document
+        if self.document.has_packed() {
+            self.unpacked.get_or_init(|| self.whole())
+        } else {
+            &self.document
+        }
+    }
+
+    /// The replica with nothing packed.
+    pub(super) fn whole(&self) -> Arc<Document> {
+        match self.document.unpacked() {
+            Cow::Borrowed(_) => self.document.clone(),
+            Cow::Owned(whole) => Arc::new(whole),
+        }
     }
 
     /// How many ordered changes were applied.
@@ -136,6 +156,11 @@ impl<H: Host> Manager<H> {
     /// The host that was given to [`Manager::new`].
     pub fn host_mut(&mut self) -> &mut H {
         &mut self.host
+    }
+
+    /// Changes [`Settings::pack_above`], for histories that change from now on.
+    pub fn pack_above(&mut self, nodes: usize) {
+        self.settings.pack_above = nodes;
     }
 
     /// Takes in what happened.
@@ -221,6 +246,11 @@ impl<H: Host> Manager<H> {
         self.own += u64::from(sender == me);
         match message {
             CibPeer::Apply { number, origin, updates, dry_run } => {
+                if sender == me
+                    && let Some(ring) = self.perhaps_needless.remove(&number)
+                {
+                    return self.synchronise_if_needed(number, ring);
+                }
                 let (applied, saves) = (self.applied, self.saves);
                 if !dry_run {
                     self.questions.change(&origin, &updates);

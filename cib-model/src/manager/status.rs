@@ -2,23 +2,34 @@
 //!
 //! They are merged into a `node_state` that is there, which cannot fail. So they need no copy of the CIB to go back to.
 
+use super::history;
 use super::message::{CibUpdate, Scope};
 use crate::document::{Document, Element, ElementId};
 use crate::operation::Merge;
 use crate::patch::{Growth, Patch, bump};
 
-/// What is merged, how, and into which `node_state`.
-pub(super) struct StatusMerges<'u>(Vec<(Element<'u>, Merge, ElementId)>);
+pub(super) struct StatusMerges<'u> {
+    /// What is merged, how, and into which `node_state`.
+    merges: Vec<(Element<'u>, Merge, ElementId)>,
+    packs: bool,
+}
 
 impl<'u> StatusMerges<'u> {
     /// None unless all updates are of this kind.
-    pub fn of(cib: &Document, updates: &'u [CibUpdate]) -> Option<StatusMerges<'u>> {
+    pub fn of(
+        cib: &Document,
+        updates: &'u [CibUpdate],
+        pack_above: usize,
+    ) -> Option<StatusMerges<'u>> {
         let status = cib.root().child("status")?;
         let merge = |update: &'u CibUpdate| match update {
             CibUpdate::Modify { scope: Scope::Section(section), content, create, scores }
                 if section == "status" && content.root().name() == "node_state" =>
             {
                 let data = content.root();
+                if cib.has_packed() && !history::lists_in(data).all(history::is_regular) {
+                    return None;
+                }
                 let state = status
                     .children_named("node_state")
                     .find(|state| state.xml_id() == data.xml_id())?;
@@ -26,12 +37,15 @@ impl<'u> StatusMerges<'u> {
             }
             _ => None,
         };
-        updates.iter().map(merge).collect::<Option<_>>().map(StatusMerges)
+        let merges = updates.iter().map(merge).collect::<Option<_>>()?;
+        Some(StatusMerges { merges, packs: history::has_more_nodes(cib, pack_above) })
     }
 
     /// Makes them and raises the version. None if they change nothing.
     pub fn make(self, cib: &mut Document) -> Option<Patch> {
-        self.merge(cib).record(cib)
+        let patch = self.merge(cib).record(cib);
+        self.pack(cib);
+        patch
     }
 
     /// The same without the patch, which costs more than the change. False if they change nothing.
@@ -40,15 +54,41 @@ impl<'u> StatusMerges<'u> {
         if has_changed {
             bump(cib, false);
         }
+        self.pack(cib);
         has_changed
     }
 
-    fn merge(self, cib: &mut Document) -> Growth {
+    fn merge(&self, cib: &mut Document) -> Growth {
+        if cib.has_packed() {
+            self.open(cib);
+        }
         let mut growth = Growth::default();
-        for (data, merge, state) in self.0 {
-            merge.onto_noting(cib, state, data, &mut |element| growth.note(element));
+        for (data, merge, state) in &self.merges {
+            merge.onto_noting(cib, *state, *data, &mut |element| growth.note(element));
         }
         growth
+    }
+
+    /// Unpacks the resources that are merged into.
+    fn open(&self, cib: &mut Document) {
+        for (data, _, state) in &self.merges {
+            let Some(list) = history::of_node(cib.element(*state)).map(Element::id) else {
+                continue;
+            };
+            for resource in history::lists_in(*data).flat_map(Element::children) {
+                cib.open_packed(list, resource);
+            }
+        }
+    }
+
+    fn pack(&self, cib: &mut Document) {
+        for (_, _, state) in &self.merges {
+            let Some(list) = history::of_node(cib.element(*state)) else { continue };
+            let is_open = cib.is_packed(list.id()) && !list.is_empty();
+            if is_open || self.packs && history::can_be_packed(list) {
+                cib.pack(list.id());
+            }
+        }
     }
 }
 
@@ -85,11 +125,11 @@ mod tests {
                 for change in &both {
                     update::apply(&mut copy, change).unwrap();
                 }
-                let patch = StatusMerges::of(&cib, &both).unwrap().make(&mut in_place);
+                let patch = StatusMerges::of(&cib, &both, 16).unwrap().make(&mut in_place);
                 assert_eq!(text(patch), text(crate::patch::record(&cib, &mut copy)));
                 assert_eq!(in_place, copy);
                 let mut unrecorded = cib.clone();
-                StatusMerges::of(&cib, &both).unwrap().make_unrecorded(&mut unrecorded);
+                StatusMerges::of(&cib, &both, 16).unwrap().make_unrecorded(&mut unrecorded);
                 assert_eq!(unrecorded, copy);
             }
         }

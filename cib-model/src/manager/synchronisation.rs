@@ -11,6 +11,7 @@ use std::sync::Arc;
 use cluster_types::{NodeId, Now};
 
 use super::certificate::Certificate;
+use super::history;
 use super::interface::{Host, Mutation, Output};
 use super::message::{CibError, CibPeer, CibUpdate, UpdateOrigin};
 use super::shared::SharedDocument;
@@ -82,6 +83,38 @@ impl Questions {
 }
 
 impl<H: Host> Manager<H> {
+    /// Has the CIB of a node sent to all. That of a large cluster is not sent if all have it, as after the loss of a
+    /// DC: an empty change takes the question's place in the order, since a manager may be coming.
+    pub(super) fn begin_synchronisation(
+        &mut self,
+        origin: UpdateOrigin,
+        number: u64,
+        from: NodeId,
+        ring: u64,
+    ) {
+        let is_large = history::has_more_nodes(&self.document, self.settings.pack_above);
+        if is_large && from == self.settings.node && self.unity.is_whole() {
+            self.perhaps_needless.insert(number, ring);
+            self.broadcast(CibPeer::Apply { number, origin, updates: Vec::new(), dry_run: false });
+        } else {
+            self.ask_for_whole(number, from, ring);
+        }
+    }
+
+    /// That empty change is delivered.
+    pub(super) fn synchronise_if_needed(&mut self, number: u64, ring: u64) {
+        if ring == self.unity.ring() && self.unity.is_whole() {
+            self.conclude(number, Ok(None));
+        } else {
+            self.ask_for_whole(number, self.settings.node, ring);
+        }
+    }
+
+    fn ask_for_whole(&mut self, number: u64, from: NodeId, ring: u64) {
+        self.awaited.insert(number, from);
+        self.broadcast(CibPeer::SendYours { from, number, asked_by: self.settings.node, ring });
+    }
+
     pub(super) fn send_whole(
         &mut self,
         now: Now,
@@ -90,7 +123,7 @@ impl<H: Host> Manager<H> {
         only: Option<NodeId>,
     ) {
         let origin = self.origin(now, "synchronisation".to_owned(), None);
-        let document: SharedDocument = self.document.clone().into();
+        let document: SharedDocument = self.whole().into();
         let digest = digest::on_wire(document.root());
         let ring = self.unity.ring();
         self.broadcast(CibPeer::Whole { document, digest, number, asked_by, only, ring, origin });

@@ -1,5 +1,6 @@
 //! The queries and changes of messages as [operations](crate::operation) on a document.
 
+use super::history;
 use super::message::{CibError, CibUpdate, Scope};
 use crate::model::CibVersion;
 use crate::operation::{Change, ChangeError, OperationError, Place, part_at};
@@ -40,8 +41,8 @@ pub(super) fn is_of_status(document: &Document, update: &CibUpdate) -> bool {
     };
     match (scope, content) {
         (Scope::XPath { expression, .. }, _) => {
-            let path = XPath::parse(expression);
-            let matches = path.and_then(|path| path.elements(document));
+            let document = history::unpacked_for_query(document, scope);
+            let matches = XPath::parse(expression).and_then(|path| path.elements(&document));
             matches.is_ok_and(|matches| matches.into_iter().all(is_below))
         }
         (Scope::Section(name), _) if name == "status" => true,
@@ -50,6 +51,7 @@ pub(super) fn is_of_status(document: &Document, update: &CibUpdate) -> bool {
             let same = |element: &Element<'_>| {
                 element.name() == data.name() && element.xml_id() == data.xml_id()
             };
+            let document = history::unpacked_for_data(document, content);
             document.root().descendants().find(same).is_some_and(is_below)
         }
         (_, None) => false,
@@ -62,7 +64,7 @@ pub(super) fn is_of_status(document: &Document, update: &CibUpdate) -> bool {
 /// When there is none.
 pub fn query(document: &Document, scope: &Scope, children: bool) -> Result<Document, CibError> {
     let place = place(scope);
-    part_at(document, place, children)
+    part_at(&history::unpacked_for_query(document, scope), place, children)
         .map_err(|error| cib_error(ChangeError { error, about: format!("{scope:?}") }, document))
 }
 
@@ -71,6 +73,7 @@ pub fn query(document: &Document, scope: &Scope, children: bool) -> Result<Docum
 /// # Errors
 /// When it cannot be made. The document may be changed in part then.
 pub fn apply(document: &mut Document, update: &CibUpdate) -> Result<Versioning, CibError> {
+    history::unpack_for_update(document, update);
     let (change, versioning) = match update {
         CibUpdate::Create { scope, content } => {
             let change = Change::Create { place: place(scope), data: content, create: true };

@@ -39,7 +39,7 @@ impl<'u> Rights<'u> {
     pub fn visible<'d>(&self, document: &'d Document) -> Option<Cow<'d, Document>> {
         match &self.limits {
             None => Some(Cow::Borrowed(document)),
-            Some(limits) => limits.visible(document).map(Cow::Owned),
+            Some(limits) => limits.visible(&document.unpacked()).map(Cow::Owned),
         }
     }
 
@@ -47,7 +47,7 @@ impl<'u> Rights<'u> {
     pub fn permit(&self, old: &Document, new: &Document) -> bool {
         let Some(limits) = &self.limits else { return true };
         limits
-            .check(old, new)
+            .check(&old.unpacked(), &new.unpacked())
             .inspect_err(|refusal| log::info!("cib: {}: {refusal}", self.user))
             .is_ok()
     }

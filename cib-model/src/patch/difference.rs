@@ -22,6 +22,7 @@ impl Patch {
     /// Versions are those of the documents, 1 where a document has none. There is no digest: set
     /// [`Patch::digest`] to that of the new document where it is wanted.
     pub fn between(old: &Document, new: &Document, order: AttributeOrder) -> Option<Patch> {
+        let (old, new) = (&*old.unpacked_against(new), &*new.unpacked_against(old));
         let mut comparison = Comparison::of(old, new, order);
         let mut changes = std::mem::take(&mut comparison.deletes);
         comparison.walk(new.root().as_node(), &mut String::new(), &mut changes);

@@ -52,7 +52,7 @@ impl Growth {
         }
         for (position, node) in element.child_nodes().enumerate() {
             if before.is_some_and(|(_, children)| position >= *children) {
-                changes.push(create(path::of(element), position, node));
+                changes.push(create(path::of(element), position + element.packed_children(), node));
             } else if let Some(child) = node.as_element().filter(|child| ways.contains(&child.id()))
             {
                 self.walk(child, ways, changes);

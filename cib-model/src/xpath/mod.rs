@@ -21,12 +21,14 @@ mod expression;
 mod functions;
 mod lexer;
 mod parser;
+mod reach;
 mod value;
 
 use thiserror::Error;
 
 use crate::document::{Document, Element, Node};
 use expression::Expression;
+pub(crate) use reach::Reach;
 use value::Value;
 
 /// How many nodes one evaluation may visit.

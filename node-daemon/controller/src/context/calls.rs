@@ -6,10 +6,12 @@ use cluster_mailbox::{
     CibOperation, CibRequest, CibUpdate, ExecutorPlace, NodeId, Operation, Room, Scope,
 };
 
-use super::Context;
+use super::{Context, Phase};
 
 /// The token of requests whose answer nobody waits for.
 const NO_ANSWER: u64 = 0;
+/// Confirmations are no longer gathered once they have so many elements, which each node holds unpacked at a time.
+const ELEMENTS_TOGETHER: usize = 2000;
 
 /// What an answer of the CIB manager is for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,8 +26,8 @@ pub(crate) enum Call {
     Known { round: u32 },
     /// The nodes on which the last DC was still looking for services.
     Unexplored,
-    /// A node's history is in the CIB.
-    Confirmed { node: NodeId, round: u32 },
+    /// The histories of these nodes are in the CIB.
+    Confirmed { nodes: Vec<NodeId>, round: u32 },
     /// The CIB to plan for; only the latest counts.
     Plan { number: u64 },
     /// A change that planning waits for.
@@ -53,6 +55,25 @@ pub(crate) struct Calls {
     open: BTreeMap<u64, Call>,
     /// Those that a DC waits for before it plans.
     awaited: BTreeSet<u64>,
+    gathered: Option<Gathered>,
+}
+
+/// Confirmations of a join that wait while an earlier one is written.
+#[derive(Debug, Default)]
+struct Gathered {
+    round: u32,
+    nodes: Vec<NodeId>,
+    updates: Vec<CibUpdate>,
+}
+
+impl Gathered {
+    fn elements(&self) -> usize {
+        let of = |update: &CibUpdate| match update {
+            CibUpdate::Modify { content, .. } => content.id_bound(),
+            _ => 0,
+        };
+        self.updates.iter().map(of).sum()
+    }
 }
 
 impl Calls {
@@ -68,7 +89,7 @@ impl Calls {
     }
 
     pub fn any_awaited(&self) -> bool {
-        !self.awaited.is_empty()
+        !self.awaited.is_empty() || self.gathered.is_some()
     }
 
     /// A new DC does not wait for what was asked before it led.
@@ -85,6 +106,7 @@ impl Context {
 
     /// Asks the CIB manager.
     pub fn cib(&mut self, operation: CibOperation, call: Option<Call>) -> u64 {
+        self.write_gathered();
         let token = match call {
             Some(call) => {
                 let token = self.token();
@@ -107,6 +129,32 @@ impl Context {
     /// Changes the CIB; while this controller leads, planning waits for it.
     pub fn write(&mut self, updates: Vec<CibUpdate>, call: Call) {
         self.await_cib(CibOperation::Transaction(updates), call);
+    }
+
+    /// Records what a joining node has told. Such a change costs every node a copy and a comparison of the CIB, so those
+    /// that come close together share one. No later request overtakes them.
+    pub fn write_confirmation(&mut self, node: NodeId, updates: Vec<CibUpdate>) {
+        if self.calls.gathered.as_ref().is_some_and(|gathered| gathered.round != self.round) {
+            self.write_gathered();
+        }
+        let gathered = self.calls.gathered.get_or_insert_default();
+        gathered.round = self.round;
+        gathered.nodes.push(node);
+        gathered.updates.extend(updates);
+        let is_writing =
+            self.calls.open.values().any(|call| matches!(call, Call::Confirmed { .. }));
+        if !is_writing
+            || !self.peers.any_in(Phase::Finalized)
+            || gathered.elements() > ELEMENTS_TOGETHER
+        {
+            self.write_gathered();
+        }
+    }
+
+    pub fn write_gathered(&mut self) {
+        if let Some(Gathered { round, nodes, updates }) = self.calls.gathered.take() {
+            self.write(updates, Call::Confirmed { nodes, round });
+        }
     }
 
     pub fn change_history(&mut self, update: CibUpdate) {

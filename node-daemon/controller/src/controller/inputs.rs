@@ -163,8 +163,11 @@ impl Controller {
                 let states = result.ok().flatten();
                 leader::unexplored(&mut self.cx, states.as_deref());
             }
-            (Call::Confirmed { node, round }, result) => {
-                self.as_leader(|leader, cx| leader.confirm_written(cx, node, round, result.err()));
+            (Call::Confirmed { nodes, round }, result) => {
+                self.cx.write_gathered();
+                self.as_leader(|leader, cx| {
+                    leader.confirm_written(cx, &nodes, round, result.err())
+                });
             }
             (Call::Plan { number }, Ok(Some(cib))) => {
                 self.as_leader(|leader, cx| leader.plan(cx, number, cib.into_document()));

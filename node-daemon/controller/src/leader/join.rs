@@ -214,27 +214,29 @@ impl Leader {
         let states = std::iter::once(state).chain(remote);
         updates.extend(states.map(|state| modify_status(state.into_document())));
         updates.extend(cx.peers.node_state(from).map(modify_status));
-        cx.write(updates, Call::Confirmed { node: from, round });
+        cx.write_confirmation(from, updates);
     }
 
     pub fn confirm_written(
         &mut self,
         cx: &mut Context,
-        node: NodeId,
+        nodes: &[NodeId],
         round: u32,
         error: Option<CibError>,
     ) {
         if round != cx.round {
             return;
         }
-        let is_outdated = self.join.written.remove(&node) == Some(true);
         if let Some(error) = error {
-            log::error!("controller: the history of node {node} cannot be recorded: {error}");
-            self.offer_to_all(cx);
-        } else if is_outdated {
-            log::info!("controller: {} confirms once more", cx.peers.name(node));
-            cx.peers.entry(node).phase = Phase::None;
-            self.announced(cx, node);
+            log::error!("controller: the history of joining nodes cannot be recorded: {error}");
+            return self.offer_to_all(cx);
+        }
+        for &node in nodes {
+            if self.join.written.remove(&node) == Some(true) {
+                log::info!("controller: {} confirms once more", cx.peers.name(node));
+                cx.peers.entry(node).phase = Phase::None;
+                self.announced(cx, node);
+            }
         }
     }
 

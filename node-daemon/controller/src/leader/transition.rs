@@ -29,7 +29,7 @@ impl Leader {
         source: Option<String>,
     ) {
         wait_for_probes(&mut transition);
-find_guests_before_fencing(&mut transition);
+        find_guests_before_fencing(&mut transition);
         hold_back_arrivals(&mut transition, |node| cx.remotes.host(node).is_some());
         let mut run = Run::new(transition, source);
         if let Some(last) = self.run.take_if(|_| Mistake::KeepFencingTokens.is_planted()) {

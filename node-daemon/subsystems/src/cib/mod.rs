@@ -78,6 +78,12 @@ impl CibManager {
         self
     }
 
+    /// See [`Settings::pack_above`].
+    pub fn with_packing_above(mut self, nodes: usize) -> CibManager {
+        self.manager.pack_above(nodes);
+        self
+    }
+
     /// How many ordered changes were applied.
     pub fn applied(&self) -> u64 {
         self.manager.applied()

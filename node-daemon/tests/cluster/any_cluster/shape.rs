@@ -44,10 +44,12 @@ pub enum Feature {
     SlowDisks,
     SlowAgents,
     PacketLoss,
+    /// The CIB is kept and synchronised as in a large cluster.
+    Packed,
 }
 use Feature::*;
 
-const FEATURES: [Feature; 16] = [
+const FEATURES: [Feature; 17] = [
     Remote,
     Guest,
     Group,
@@ -64,6 +66,7 @@ const FEATURES: [Feature; 16] = [
     SlowDisks,
     SlowAgents,
     PacketLoss,
+    Packed,
 ];
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -74,12 +77,13 @@ pub struct Shape {
 
 impl Shape {
     /// It has at least the features that `CLUSTER_FEATURES` names.
-pub fn drawn(random: &mut fastrand::Rng) -> Shape {
-let wanted = std::env::var("CLUSTER_FEATURES").unwrap_or_default();
+    pub fn drawn(random: &mut fastrand::Rng) -> Shape {
+        let wanted = std::env::var("CLUSTER_FEATURES").unwrap_or_default();
         loop {
             let nodes = random.choice([2, 2, 3, 3, 3, 3, 4, 4, 5, 6, 7]).unwrap();
             let is_wanted = |feature: &Feature| wanted.contains(&format!("{feature:?}"));
-let features = FEATURES.into_iter().filter(|one| random.u8(0..4) == 0 || is_wanted(one)).collect();
+            let features =
+                FEATURES.into_iter().filter(|one| random.u8(0..4) == 0 || is_wanted(one)).collect();
             let shape = Shape { nodes, features };
             if shape.is_sensible() {
                 return shape;
@@ -149,6 +153,7 @@ let features = FEATURES.into_iter().filter(|one| random.u8(0..4) == 0 || is_want
                 MixedReleases => world.releases.extend([(id(self.nodes), "3.20.1")]),
                 SlowDisks => world.slow_disks = true,
                 SlowAgents => reality.sluggish = true,
+                Packed => world.pack_above = 0,
                 PacketLoss => world.loss = 0.01,
                 Promotable | Migration | Utilization | Ticket | Rules | Topology => {}
             }

@@ -116,7 +116,8 @@ impl World {
                         disk.lock().unwrap().interrupt();
                     }
                     let store = Box::new(VirtualStore::new(disk.clone()));
-                    sim.cib = CibManager::new(node, &own, store, "pacemaker-3.9");
+                    sim.cib = CibManager::new(node, &own, store, "pacemaker-3.9")
+                        .with_packing_above(self.pack_above);
                 }
                 Room::Attributes => sim.attributes = Attributes::new(node, &own),
                 Room::Fencer => {

@@ -181,6 +181,8 @@ pub struct World {
     rivals: Option<Duration>,
     /// Disks may take seconds.
     pub slow_disks: bool,
+    /// Above so many nodes the CIB is kept as in a large cluster.
+    pub pack_above: usize,
     /// By how much packets from the one to the other are late.
     slow_links: BTreeMap<(NodeId, NodeId), Duration>,
     /// Machines that are not reached by their names.
@@ -243,6 +245,7 @@ impl World {
             services_stay: false,
             rivals: None,
             slow_disks: false,
+            pack_above: usize::MAX,
             slow_links: BTreeMap::new(),
             addresses: BTreeMap::new(),
             arbiter: None,
@@ -350,7 +353,8 @@ impl World {
             ring,
             numbers,
             messaging,
-            cib: CibManager::new(node, &own, Box::new(VirtualStore::new(disk)), "pacemaker-3.9"),
+            cib: CibManager::new(node, &own, Box::new(VirtualStore::new(disk)), "pacemaker-3.9")
+                .with_packing_above(self.pack_above),
             attributes: Attributes::new(node, &own),
             executor: ExecutorRoom::new(&own, local).with_links(links),
             fencer: FencerRoom::new(node, &own, fence, seed)
