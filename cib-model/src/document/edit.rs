@@ -8,8 +8,8 @@ use super::{AttributeData, Document, Element, ElementId, NONE, Node, NodeData, N
 use cib_text::escape::allowed;
 
 /// Left-overs below this size are not worth collecting.
-const COMPACT_TEXT_ABOVE: usize = 64 << 10;
-const COMPACT_ATTRIBUTES_ABOVE: usize = 4 << 10;
+const COMPACT_TEXT_ABOVE: usize = 16 << 10;
+const COMPACT_ATTRIBUTES_ABOVE: usize = 1 << 10;
 const COMPACT_NAMES_ABOVE: usize = 4 << 10;
 
 impl Document {
@@ -107,7 +107,7 @@ impl Document {
 
     /// Removes all children of an element.
     pub fn remove_children(&mut self, element: ElementId) {
-        self.packed.remove(&element);
+        self.packed.remove(element);
         while self.data(element.0).first_child != NONE {
             self.remove(NodeId(self.data(element.0).first_child));
         }
@@ -275,7 +275,7 @@ impl Document {
     fn release(&mut self, id: u32) {
         match self.data(id).kind {
             NodeKind::Element => {
-                self.packed.remove(&NodeId(id));
+                self.packed.remove(NodeId(id));
                 self.clear_attributes(NodeId(id));
                 self.dead_attributes += self.data(id).capacity as usize;
             }

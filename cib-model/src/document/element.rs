@@ -16,11 +16,13 @@ impl<'d> Node<'d> {
     }
 
     /// What the node is.
+    #[inline]
     pub fn kind(self) -> NodeKind {
         self.document.data(self.id).kind
     }
 
     /// The node as an element, if it is one.
+    #[inline]
     pub fn as_element(self) -> Option<Element<'d>> {
         (self.kind() == NodeKind::Element).then_some(Element(self))
     }
@@ -40,6 +42,7 @@ impl<'d> Node<'d> {
     }
 
     /// The next node with the same parent.
+    #[inline]
     pub fn next_sibling(self) -> Option<Node<'d>> {
         self.linked(self.document.data(self.id).next)
     }
@@ -117,6 +120,7 @@ impl<'d> Element<'d> {
     }
 
     /// The tag name, such as `primitive`.
+    #[inline]
     pub fn name(self) -> &'d str {
         let document = self.document();
         document.names.get(document.data(self.0.id).name)
@@ -143,6 +147,7 @@ impl<'d> Element<'d> {
     }
 
     /// The value of an attribute. An attribute with an empty value is present.
+    #[inline]
     pub fn attribute(self, name: &str) -> Option<&'d str> {
         let document = self.document();
         let mut slots = document.attributes_of(self.0.id).iter();
@@ -151,6 +156,7 @@ impl<'d> Element<'d> {
     }
 
     /// All attributes in document order.
+    #[inline]
     pub fn attributes(self) -> Attributes<'d> {
         let document = self.document();
         Attributes { document, slots: document.attributes_of(self.0.id).iter() }
@@ -171,6 +177,7 @@ impl<'d> Element<'d> {
     }
 
     /// The attribute `id`, which CIBs use to tell elements apart; nothing if there is none.
+    #[inline]
     pub fn xml_id(self) -> Option<&'d str> {
         self.value(Name::ID)
     }
@@ -194,6 +201,7 @@ impl<'d> Element<'d> {
     }
 
     /// The children of all kinds, in document order.
+    #[inline]
     pub fn child_nodes(self) -> ChildNodes<'d> {
         let data = self.document().data(self.0.id);
         ChildNodes { front: self.0.linked(data.first_child), back: self.0.linked(data.last_child) }
@@ -256,6 +264,7 @@ pub struct Attributes<'d> {
 impl<'d> Iterator for Attributes<'d> {
     type Item = (&'d str, &'d str);
 
+    #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         let slot = self.slots.next()?;
         Some((self.document.names.get(slot.name), self.document.text_at(slot.start, slot.len)))
@@ -287,6 +296,7 @@ impl<'d> ChildNodes<'d> {
 impl<'d> Iterator for ChildNodes<'d> {
     type Item = Node<'d>;
 
+    #[inline]
     fn next(&mut self) -> Option<Node<'d>> {
         let node = self.front?;
         if self.front != self.back {
@@ -315,6 +325,7 @@ pub struct Children<'d>(ChildNodes<'d>);
 impl<'d> Iterator for Children<'d> {
     type Item = Element<'d>;
 
+    #[inline]
     fn next(&mut self) -> Option<Element<'d>> {
         self.0.find_map(Node::as_element)
     }
@@ -333,6 +344,7 @@ pub struct Ancestors<'d>(Option<Element<'d>>);
 impl<'d> Iterator for Ancestors<'d> {
     type Item = Element<'d>;
 
+    #[inline]
     fn next(&mut self) -> Option<Element<'d>> {
         let element = self.0?;
         self.0 = element.parent();
@@ -350,6 +362,7 @@ pub struct Descendants<'d> {
 impl<'d> Iterator for Descendants<'d> {
     type Item = Element<'d>;
 
+    #[inline]
     fn next(&mut self) -> Option<Element<'d>> {
         loop {
             let node = self.next?;

@@ -1,6 +1,6 @@
 //! What a changed copy of a document still has in common with it, found without reading either.
 
-use super::{Document, Element, NONE, NodeKind};
+use super::{Document, NONE, Node, NodeKind};
 
 /// The elements of a changed copy that differ from those of the original, or have something below them that does.
 pub(crate) struct Kinship {
@@ -34,8 +34,8 @@ impl Kinship {
         Some(Kinship { differs })
     }
 
-    /// Whether an element of the copy is the same in the original, with all that is below it.
-    pub(crate) fn is_same(&self, original: Element<'_>, copy: Element<'_>) -> bool {
+    /// Whether a node of the copy is the same in the original, with all that is below it.
+    pub(crate) fn is_same(&self, original: Node<'_>, copy: Node<'_>) -> bool {
         original.id() == copy.id() && !self.differs[copy.id().index()]
     }
 }

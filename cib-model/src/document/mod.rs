@@ -48,11 +48,8 @@ pub use references::{IdIndex, ReferenceError, References};
 
 pub(crate) use kinship::Kinship;
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
 use names::Names;
-use packed::Packed;
+use packed::PackedLists;
 
 /// Names a node (an element, a comment or a CDATA section) within its document.
 ///
@@ -125,8 +122,7 @@ pub struct Document {
     dead_text: usize,
     /// Attribute slots no element owns any more.
     dead_attributes: usize,
-    /// By parent.
-    packed: BTreeMap<ElementId, Arc<Packed>>,
+    packed: PackedLists,
 }
 
 impl Document {
@@ -147,7 +143,7 @@ impl Document {
             free: NONE,
             dead_text: 0,
             dead_attributes: 0,
-            packed: BTreeMap::new(),
+            packed: PackedLists::default(),
         }
     }
 
@@ -222,7 +218,7 @@ impl Clone for Document {
             nodes: Vec::with_capacity(room(self.nodes.len())),
             attributes: Vec::with_capacity(room(self.attributes.len())),
             names: self.names.clone(),
-            packed: BTreeMap::new(),
+            packed: PackedLists::default(),
             ..*self
         };
         copy.clone_from(self);

@@ -4,6 +4,7 @@
 //! that searches among them has to unpack them first. Only elements without grandchildren can be packed.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::hash::BuildHasher;
 use std::ops::Range;
 use std::sync::Arc;
@@ -15,10 +16,36 @@ use super::{Document, Element, ElementId};
 /// Ends each name and value of a record; a second one ends an element. XML allows it nowhere.
 const END: char = '\0';
 
+/// Bytes of samples from which no more are added: each change of a record reads them all.
+const SAMPLES: usize = 1500;
+
+/// All that a document has packed, by parent. Copies share the table, too, until it changes.
+#[derive(Clone, Default)]
+pub(super) struct PackedLists(Option<Arc<BTreeMap<ElementId, Arc<Packed>>>>);
+
+impl PackedLists {
+    fn get(&self, parent: ElementId) -> Option<&Arc<Packed>> {
+        self.0.as_ref()?.get(&parent)
+    }
+
+    fn iter(&self) -> impl Iterator<Item = (&ElementId, &Arc<Packed>)> {
+        self.0.iter().flat_map(|table| table.iter())
+    }
+
+    fn insert(&mut self, parent: ElementId, packed: Arc<Packed>) {
+        Arc::make_mut(self.0.get_or_insert_default()).insert(parent, packed);
+    }
+
+    pub(super) fn remove(&mut self, parent: ElementId) -> Option<Arc<Packed>> {
+        self.get(parent)?;
+        Arc::make_mut(self.0.as_mut()?).remove(&parent)
+    }
+}
+
 /// The children of one element, one record each.
 #[derive(Clone, Default)]
 pub(super) struct Packed {
-    /// The text of a record that the others resemble.
+    /// Texts of records that others resemble. It grows at the front, since records refer to it from its end.
     sample: Vec<u8>,
     bytes: Vec<u8>,
     records: Vec<Record>,
@@ -45,7 +72,7 @@ impl Packed {
 
     /// Replaces a record, or adds one after the last.
     fn put(&mut self, index: usize, child: Element<'_>) {
-        let mut text = String::with_capacity(2 * self.sample.len());
+        let mut text = String::with_capacity(SAMPLES);
         for element in child.descendants() {
             let attributes = element.attributes().flat_map(|(name, value)| [name, value]);
             for word in [element.name()].into_iter().chain(attributes).chain([""]) {
@@ -53,14 +80,15 @@ impl Packed {
                 text.push(END);
             }
         }
-        if self.records.is_empty() {
-            self.sample = text.clone().into_bytes();
+        let mut new = compress_prepend_size_with_dict(text.as_bytes(), &self.sample);
+        if new.len() > text.len() / 4 && self.sample.len() < SAMPLES {
+            self.sample.splice(..0, text.bytes());
+            new = compress_prepend_size_with_dict(text.as_bytes(), &self.sample);
         }
         if index == self.records.len() {
             self.records.push(Record { id_hash: id_hash(child), end: self.bytes.len() as u32 });
         }
-        let (old, new) =
-            (self.range(index), compress_prepend_size_with_dict(text.as_bytes(), &self.sample));
+        let old = self.range(index);
         for record in &mut self.records[index..] {
             record.end = record.end - old.len() as u32 + new.len() as u32;
         }
@@ -99,7 +127,7 @@ impl Packed {
 
 impl<'d> Element<'d> {
     pub(super) fn packed(self) -> Option<&'d Arc<Packed>> {
-        self.document().packed.get(&self.id())
+        self.document().packed.get(self.id())
     }
 
     /// How many children views do not see.
@@ -111,20 +139,25 @@ impl<'d> Element<'d> {
 impl Document {
     /// The elements with packed children.
     pub(crate) fn packed_elements(&self) -> impl Iterator<Item = Element<'_>> {
-        self.packed.keys().map(|id| self.element(*id))
+        self.packed.iter().map(|(id, _)| self.element(*id))
     }
 
     pub(crate) fn has_packed(&self) -> bool {
-        !self.packed.is_empty()
+        self.packed.0.as_ref().is_some_and(|table| !table.is_empty())
+    }
+
+    /// Whether one is a copy of the other in which nothing was packed or unpacked.
+    pub(crate) fn packs_like(&self, other: &Document) -> bool {
+        self.packed.0.as_ref().map(Arc::as_ptr) == other.packed.0.as_ref().map(Arc::as_ptr)
     }
 
     pub(crate) fn is_packed(&self, parent: ElementId) -> bool {
-        self.packed.contains_key(&parent)
+        self.packed.get(parent).is_some()
     }
 
     /// Packs the children that views see: those from [`Document::open_packed`] in their places, others after the last.
     pub(crate) fn pack(&mut self, parent: ElementId) {
-        let mut shared = self.packed.remove(&parent).unwrap_or_default();
+        let mut shared = self.packed.remove(parent).unwrap_or_default();
         let packed = Arc::make_mut(&mut shared);
         let places = std::mem::take(&mut packed.open).into_iter().chain(packed.records.len()..);
         for (child, index) in self.element(parent).children().zip(places) {
@@ -137,7 +170,7 @@ impl Document {
     /// Unpacks at least the children with the id of `like`. Until the next [`Document::pack`] elements may only be
     /// changed and appended.
     pub(crate) fn open_packed(&mut self, parent: ElementId, like: Element<'_>) {
-        let Some(mut shared) = self.packed.remove(&parent) else { return };
+        let Some(mut shared) = self.packed.remove(parent) else { return };
         let (packed, wanted) = (Arc::make_mut(&mut shared), id_hash(like));
         for index in 0..packed.records.len() {
             if packed.records[index].id_hash == wanted
@@ -152,7 +185,7 @@ impl Document {
     }
 
     pub(crate) fn unpack(&mut self, parent: ElementId) {
-        if let Some(packed) = self.packed.remove(&parent) {
+        if let Some(packed) = self.packed.remove(parent) {
             packed.append_to(self, parent);
         }
     }
@@ -164,7 +197,10 @@ impl Document {
 
     /// The document with only that packed which is the very same in the other.
     pub(crate) fn unpacked_against(&self, other: &Document) -> Cow<'_, Document> {
-        self.unpacked_but(|id, own| other.packed.get(id).is_some_and(|its| Arc::ptr_eq(own, its)))
+        if self.packs_like(other) {
+            return Cow::Borrowed(self);
+        }
+        self.unpacked_but(|id, own| other.packed.get(*id).is_some_and(|its| Arc::ptr_eq(own, its)))
     }
 
     fn unpacked_but(&self, stays: impl Fn(&ElementId, &Arc<Packed>) -> bool) -> Cow<'_, Document> {
@@ -183,8 +219,8 @@ impl Document {
         let mut packed = std::mem::take(&mut self.packed);
         let mut small = Document::from_subtree(self.root());
         let pairs = self.root().descendants().zip(small.root().descendants());
-        small.packed =
-            pairs.filter_map(|(old, new)| Some((new.id(), packed.remove(&old.id())?))).collect();
+        let table = pairs.filter_map(|(old, new)| Some((new.id(), packed.remove(old.id())?)));
+        small.packed = PackedLists(Some(Arc::new(table.collect())));
         *self = small;
     }
 }

@@ -102,7 +102,8 @@ impl<H: Host> Manager<H> {
         patch: Patch,
         origin: UpdateOrigin,
     ) {
-        if history::has_more_nodes(&document, self.settings.pack_above) {
+        let is_as_packed = document.packs_like(&self.document) && !patch.touches("/cib/status");
+        if !is_as_packed && history::has_more_nodes(&document, self.settings.pack_above) {
             history::pack_all(&mut document);
         }
         self.former = Some(std::mem::replace(&mut self.document, Arc::new(document)));

@@ -70,6 +70,7 @@
 mod answers;
 mod certificate;
 mod changes;
+mod compressed;
 mod history;
 mod interface;
 mod message;

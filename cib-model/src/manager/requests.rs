@@ -8,7 +8,7 @@ use super::interface::{Health, Host};
 use super::message::{CibError, CibOperation, CibPeer, CibRequest, CibUpdate, Scope, UpdateOrigin};
 use super::shared::{SharedDocument, SharedPatch};
 use super::state::{MAX_UNDER_WAY, Manager, QUIET, Subscriber};
-use super::update;
+use super::{compressed, update};
 use crate::Document;
 use crate::operation::Change;
 use crate::patch::{AttributeOrder, Patch};
@@ -32,6 +32,9 @@ impl<H: Host> Manager<H> {
                 self.answer(from, token, Ok(None));
             }
             CibOperation::Generation => {
+                if self.unity.configured() > self.settings.pack_above && !self.unity.is_whole() {
+                    self.broadcast(compressed::welcome());
+                }
                 let generation = Ok(Some(SharedDocument::new(self.generation())));
                 self.answer(from, token, generation);
             }

@@ -14,7 +14,7 @@ use super::message::{CibError, CibPeer, CibUpdate, Interest};
 use super::shared::SharedPatch;
 use super::synchronisation::Questions;
 use super::unity::Unity;
-use super::{changes, update};
+use super::{changes, compressed, update};
 use crate::model::CibVersion;
 use crate::{Document, Element, digest};
 
@@ -66,8 +66,8 @@ pub struct Manager<H: Host> {
     /// Questions for whole CIBs, and who is to send them.
     pub(super) awaited: BTreeMap<u64, NodeId>,
     pub(super) questions: Questions,
-    /// Synchronisations that wait for their place in the order before a CIB is asked for, with their rings.
-    pub(super) perhaps_needless: BTreeMap<u64, u64>,
+    /// Synchronisations that wait for their place in the order before a CIB is asked for, with its node and ring.
+    pub(super) perhaps_needless: BTreeMap<u64, (NodeId, u64)>,
     /// Who is told of which changes.
     pub(super) subscribers: BTreeMap<H::Client, Subscriber>,
     pub(super) next_number: u64,
@@ -247,9 +247,9 @@ impl<H: Host> Manager<H> {
         match message {
             CibPeer::Apply { number, origin, updates, dry_run } => {
                 if sender == me
-                    && let Some(ring) = self.perhaps_needless.remove(&number)
+                    && let Some((from, ring)) = self.perhaps_needless.remove(&number)
                 {
-                    return self.synchronise_if_needed(number, ring);
+                    return self.synchronise_if_needed(number, from, ring);
                 }
                 let (applied, saves) = (self.applied, self.saves);
                 if !dry_run {
@@ -276,7 +276,15 @@ impl<H: Host> Manager<H> {
             CibPeer::SendYours { from, number, asked_by, ring } => {
                 // One that is not for the ring this node knows may be for the next one.
                 let group = self.unity.group().clone();
-                self.questions.ask(asked_by, number, ring, self.document.clone(), group);
+                let is_of_same = self.unity.is_united_with(from);
+                self.questions.ask(
+                    asked_by,
+                    number,
+                    ring,
+                    self.document.clone(),
+                    is_of_same,
+                    group,
+                );
                 if ring == self.unity.ring() && from == me {
                     self.send_whole(now, number, asked_by, None);
                 } else if ring != self.unity.ring() && asked_by == me {
@@ -306,6 +314,9 @@ impl<H: Host> Manager<H> {
                 } else {
                     self.emit(Output::Send(sender, CibPeer::Pong { number, digest }));
                 }
+            }
+            CibPeer::Pong { number: compressed::NO_PING, .. } => {
+                self.unity.reads_compressed(sender)
             }
             CibPeer::Pong { number, digest } => self.compare(now, sender, number, &digest),
         }

@@ -11,11 +11,11 @@ use std::sync::Arc;
 use cluster_types::{NodeId, Now};
 
 use super::certificate::Certificate;
-use super::history;
 use super::interface::{Host, Mutation, Output};
 use super::message::{CibError, CibPeer, CibUpdate, UpdateOrigin};
 use super::shared::SharedDocument;
 use super::state::Manager;
+use super::{compressed, history};
 use crate::model::CibVersion;
 use crate::patch::versioned;
 use crate::{Document, digest};
@@ -31,6 +31,8 @@ pub(super) struct Question {
     ring: u64,
     /// What this node had then.
     pub(super) had: Arc<Document>,
+    /// The node that was asked was known to have the same then.
+    is_of_same: bool,
     /// What was ordered since; nothing if it was too much.
     pub(super) since: Option<Vec<Change>>,
     /// Whose managers were there then, and ever since.
@@ -50,10 +52,11 @@ impl Questions {
         number: u64,
         ring: u64,
         had: Arc<Document>,
+        is_of_same: bool,
         group: BTreeSet<NodeId>,
     ) {
         self.0.retain(|_, question| question.ring >= ring);
-        let question = Question { ring, had, since: Some(Vec::new()), group };
+        let question = Question { ring, had, is_of_same, since: Some(Vec::new()), group };
         self.0.insert((asked_by, number), question);
     }
 
@@ -93,8 +96,8 @@ impl<H: Host> Manager<H> {
         ring: u64,
     ) {
         let is_large = history::has_more_nodes(&self.document, self.settings.pack_above);
-        if is_large && from == self.settings.node && self.unity.is_whole() {
-            self.perhaps_needless.insert(number, ring);
+        if is_large && self.unity.is_whole() {
+            self.perhaps_needless.insert(number, (from, ring));
             self.broadcast(CibPeer::Apply { number, origin, updates: Vec::new(), dry_run: false });
         } else {
             self.ask_for_whole(number, from, ring);
@@ -102,11 +105,13 @@ impl<H: Host> Manager<H> {
     }
 
     /// That empty change is delivered.
-    pub(super) fn synchronise_if_needed(&mut self, number: u64, ring: u64) {
+    pub(super) fn synchronise_if_needed(&mut self, number: u64, from: NodeId, ring: u64) {
         if ring == self.unity.ring() && self.unity.is_whole() {
             self.conclude(number, Ok(None));
+        } else if !self.unity.group().contains(&from) {
+            self.conclude(number, Err(CibError::NotConnected));
         } else {
-            self.ask_for_whole(number, self.settings.node, ring);
+            self.ask_for_whole(number, from, ring);
         }
     }
 
@@ -123,8 +128,13 @@ impl<H: Host> Manager<H> {
         only: Option<NodeId>,
     ) {
         let origin = self.origin(now, "synchronisation".to_owned(), None);
-        let document: SharedDocument = self.whole().into();
-        let digest = digest::on_wire(document.root());
+        let digest = digest::on_wire(self.document.root());
+        let document = if only.is_none() && self.document.has_packed() && self.unity.may_compress()
+        {
+            compressed::of(&self.document)
+        } else {
+            self.whole().into()
+        };
         let ring = self.unity.ring();
         self.broadcast(CibPeer::Whole { document, digest, number, asked_by, only, ring, origin });
     }
@@ -150,7 +160,9 @@ impl<H: Host> Manager<H> {
             self.unity.unite(question.group);
             return self.install(now, document, digest, origin);
         }
-        if digest::on_wire(question.had.root()) != digest {
+        // The digest of a large CIB takes long, and is compared anyway once the cluster is quiet.
+        let has_it = compressed::is_one(&document) && question.is_of_same;
+        if !has_it && digest::on_wire(question.had.root()) != digest {
             self.install(now, document, digest, origin)?;
             for (origin, updates) in since {
                 if let Err(error) = self.apply(now, &origin, &updates, false) {
@@ -175,9 +187,11 @@ impl<H: Host> Manager<H> {
         digest: &str,
         origin: UpdateOrigin,
     ) -> Result<(), CibError> {
-        if digest::on_wire(document.root()) != digest {
+        let Some(document) =
+            compressed::read(document).filter(|cib| digest::on_wire(cib.root()) == digest)
+        else {
             return Err(CibError::PatchFailed("the digest of the CIB does not match".to_owned()));
-        }
+        };
         let version = |document: &Document| CibVersion::of(document.root(), 0);
         if H::planted(Mutation::JoinByVersion) && version(&document) < version(&self.document) {
             return Ok(());

@@ -26,6 +26,8 @@ pub(super) struct Unity {
     group: BTreeSet<NodeId>,
     /// Those that have had the same CIB as this one since the last was sent to all.
     united: BTreeSet<NodeId>,
+    /// Those that have said that they read a compressed CIB.
+    readers: BTreeSet<NodeId>,
 }
 
 impl Unity {
@@ -53,12 +55,31 @@ impl Unity {
     pub(super) fn take_view(&mut self, members: &[NodeId], left: &[NodeId]) {
         self.group = members.iter().copied().collect();
         let group = &self.group;
-        self.united.retain(|node| group.contains(node) && !left.contains(node));
+        let stays = |node: &NodeId| group.contains(node) && !left.contains(node);
+        self.united.retain(stays);
+        self.readers.retain(stays);
     }
 
     /// A CIB was sent to all, and these have it.
     pub(super) fn unite(&mut self, nodes: BTreeSet<NodeId>) {
         self.united = nodes;
+    }
+
+    pub(super) fn is_united_with(&self, node: NodeId) -> bool {
+        self.united.contains(&node)
+    }
+
+    pub(super) fn configured(&self) -> usize {
+        self.configured
+    }
+
+    pub(super) fn reads_compressed(&mut self, node: NodeId) {
+        self.readers.insert(node);
+    }
+
+    /// Whether each manager has this one's CIB or can read it compressed.
+    pub(super) fn may_compress(&self) -> bool {
+        self.group.difference(&self.united).all(|node| self.readers.contains(node))
     }
 
     /// Whether all of the ring have the same CIB.

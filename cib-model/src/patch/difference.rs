@@ -102,7 +102,11 @@ impl Comparison {
     /// Compares a pair of elements that are the same one in both documents, and what is below them. Whether
     /// there is a difference.
     fn elements(&mut self, old: Element<'_>, new: Element<'_>) -> bool {
-        if self.kinship.as_ref().is_some_and(|kinship| kinship.is_same(old, new)) {
+        if self
+            .kinship
+            .as_ref()
+            .is_some_and(|kinship| kinship.is_same(old.as_node(), new.as_node()))
+        {
             return false;
         }
         let list = attributes(old, new, self.order);
@@ -110,7 +114,7 @@ impl Comparison {
         if differs {
             self.modifies.insert(new.id().index(), (old.id(), list));
         }
-        if same_sequence(old, new) {
+        if same_sequence(old, new, self.kinship.as_ref()) {
             for (old, new) in old.children().zip(new.children()) {
                 differs |= self.elements(old, new);
             }
@@ -208,12 +212,13 @@ impl Comparison {
 }
 
 /// Whether the children are the same ones in the same order: nothing is to be matched then.
-fn same_sequence(old: Element<'_>, new: Element<'_>) -> bool {
+fn same_sequence(old: Element<'_>, new: Element<'_>, kinship: Option<&Kinship>) -> bool {
+    let is_untouched = |old, new| kinship.is_some_and(|kinship| kinship.is_same(old, new));
     let (mut old, mut new) = (old.child_nodes(), new.child_nodes());
     loop {
         match (old.next(), new.next()) {
             (None, None) => return true,
-            (Some(old), Some(new)) if same_node(old, new) => {}
+            (Some(old), Some(new)) if is_untouched(old, new) || same_node(old, new) => {}
             _ => return false,
         }
     }

@@ -17,6 +17,8 @@ pub(crate) struct Offer {
     pub round: u32,
     /// The DC wants to leave the cluster.
     pub leaving: bool,
+    /// It takes a summary in place of the history.
+    pub takes_summary: bool,
 }
 
 /// A node that is being let in. The DC joins itself in the same way.
@@ -24,11 +26,15 @@ pub(crate) struct Offer {
 pub(crate) struct Joiner {
     /// The DC that has let this node in and in which round, until it is told what runs here.
     let_in: Option<(NodeId, u32)>,
+    /// The CIB may have all that this node has to tell.
+    pub summarises: bool,
 }
 
 impl Joiner {
     /// Follows the DC that has made an offer.
-    pub fn accept(&mut self, cx: &mut Context, Offer { dc, round, leaving }: Offer) {
+    pub fn accept(&mut self, cx: &mut Context, Offer { dc, round, leaving, takes_summary }: Offer) {
+        self.summarises =
+            takes_summary && dc != cx.me && cx.confirmed.is_some_and(|last| last != (dc, round));
         (cx.dc, self.let_in) = (Some(dc), None);
         expect_of_dc(cx, dc, leaving);
         cx.cib(CibOperation::Generation, Some(Call::Generation { dc, round }));
@@ -51,8 +57,9 @@ impl Joiner {
             return cx.out.end(Ending::Fatal);
         }
         expect_of_dc(cx, from, leaving);
-        let (name, understood) = (cx.name.clone(), cx.understood.clone());
-        attributes::set(cx, &name, "#feature-set", &understood);
+        if !self.summarises {
+            tell_feature_set(cx);
+        }
         // What the last DC has ordered may be on its way to the executor.
         self.let_in = Some((from, round));
         cx.out.here(Room::Executor, ExecutorRequest::Echo(round));
@@ -63,6 +70,11 @@ impl Joiner {
         let (dc, _) = self.let_in.take_if(|(_, of)| *of == round)?;
         cx.dc.filter(|followed| *followed == dc)
     }
+}
+
+pub fn tell_feature_set(cx: &mut Context) {
+    let (name, understood) = (cx.name.clone(), cx.understood.clone());
+    attributes::set(cx, &name, "#feature-set", &understood);
 }
 
 fn expect_of_dc(cx: &mut Context, dc: NodeId, leaving: bool) {

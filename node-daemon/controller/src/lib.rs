@@ -46,6 +46,7 @@
 #![forbid(unsafe_code)]
 
 mod state;
+mod summary;
 mod task;
 
 mod context;

@@ -38,19 +38,24 @@ pub fn history_removal(cx: &Context, name: &str) -> Vec<CibUpdate> {
 
 /// Removes what the CIB has of a node under an id that it had before: such a node would never be seen again,
 /// and would be fenced by its name, which is this one's.
-pub fn former_entries(cx: &Context, node: NodeId) -> [CibUpdate; 2] {
-    let name = cx.peers.name(node);
-    let former = format!("[@uname='{name}' and @id!='{node}' and not(@type='remote')]");
+pub fn former_entries(cx: &Context, nodes: &[NodeId]) -> [CibUpdate; 2] {
+    let ids: String =
+        nodes.iter().map(|node| format!("|{}={node}|", cx.peers.name(*node))).collect();
+    let listed = |rest: &str| format!("contains('{ids}', concat('|', @uname, '='{rest}))");
+    let former =
+        format!("[not({}) and {} and not(@type='remote')]", listed(", @id, '|'"), listed(""));
     ["/cib/configuration/nodes/node", "/cib/status/node_state"]
         .map(|place| delete_all(format!("{place}{former}")))
 }
 
-/// A node in the `nodes` section.
-pub fn node_entry(cx: &Context, node: NodeId) -> CibUpdate {
-    let mut content = Document::new("node");
-    let root = content.root_id();
-    content.set_attribute(root, "id", &node.to_string());
-    content.set_attribute(root, "uname", cx.peers.name(node));
+/// Nodes in the `nodes` section.
+pub fn node_entries(cx: &Context, nodes: &[NodeId]) -> CibUpdate {
+    let mut content = Document::new("nodes");
+    for node in nodes {
+        let entry = content.append_element(content.root_id(), "node");
+        content.set_attribute(entry, "id", &node.to_string());
+        content.set_attribute(entry, "uname", cx.peers.name(*node));
+    }
     CibUpdate::Modify {
         scope: Scope::Section("nodes".to_owned()),
         content: SharedDocument::new(content),

@@ -89,6 +89,8 @@ pub enum Mistake {
     ConfirmWhenSent,
     /// At a join, what a node ran before it was restarted stays in the CIB.
     JoinWithoutRemoval,
+    /// A guest node counts as fenced before its machine was looked for.
+    GuestFencedUnseen,
 }
 
 thread_local! {
@@ -108,6 +110,7 @@ impl Mistake {
         Mistake::KeepFencingTokens,
         Mistake::ConfirmWhenSent,
         Mistake::JoinWithoutRemoval,
+        Mistake::GuestFencedUnseen,
     ];
 
     /// Plants a mistake in this thread, or takes the planted one away.

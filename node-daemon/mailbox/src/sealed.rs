@@ -49,6 +49,11 @@ impl Sealed {
         Ok(Sealed { from, to, body: body.to_vec() })
     }
 
+    /// For whom an encoded envelope is, without a copy of its content.
+    pub fn addressee(bytes: &[u8]) -> Option<Target> {
+        postcard::take_from_bytes::<(Address, Target)>(bytes).ok().map(|((_, to), _)| to)
+    }
+
     /// The bytes of the whole envelope, behind `before`.
     fn after(&self, before: Vec<u8>) -> Vec<u8> {
         let mut bytes = before;

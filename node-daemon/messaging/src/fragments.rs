@@ -30,6 +30,11 @@ pub fn split(bytes: Vec<u8>) -> Vec<Bytes> {
     bytes.chunks(MAX_CHUNK).enumerate().map(piece).collect()
 }
 
+/// The envelope, if it has only this piece.
+pub(crate) fn whole(piece: &[u8]) -> Option<&[u8]> {
+    piece.strip_prefix(&[FIRST])
+}
+
 /// Puts pieces together again, by addressee and sender.
 #[derive(Debug, Default)]
 pub struct Fragments {

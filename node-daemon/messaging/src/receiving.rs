@@ -5,6 +5,7 @@ use cpg::group::{ClientId, Event, View};
 use cpg::node::NodeEvent;
 use quorum::votes;
 
+use super::fragments::whole;
 use super::orders::{KILL, RELOAD};
 use super::{Connection, Messaging, Speaker};
 
@@ -62,6 +63,11 @@ impl Messaging {
 
     /// Whether a subsystem of this node gets what is whole now.
     fn received(&mut self, room: Room, sender: NodeId, chunk: &[u8]) -> bool {
+        // Most of what a large cluster says is for one node.
+        let addressee = whole(chunk).and_then(Sealed::addressee);
+        if matches!(addressee, Some(Target::Node(node, _)) if node != self.me) {
+            return false;
+        }
         let Some(bytes) = self.fragments.accept(room, sender, chunk) else { return false };
         match Sealed::read(&bytes) {
             Ok(sealed) => {

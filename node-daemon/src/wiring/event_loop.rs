@@ -74,8 +74,12 @@ struct Sources {
 impl Sources {
     /// The next piece of mail. An error when nobody can send any more.
     fn next(&mut self) -> Result<Option<Mail>, Gone> {
-        if let Some(mail) = self.inbox.next()? {
-            return Ok(Some(mail));
+        while let Some(mail) = self.inbox.next()? {
+            let Mail::Sealed(sealed) = mail else { return Ok(Some(mail)) };
+            match sealed.open() {
+                Ok(envelope) => return Ok(Some(Mail::Envelope(Box::new(envelope)))),
+                Err(error) => log::warn!("wiring: {error}"),
+            }
         }
         let Some(incoming) = &mut self.incoming else { return Ok(None) };
         loop {
@@ -104,7 +108,7 @@ impl EventLoop {
         let poll = Poll::new()?;
         let waker = Arc::new(Waker::new(poll.registry(), MAIL)?);
         let (mailbox, inbox) = Mailbox::new(Some(waker));
-        Ok(EventLoop { poll, inbox, mailbox, incoming: None, absence: None })
+        Ok(EventLoop { poll, inbox, mailbox: mailbox.drained(), incoming: None, absence: None })
     }
 
     /// Takes envelopes from messaging, too.

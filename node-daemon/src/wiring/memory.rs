@@ -7,6 +7,7 @@
 
 use std::io;
 
+use cluster_configuration::NodeSettings;
 use rustix::mm::{MlockAllFlags, mlockall};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
@@ -47,6 +48,19 @@ fn lock(what: Hold) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+/// In a large cluster, has blocks of the size of a CIB go back to the system when they are freed. By itself the GNU
+/// allocator keeps up to 64 MiB for each thread, which would stay locked. A small cluster is faster if it does.
+#[allow(unsafe_code)]
+pub(crate) fn return_large_blocks(node: &NodeSettings) {
+    if node.node_names().len() > 16 {
+        #[cfg(target_env = "gnu")]
+        // SAFETY: the call takes two numbers, and the allocator's own lock.
+        unsafe {
+            nix::libc::mallopt(nix::libc::M_MMAP_THRESHOLD, 512 << 10);
+        }
+    }
 }
 
 /// Says that it did not work; one process does so for all of a node.

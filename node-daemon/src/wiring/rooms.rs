@@ -76,6 +76,7 @@ pub fn run(
     let (me, name) = (node.id, node.name.as_str());
     let seed = fastrand::u64(..);
     precedence::take(room, node);
+    super::memory::return_large_blocks(node);
     let inside = match room {
         // The others only answer.
         Room::Controller | Room::Executor | Room::Fencer => {

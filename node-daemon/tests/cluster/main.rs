@@ -31,7 +31,8 @@ use node_daemon::attributes::Attributes;
 use node_daemon::subsystem::{NodeId, Room};
 use world::{Fault, World, id, name};
 
-/// Three primitives, a clone and a fence device that can fence everybody.
+/// Three primitives, a clone and a fence device that can fence everybody. The limit of actions keeps histories from
+/// depending on the processors of this machine.
 fn configuration(nodes: u32) -> String {
     let hosts: Vec<String> = (1..=nodes).map(|n| name(id(n))).collect();
     let primitive = |id: &str| {
@@ -48,7 +49,8 @@ fn configuration(nodes: u32) -> String {
     format!(
         "<cib crm_feature_set='3.20.5' validate-with='pacemaker-3.9' admin_epoch='0' epoch='5' num_updates='0'>\
          <configuration><crm_config><cluster_property_set id='cib-bootstrap-options'>\
-         <nvpair id='o1' name='stonith-enabled' value='true'/></cluster_property_set></crm_config>\
+         <nvpair id='o1' name='stonith-enabled' value='true'/>\
+         <nvpair id='jobs' name='node-action-limit' value='4'/></cluster_property_set></crm_config>\
          <nodes>{members}</nodes><resources>\
          <primitive id='fence' class='stonith' type='fence_virtual'><instance_attributes id='fi'>\
          <nvpair id='fi1' name='pcmk_host_list' value='{}'/></instance_attributes></primitive>\

@@ -18,7 +18,7 @@ fn service_fails(seed: u64) -> World {
 
 /// Directed stories and random histories in turn.
 fn any_history(seed: u64) {
-    match seed % 13 {
+    match seed % 14 {
         0 => check(&cut_off_and_not_fenced(seed)),
         1 => (0..30).for_each(|round| power_cuts::history(30 * seed + round)),
         2 => outdated::late_results(seed),
@@ -30,6 +30,7 @@ fn any_history(seed: u64) {
         8 => check(&changed_before_it_dies_unheard(seed)),
         9 => any_cluster::play(&any_cluster::Story::drawn(seed)),
         10 => check(&service_fails(seed)),
+        11 => any_cluster::mended::host_of_guests_begins_anew(seed),
         _ => check(&histories::history(seed)),
     }
 }

@@ -1,7 +1,7 @@
 //! Mailboxes, and who finds them.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, TryRecvError, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::outgoing::{MAX_WAITING, Outgoing};
 pub enum Mail {
     /// An envelope for the owner of the mailbox.
     Envelope(Box<Envelope>),
-    /// To messaging: an envelope that needs not be opened here.
+    /// An envelope that messaging passes on, or one for a mailbox that is [drained](Mailbox::drained).
     Sealed(Sealed),
     /// To messaging: a subsystem of this node has started.
     Attach(Room),
@@ -29,6 +29,8 @@ pub enum Mail {
 #[derive(Debug)]
 pub struct Inbox {
     receiver: Receiver<Mail>,
+    /// The owner was woken, and has not found the mailbox empty since.
+    woken: Arc<AtomicBool>,
     waiting: Arc<AtomicUsize>,
 }
 
@@ -43,6 +45,8 @@ impl Inbox {
                 self.waiting.fetch_sub(1, Ordering::Relaxed);
                 Ok(Some(mail))
             }
+            // Mail that has come just now has woken nobody.
+            Err(TryRecvError::Empty) if self.woken.swap(false, Ordering::AcqRel) => self.next(),
             Err(TryRecvError::Empty) => Ok(None),
             Err(TryRecvError::Disconnected) => Err(Gone),
         }
@@ -92,8 +96,10 @@ pub enum Mailbox {
 #[derive(Debug, Clone)]
 pub struct Queue {
     sender: Sender<Mail>,
+    woken: Arc<AtomicBool>,
     waiting: Arc<AtomicUsize>,
     waker: Option<Arc<Waker>>,
+    is_drained: bool,
 }
 
 impl Mailbox {
@@ -109,8 +115,32 @@ impl Mailbox {
     pub fn new(waker: Option<Arc<Waker>>) -> (Mailbox, Inbox) {
         let (sender, receiver) = channel();
         let waiting = Arc::new(AtomicUsize::new(0));
-        let queue = Queue { sender, waiting: waiting.clone(), waker };
-        (Mailbox::Here(queue), Inbox { receiver, waiting })
+        let woken = Arc::new(AtomicBool::new(false));
+        let queue = Queue {
+            sender,
+            woken: woken.clone(),
+            waiting: waiting.clone(),
+            waker,
+            is_drained: false,
+        };
+        (Mailbox::Here(queue), Inbox { receiver, woken, waiting })
+    }
+
+    /// The same for an owner that reads all mail once it is woken, and opens [`Mail::Sealed`] itself. That spares
+    /// messaging, and so the token, a system call and the decoding for each envelope.
+    #[must_use]
+    pub fn drained(self) -> Mailbox {
+        match self {
+            Mailbox::Here(queue) => Mailbox::Here(Queue { is_drained: true, ..queue }),
+            there => there,
+        }
+    }
+
+    fn takes_sealed(&self) -> bool {
+        match self {
+            Mailbox::Here(queue) => queue.is_drained,
+            Mailbox::There(_) => true,
+        }
     }
 
     /// Puts mail in. False if the owner is gone for good. What comes after its connection was cut is
@@ -140,6 +170,7 @@ impl Queue {
             return false;
         }
         if let Some(waker) = &self.waker
+            && !(self.is_drained && self.woken.swap(true, Ordering::AcqRel))
             && let Err(error) = waker.wake()
         {
             log::error!("wiring: {error}");
@@ -251,7 +282,7 @@ impl Mailboxes {
         self.room(to) == Room::Messaging && to.room() != Room::Messaging
     }
 
-    /// Passes an envelope on. It is opened only where its addressee is in this process.
+    /// Passes an envelope on. It is opened only if its addressee does not do that itself.
     pub fn pass_on(&self, parcel: Parcel) {
         let sealed = match parcel {
             Parcel::Open(envelope) => return self.post(envelope),
@@ -259,8 +290,7 @@ impl Mailboxes {
         };
         let room = self.room(sealed.to);
         let goes_on = self.is_for_ring(sealed.to);
-        let mailbox = self.with(|boxes| boxes.get(&room).cloned());
-        if goes_on || matches!(mailbox, Some(Mailbox::There(_))) {
+        if goes_on || self.with(|boxes| boxes.get(&room).is_some_and(Mailbox::takes_sealed)) {
             return self.put(room, Mail::Sealed(sealed));
         }
         match sealed.open() {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cluster_mailbox::{
     CibOperation, CibRequest, CibUpdate, ExecutorPlace, NodeId, Operation, Room, Scope,
+    SharedDocument,
 };
 
 use super::{Context, Phase};
@@ -28,6 +29,8 @@ pub(crate) enum Call {
     Unexplored,
     /// The histories of these nodes are in the CIB.
     Confirmed { nodes: Vec<NodeId>, round: u32 },
+    /// The `node_state` of a node that has confirmed with this summary.
+    Compared { node: NodeId, round: u32, summary: SharedDocument },
     /// The CIB to plan for; only the latest counts.
     Plan { number: u64 },
     /// A change that planning waits for.

@@ -55,6 +55,10 @@ pub(crate) struct Context {
     pub dc: Option<NodeId>,
     /// The last round of joins that this node began; no later term as DC uses a number again.
     pub round: u32,
+    /// The DC and the round of the last join that this controller has confirmed.
+    pub confirmed: Option<(NodeId, u32)>,
+    /// With more nodes than this a DC takes summaries of histories.
+    pub summaries_above: usize,
     pub shutting_down: bool,
     /// Failed attempts since the last success, by target.
     pub fence_failures: BTreeMap<String, u32>,
@@ -89,6 +93,8 @@ impl Context {
             load: Load::default(),
             dc: None,
             round: 0,
+            confirmed: None,
+            summaries_above: 16,
             shutting_down: false,
             fence_failures: BTreeMap::new(),
             calls: Calls::beginning_after(random.u64(..1 << 30)),

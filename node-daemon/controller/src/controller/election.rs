@@ -5,11 +5,12 @@ use cluster_mailbox::{ControllerPeer, ElectionBallot, Ending, NodeId, Services};
 use quorum::election::{Input, Output};
 
 use super::Controller;
-use crate::joiner::{Offer, compatible};
+use crate::joiner::{Offer, compatible, tell_feature_set};
 use crate::leader::Leader;
 use crate::resources::Confirmation;
 use crate::role::{Pending, Role};
 use crate::state::State;
+use crate::summary;
 
 impl Controller {
     fn tell_election(&mut self, input: Input) {
@@ -157,7 +158,8 @@ impl Controller {
             );
             return self.cx.out.end(Ending::Fatal);
         }
-        self.early_offer = Some(Offer { dc: from, round, leaving });
+        let takes_summary = feature_set.ends_with(summary::WELCOME);
+        self.early_offer = Some(Offer { dc: from, round, leaving, takes_summary });
         self.accept_offer();
     }
 
@@ -180,12 +182,20 @@ impl Controller {
         let Some(dc) = self.role.joiner().and_then(|joiner| joiner.echoed(&self.cx, round)) else {
             return;
         };
+        self.cx.confirmed = Some((dc, round));
         let confirmation = self.resources.confirm(&self.cx);
         if let Role::Leader(leader) = &mut self.role {
             // A message to itself could be overtaken by a result, which would then be written over.
             return leader.confirmed(&mut self.cx, dc, round, confirmation);
         }
-        let Confirmation { state, remote, connected } = confirmation;
+        let Confirmation { mut state, remote, connected } = confirmation;
+        if self.role.joiner().is_some_and(|joiner| joiner.summarises) {
+            if remote.is_empty() && connected.is_empty() {
+                state = summary::of(&state, &self.cx.understood).into();
+            } else {
+                tell_feature_set(&mut self.cx);
+            }
+        }
         self.cx.tell_node(dc, ControllerPeer::JoinConfirm { round, state, remote, connected });
         self.fenced_to_record.clear();
         self.take_role(Role::Follower);

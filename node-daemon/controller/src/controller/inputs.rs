@@ -13,7 +13,7 @@ use crate::remote::Presence;
 use crate::resources::Confirmation;
 use crate::role::Role;
 use crate::task::Task;
-use crate::{alerts, joiner, leader, remote, requests};
+use crate::{alerts, joiner, leader, remote, requests, summary};
 
 impl Controller {
     pub(super) fn input(&mut self, Envelope { from, body, .. }: Envelope) {
@@ -168,6 +168,11 @@ impl Controller {
                 self.as_leader(|leader, cx| {
                     leader.confirm_written(cx, &nodes, round, result.err())
                 });
+            }
+            (Call::Compared { node, round, summary }, result) => {
+                if !result.ok().flatten().is_some_and(|state| summary::fits(&summary, &state)) {
+                    self.as_leader(|leader, cx| leader.summary_differs(cx, node, round));
+                }
             }
             (Call::Plan { number }, Ok(Some(cib))) => {
                 self.as_leader(|leader, cx| leader.plan(cx, number, cib.into_document()));

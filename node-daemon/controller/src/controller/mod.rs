@@ -83,6 +83,13 @@ impl Controller {
         self
     }
 
+    /// With more nodes than this, 16 by default, members tell a new DC only a digest of their history.
+    #[must_use]
+    pub fn with_summaries_above(mut self, nodes: usize) -> Controller {
+        self.cx.summaries_above = nodes;
+        self
+    }
+
     /// The same of another release, as there are while a cluster is upgraded node by node.
     ///
     /// # Errors

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use cluster_mailbox::mutation::Mistake;
 use cluster_mailbox::{
-    CibError, CibUpdate, ControllerPeer, JoinGeneration, NodeId, SharedDocument,
+    CibError, CibOperation, ControllerPeer, JoinGeneration, NodeId, Scope, SharedDocument,
 };
 
 use super::run::Run;
@@ -16,8 +16,8 @@ use crate::context::{Call, Context, Expected, Peer, Phase};
 use crate::joiner::compatible;
 use crate::remote::removal_of_unheard_of;
 use crate::resources::Confirmation;
-use crate::status;
 use crate::status::modify_status;
+use crate::{status, summary};
 
 /// What the DC keeps of joins from one phase to the next.
 #[derive(Debug, Default)]
@@ -168,13 +168,12 @@ impl Leader {
             return self.offer_to_all(cx);
         }
         self.join.has_cib = true;
-        let mut updates = Vec::new();
+        let mut answered = Vec::new();
         for (node, phase) in cx.peers.iter().map(|(n, p)| (n, p.phase)).collect::<Vec<_>>() {
             if !matches!(phase, Phase::Integrated | Phase::Refused) {
                 continue;
             }
-            updates.extend(status::former_entries(cx, node));
-            updates.push(status::node_entry(cx, node));
+            answered.push(node);
             let accepted = phase == Phase::Integrated;
             if accepted {
                 cx.peers.entry(node).phase = Phase::Finalized;
@@ -184,6 +183,8 @@ impl Leader {
             let leaving = cx.shutting_down;
             cx.tell_node(node, ControllerPeer::JoinResult { round, accepted, leaving });
         }
+        let mut updates = status::former_entries(cx, &answered).to_vec();
+        updates.push(status::node_entries(cx, &answered));
         cx.write(updates, Call::Write { what: "nodes" });
         absent::ask_who_is_known(cx);
     }
@@ -202,6 +203,14 @@ impl Leader {
             return;
         }
         cx.peers.entry(from).phase = Phase::Confirmed;
+        if summary::is_one(&state) {
+            let expression = format!("/cib/status/node_state[@id='{from}']");
+            let query = CibOperation::Query {
+                scope: Scope::XPath { expression, multiple: false },
+                children: true,
+            };
+            return cx.await_cib(query, Call::Compared { node: from, round, summary: state });
+        }
         self.join.written.insert(from, false);
         let name = cx.peers.name(from).to_owned();
         let mut updates = status::history_removal(cx, &name);
@@ -233,11 +242,23 @@ impl Leader {
         }
         for &node in nodes {
             if self.join.written.remove(&node) == Some(true) {
-                log::info!("controller: {} confirms once more", cx.peers.name(node));
-                cx.peers.entry(node).phase = Phase::None;
-                self.announced(cx, node);
+                self.ask_once_more(cx, node);
             }
         }
+    }
+
+    pub fn summary_differs(&mut self, cx: &mut Context, node: NodeId, round: u32) {
+        if round == cx.round
+            && cx.peers.get(node).is_some_and(|peer| peer.phase == Phase::Confirmed)
+        {
+            self.ask_once_more(cx, node);
+        }
+    }
+
+    fn ask_once_more(&mut self, cx: &mut Context, node: NodeId) {
+        log::info!("controller: {} confirms once more", cx.peers.name(node));
+        cx.peers.entry(node).phase = Phase::None;
+        self.announced(cx, node);
     }
 
     /// A node's controller has recorded something in the status section.
@@ -249,11 +270,10 @@ impl Leader {
 
     /// Everybody is in.
     fn joined(&mut self, cx: &mut Context) {
-        let mut updates: Vec<CibUpdate> = Vec::new();
-        for (node, _) in cx.peers.iter().filter(|(_, peer)| peer.seen) {
-            updates.push(status::node_entry(cx, node));
-            updates.extend(status::node_state(cx, node));
-        }
+        let seen: Vec<_> =
+            cx.peers.iter().filter(|(_, peer)| peer.seen).map(|(node, _)| node).collect();
+        let mut updates = vec![status::node_entries(cx, &seen)];
+        updates.extend(seen.iter().flat_map(|node| status::node_state(cx, *node)));
         self.enter(cx, Stage::Planning(Planning::Waiting));
         cx.write(updates, Call::Write { what: "node states" });
         self.told_quorum = None;
@@ -278,10 +298,11 @@ fn offer(cx: &mut Context, node: NodeId) {
         return;
     }
     peer.phase = Phase::Welcomed;
+    let is_large = cx.peers.iter().count() > cx.summaries_above;
     let offer = ControllerPeer::JoinOffer {
         round: cx.round,
         leaving: cx.shutting_down,
-        feature_set: cx.feature_set.clone(),
+        feature_set: cx.feature_set.clone() + if is_large { summary::WELCOME } else { "" },
     };
     cx.tell_node(node, offer);
 }

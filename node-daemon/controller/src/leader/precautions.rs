@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use cluster_mailbox::mutation::Mistake;
 use policy_engine::transition::{ActionKind, ActionRef, GraphAction, Synapse, Transition};
 
 use super::run::{base, is_probe, task};
@@ -60,7 +61,7 @@ pub(super) fn find_guests_before_fencing(transition: &mut Transition) {
     let fences_guest = |step: &Synapse| {
         step.action.head.kind == ActionKind::Pseudo && task(&step.action) == Task::Fence
     };
-    if !transition.synapses().iter().any(fences_guest) {
+    if !transition.synapses().iter().any(fences_guest) || Mistake::GuestFencedUnseen.is_planted() {
         return;
     }
     let later = with_followers(transition, fences_guest);
@@ -72,6 +73,17 @@ pub(super) fn find_guests_before_fencing(transition: &mut Transition) {
         .collect();
     for step in transition.synapses_mut().iter_mut().filter(|step| fences_guest(step)) {
         add_inputs(step, awaited.clone());
+    }
+}
+
+/// A plan has its fencing last. Under a limit of steps it would wait for every stop, and all starts wait for it.
+pub(super) fn fence_first(transition: &mut Transition) {
+    let steps = transition.synapses_mut();
+    steps.sort_by_key(|step| {
+        step.action.head.kind != ActionKind::Cluster || task(&step.action) != Task::Fence
+    });
+    for (step, id) in steps.iter_mut().zip(0..) {
+        step.id = id;
     }
 }
 

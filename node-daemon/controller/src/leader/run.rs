@@ -282,6 +282,25 @@ mod tests {
     }
 
     #[test]
+    fn fencing_does_not_wait_for_its_turn() {
+        let cib = CIB
+            .replace(r#""fencing-enabled" value="false""#, r#""fencing-enabled" value="true""#)
+            .replace("</nodes>", "<node id='2' uname='unseen'/></nodes>")
+            .replace(
+                "<resources>",
+                "<resources><primitive id='F' class='stonith' type='fence_x'/>",
+            );
+        let (document, now) =
+            (Document::parse(&cib).unwrap(), DateTime::from_epoch(1_790_000_000, 0));
+        let mut transition = plan(&document, now, &Options::default()).transition;
+        crate::leader::precautions::fence_first(&mut transition);
+        assert_eq!(
+            fired(&mut Run::new(transition, None), 1),
+            ["stonith-unseen-reboot", "F_start_0"]
+        );
+    }
+
+    #[test]
     fn waiting_for_a_machine_takes_no_place_of_what_is_to_be_started() {
         let document = Document::parse(CIB).unwrap();
         let now = DateTime::from_epoch(1_790_000_000, 0);

@@ -7,7 +7,9 @@ use cluster_mailbox::{CibUpdate, NodeId};
 use policy_engine::transition::Transition;
 use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 
-use super::precautions::{find_guests_before_fencing, hold_back_arrivals, wait_for_probes};
+use super::precautions::{
+    fence_first, find_guests_before_fencing, hold_back_arrivals, wait_for_probes,
+};
 use super::results::record_lost;
 use super::run::{Collector, Run};
 use super::stage::Stage;
@@ -31,6 +33,7 @@ impl Leader {
         wait_for_probes(&mut transition);
         find_guests_before_fencing(&mut transition);
         hold_back_arrivals(&mut transition, |node| cx.remotes.host(node).is_some());
+        fence_first(&mut transition);
         let mut run = Run::new(transition, source);
         if let Some(last) = self.run.take_if(|_| Mistake::KeepFencingTokens.is_planted()) {
             run.fences = last.fences;

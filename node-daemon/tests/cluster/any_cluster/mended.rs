@@ -1,5 +1,12 @@
 //! Shortened histories that have shown a defect.
 
+use std::time::Duration;
+
+use node_daemon::subsystem::Room;
+
+use super::shape::{Feature, Shape};
+use crate::world::{Fault, World};
+
 fn play(story: &str) {
     super::play(&serde_json::from_str(story).unwrap());
 }
@@ -32,4 +39,24 @@ fn a_node_that_starts_anew_at_once_does_not_split_the_others() {
     for seed in seeds {
         play(&format!(r#"{{"seed":{seed},"nodes":6,"features":[],"faults":{faults}}}"#));
     }
+}
+
+/// The history of a guest's machine is lost with the executor of its host.
+pub fn host_of_guests_begins_anew(seed: u64) {
+    let mut world = Shape { nodes: 3, features: [Feature::Guest].into() }.started(seed);
+    crate::settle(&mut world, Duration::from_secs(20));
+    let host = world.reality.lock().unwrap().places("vm")[0];
+    world.fault(Fault::Crash(host, Room::Executor));
+    let counts_as_fenced = |world: &World| {
+        let mut elements = world.nodes[&host].cib.document().elements();
+        elements.any(|state| state.attribute("node_fenced").is_some_and(|time| time != "0"))
+    };
+    assert!(world.run_until(world.now + Duration::from_secs(20), counts_as_fenced));
+    let reality = world.reality.lock().unwrap();
+    assert!(reality.deeds.iter().any(|deed| deed.resource == "vm" && deed.action == "stop"));
+}
+
+#[test]
+fn a_guest_counts_as_fenced_only_when_its_machine_was_looked_for() {
+    crate::thinned(1..=8).for_each(host_of_guests_begins_anew);
 }

@@ -1,7 +1,7 @@
 //! Histories of any cluster with any fault. One that reaches something new is varied further; one that fails is
 //! shortened, and printed with the command that replays it.
 
-mod mended;
+pub mod mended;
 mod play;
 mod shape;
 mod story;

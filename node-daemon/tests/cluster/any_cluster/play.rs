@@ -40,7 +40,7 @@ pub fn play(story: &Story, world: &mut World) {
     assert_agreement(world);
     assert_recorded(world);
     for node in well.into_iter().flatten() {
-        assert_undisturbed(world, node);
+        assert_undisturbed(story, world, node);
     }
 }
 
@@ -110,10 +110,12 @@ fn assert_services(story: &Story, world: &World) {
     // Who has lost the history of a deleted resource has no agent to look for it with.
     assert!(!is_defined || places("x").len() == 1, "a new service does not run once");
     let instances = places("clone-member");
-    assert!(
-        world.everyone.iter().all(|node| instances.contains(node)),
-        "the clone lacks an instance: {instances:?}"
-    );
+    let is_complete = if story.shape.has(Feature::IdleNodes) {
+        instances.len() == 2
+    } else {
+        world.everyone.iter().all(|node| instances.contains(node))
+    };
+    assert!(is_complete, "the clone lacks an instance: {instances:?}");
     for feature in &story.shape.features {
         let holds = match feature {
             Feature::Group => places("g1") == places("a") && places("g2") == places("a"),
@@ -130,10 +132,11 @@ fn assert_services(story: &Story, world: &World) {
     }
 }
 
-fn assert_undisturbed(world: &World, node: NodeId) {
+fn assert_undisturbed(story: &Story, world: &World, node: NodeId) {
     let reality = world.reality.lock().unwrap();
     assert!(!reality.fenced.contains(&name(node)), "needless fencing: node {node}");
     let mut deeds = reality.deeds.iter().filter(|deed| deed.node == node);
     let stop = deeds.find(|deed| deed.resource == "clone-member" && deed.action == "stop");
-    assert!(stop.is_none(), "needless restart: {stop:?}");
+    // Fewer instances than nodes are moved for balance.
+    assert!(stop.is_none() || story.shape.has(Feature::IdleNodes), "needless restart: {stop:?}");
 }

@@ -9,6 +9,7 @@ use quorum::options::TieBreaker;
 use serde::{Deserialize, Serialize};
 
 use crate::scene::Bed;
+use crate::variable;
 use crate::world::{World, id, name};
 
 /// The numbers under which the world knows the machines without a cluster stack.
@@ -45,11 +46,13 @@ pub enum Feature {
     SlowAgents,
     PacketLoss,
     /// The CIB is kept and synchronised as in a large cluster.
-    Packed,
+    AsIfLarge,
+    /// The clone has two instances, so that nodes may have nothing to run.
+    IdleNodes,
 }
 use Feature::*;
 
-const FEATURES: [Feature; 17] = [
+const FEATURES: [Feature; 18] = [
     Remote,
     Guest,
     Group,
@@ -66,7 +69,8 @@ const FEATURES: [Feature; 17] = [
     SlowDisks,
     SlowAgents,
     PacketLoss,
-    Packed,
+    AsIfLarge,
+    IdleNodes,
 ];
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -76,11 +80,12 @@ pub struct Shape {
 }
 
 impl Shape {
-    /// It has at least the features that `CLUSTER_FEATURES` names.
+    /// It has at least the features that `CLUSTER_FEATURES` names, and `CLUSTER_NODES` nodes if that is set.
     pub fn drawn(random: &mut fastrand::Rng) -> Shape {
         let wanted = std::env::var("CLUSTER_FEATURES").unwrap_or_default();
         loop {
             let nodes = random.choice([2, 2, 3, 3, 3, 3, 4, 4, 5, 6, 7]).unwrap();
+            let nodes = variable("CLUSTER_NODES").map_or(nodes, |nodes| nodes as u32);
             let is_wanted = |feature: &Feature| wanted.contains(&format!("{feature:?}"));
             let features =
                 FEATURES.into_iter().filter(|one| random.u8(0..4) == 0 || is_wanted(one)).collect();
@@ -153,9 +158,9 @@ impl Shape {
                 MixedReleases => world.releases.extend([(id(self.nodes), "3.20.1")]),
                 SlowDisks => world.slow_disks = true,
                 SlowAgents => reality.sluggish = true,
-                Packed => world.pack_above = 0,
+                AsIfLarge => world.large_above = 0,
                 PacketLoss => world.loss = 0.01,
-                Promotable | Migration | Utilization | Ticket | Rules | Topology => {}
+                Promotable | Migration | Utilization | Ticket | Rules | Topology | IdleNodes => {}
             }
         }
         drop(reality);
@@ -210,7 +215,11 @@ impl Shape {
             plain("a"),
             primitive("b", &self.with(Migration, meta("b", "allow-migrate", "true"))),
             plain("c"),
-            format!("<clone id='everywhere'>{}</clone>", plain("clone-member")),
+            format!(
+                "<clone id='everywhere'>{}{}</clone>",
+                self.with(IdleNodes, meta("everywhere", "clone-max", "2")),
+                plain("clone-member")
+            ),
             self.with(Remote, Bed::connection(id(REMOTE))),
             self.with(Guest, primitive("vm", &meta("vm", "remote-node", "node102"))),
             self.with(Group, format!("<group id='g'>{}{}</group>", plain("g1"), plain("g2"))),

@@ -6,6 +6,7 @@ mod clock;
 mod disk;
 mod failure;
 mod fencing;
+mod large;
 mod leaving;
 mod loss;
 mod maintenance;

@@ -117,7 +117,7 @@ impl World {
                     }
                     let store = Box::new(VirtualStore::new(disk.clone()));
                     sim.cib = CibManager::new(node, &own, store, "pacemaker-3.9")
-                        .with_packing_above(self.pack_above);
+                        .with_packing_above(self.large_above);
                 }
                 Room::Attributes => sim.attributes = Attributes::new(node, &own),
                 Room::Fencer => {

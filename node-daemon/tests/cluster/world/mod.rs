@@ -181,8 +181,10 @@ pub struct World {
     rivals: Option<Duration>,
     /// Disks may take seconds.
     pub slow_disks: bool,
+    /// What waits in the sockets of machines that stand still. It is lost if they are switched off.
+    unread: BTreeMap<NodeId, Vec<(Duration, Event)>>,
     /// Above so many nodes the CIB is kept as in a large cluster.
-    pub pack_above: usize,
+    pub large_above: usize,
     /// By how much packets from the one to the other are late.
     slow_links: BTreeMap<(NodeId, NodeId), Duration>,
     /// Machines that are not reached by their names.
@@ -245,7 +247,8 @@ impl World {
             services_stay: false,
             rivals: None,
             slow_disks: false,
-            pack_above: usize::MAX,
+            unread: BTreeMap::new(),
+            large_above: 16,
             slow_links: BTreeMap::new(),
             addresses: BTreeMap::new(),
             arbiter: None,
@@ -258,7 +261,7 @@ impl World {
     pub(super) fn controller(&self, node: NodeId, seed: u64) -> Controller {
         let new = Controller::new(node, &name(node), seed).with_watchdog(self.watchdogs);
         let release = self.releases.get(&node).copied().unwrap_or(FEATURE_SET);
-        new.of_release(release).unwrap()
+        new.with_summaries_above(self.large_above).of_release(release).unwrap()
     }
 
     fn note(&mut self, text: String) {
@@ -354,7 +357,7 @@ impl World {
             numbers,
             messaging,
             cib: CibManager::new(node, &own, Box::new(VirtualStore::new(disk)), "pacemaker-3.9")
-                .with_packing_above(self.pack_above),
+                .with_packing_above(self.large_above),
             attributes: Attributes::new(node, &own),
             executor: ExecutorRoom::new(&own, local).with_links(links),
             fencer: FencerRoom::new(node, &own, fence, seed)
@@ -458,6 +461,7 @@ impl World {
             room != Room::Controller || news || membership.quorate && membership.settled;
         let partition =
             if may_fence || !membership.settled { Vec::new() } else { membership.members.clone() };
+        let mut is_for_ring = false;
         for (to, body) in out.envelopes {
             if let Body::FenceRequest(request) = &body
                 && let FencingTask::Fence { target, .. } = &request.task
@@ -475,13 +479,16 @@ impl World {
             match to {
                 Target::Here(room) => sim.put(room, envelope),
                 Target::Node(other, room) if other == node => sim.put(room, envelope),
-                Target::Node(..) | Target::All(_) => sim.messaging.send(&envelope),
+                Target::Node(..) | Target::All(_) => {
+                    is_for_ring = true;
+                    sim.messaging.send(&envelope);
+                }
             }
         }
         self.disk_work(node);
         if let Some(ending) = out.ended {
             self.ended(node, room, ending);
-        } else {
+        } else if is_for_ring {
             self.ring_work(node);
         }
     }
@@ -523,13 +530,14 @@ impl World {
 
     /// Whether every running node is settled under one DC.
     pub fn is_stable(&self) -> bool {
-        let dcs: BTreeSet<_> = self.nodes.values().map(|sim| sim.controller.dc()).collect();
+        let mut dcs = self.nodes.values().map(|sim| sim.controller.dc());
+        let agree = dcs.next().is_some_and(|first| dcs.all(|dc| dc == first));
         let quiet = self
             .nodes
             .values()
             .all(|sim| sim.controller.is_settled() && sim.inboxes.values().all(VecDeque::is_empty));
         let led = self.nodes.values().filter(|sim| sim.controller.leads()).count() == 1;
-        self.nodes.values().all(|sim| sim.hanging.is_empty()) && quiet && led && dcs.len() == 1
+        self.nodes.values().all(|sim| sim.hanging.is_empty()) && quiet && led && agree
     }
 
     /// What differs between the replicas of running nodes.

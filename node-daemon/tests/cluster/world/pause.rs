@@ -12,7 +12,7 @@ const NOTICED: Duration = Duration::from_micros(150);
 
 impl World {
     /// The nodes that run and do not stand still.
-    pub(super) fn going(&self) -> impl Iterator<Item = (&NodeId, &SimNode)> {
+    pub(super) fn going(&self) -> impl Iterator<Item = (&NodeId, &SimNode)> + Clone {
         self.nodes.iter().filter(|(node, _)| !self.paused.contains_key(node))
     }
 
@@ -22,6 +22,7 @@ impl World {
         }
         let until = self.now + time;
         self.paused.insert(node, until);
+        self.unread.remove(&node);
         self.schedule(until, Event::GoOn(node));
         self.spread_evidence(&[node]);
     }
@@ -30,6 +31,9 @@ impl World {
         if self.paused.get(&node).is_some_and(|until| *until <= self.now) {
             self.paused.remove(&node);
             self.note(format!("{node} goes on"));
+            for (at, packet) in self.unread.remove(&node).unwrap_or_default() {
+                self.schedule(at, packet);
+            }
             self.spread_evidence(&[node]);
         }
     }
@@ -66,7 +70,11 @@ impl World {
         if !matches!(event, Event::Packet { .. }) || self.random.u8(0..4) == 0 {
             // Timers may run out before the machine comes to what waits.
             let after = if self.random.bool() { Duration::ZERO } else { NOTICED };
-            self.schedule(until + after, event);
+            if matches!(event, Event::Packet { .. }) {
+                self.unread.entry(node).or_default().push((until + after, event));
+            } else {
+                self.schedule(until + after, event);
+            }
         }
         None
     }

@@ -58,24 +58,22 @@ impl World {
         true
     }
 
-    fn next_moment(&self) -> Option<Duration> {
-        let mut next = self.queue.keys().next().map(|(at, _)| *at);
-        let mut consider = |at: Option<Duration>| {
-            if let Some(at) = at {
-                next = Some(next.map_or(at, |next: Duration| next.min(at)));
-            }
+    fn next_ring_timeout(&self) -> Option<Duration> {
+        let of_node = |(_, sim): (_, &SimNode)| {
+            let ring = sim.ring.poll_timeout().map(|at| Duration::from_nanos(at.as_nanos()));
+            ring.into_iter().chain(sim.messaging.poll_timeout()).min()
         };
-        consider(self.next_remote_moment());
-        for (_, sim) in self.going() {
-            consider(sim.ring.poll_timeout().map(|at| Duration::from_nanos(at.as_nanos())));
-            consider(sim.messaging.poll_timeout());
+        self.going().filter_map(of_node).min()
+    }
+
+    fn next_subsystem_timeout(&self) -> Option<Duration> {
+        let of_node = |(_, sim): (_, &SimNode)| {
             let timed: [&dyn Subsystem; 5] =
                 [&sim.cib, &sim.attributes, &sim.executor, &sim.fencer, &sim.controller];
-            for subsystem in timed.iter().filter(|one| !sim.hanging.contains(&one.room())) {
-                consider(subsystem.poll_timeout());
-            }
-        }
-        next
+            let awake = timed.into_iter().filter(|one| !sim.hanging.contains(&one.room()));
+            awake.filter_map(|one| one.poll_timeout()).min()
+        };
+        self.going().filter_map(of_node).chain(self.next_remote_moment()).min()
     }
 
     fn timeouts(&mut self) {
@@ -146,6 +144,8 @@ impl World {
 
     /// Lets virtual time pass, or less if a condition is met before.
     pub fn run_until(&mut self, end: Duration, mut enough: impl FnMut(&World) -> bool) -> bool {
+        // Most steps only pass a token on, which changes nothing for the subsystems.
+        let (mut subsystems, mut is_stirred) = (None, true);
         loop {
             let mut steps = 0u32;
             while self.deliver_one() | self.agents_acted() {
@@ -155,21 +155,29 @@ impl World {
             if enough(self) {
                 return true;
             }
-            match self.next_moment() {
+            if is_stirred || steps > 0 {
+                subsystems = self.next_subsystem_timeout();
+            }
+            let timeout = subsystems.into_iter().chain(self.next_ring_timeout()).min();
+            match timeout.into_iter().chain(self.queue.keys().next().map(|(at, _)| *at)).min() {
                 Some(at) if at <= end => self.now = self.now.max(at),
                 _ => {
                     self.now = end;
                     return false;
                 }
             }
+            is_stirred = timeout.is_some_and(|at| at <= self.now);
             while let Some(((at, _), _)) = self.queue.first_key_value()
                 && *at <= self.now
             {
                 let Some((_, event)) = self.queue.pop_first() else { break };
+                is_stirred |= !matches!(event, Event::Packet { .. });
                 self.event(event);
             }
-            self.remote_work();
-            self.timeouts();
+            if is_stirred {
+                self.remote_work();
+                self.timeouts();
+            }
             self.note_rivals();
             self.watch();
         }
@@ -185,9 +193,12 @@ impl World {
             let membership = sim.messaging.membership();
             (membership.sequence, membership.members.clone())
         };
-        let mut rings: Vec<_> = leads.filter(|sim| sim.membership().settled).map(ring).collect();
-        rings.sort_unstable();
-        let rivals = rings.windows(2).any(|pair| pair[0] == pair[1]);
+        let mut leads = leads.filter(|sim| sim.membership().settled);
+        let mut rivals = false;
+        while let Some(one) = leads.next() {
+            rivals |= leads.clone().any(|other| ring(one) == ring(other));
+        }
+        drop(leads);
         self.rivals = rivals.then(|| self.rivals.unwrap_or(self.now));
         if self.rivals.is_some_and(|since| self.now > since + Duration::from_secs(5)) {
             let text = format!("{:?}: two lead in one ring", self.now);

@@ -1,0 +1,58 @@
+//! The CIB of a large cluster on its way to a node that joins. All members receive it, and nearly all have it already.
+//!
+//! It travels as one element whose attribute has the XML as an LZ4 block behind its length, in Base64. Release 0.1.0
+//! cannot read that, but does not look at a CIB whose digest is that of its own. So the managers that may lack the CIB
+//! say whether they can.
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use lz4_flex::block::{compress_prepend_size, decompress, uncompressed_size};
+
+use super::message::CibPeer;
+use super::shared::SharedDocument;
+use crate::Document;
+use crate::document::ParseLimits;
+
+const NAME: &str = "compressed-cib";
+/// No ping has this number, so release 0.1.0 ignores an answer with it.
+pub(super) const NO_PING: u64 = 0;
+
+/// Says that the sender reads a compressed CIB.
+pub(super) fn welcome() -> CibPeer {
+    CibPeer::Pong { number: NO_PING, digest: NAME.to_owned() }
+}
+
+pub(super) fn of(cib: &Document) -> SharedDocument {
+    let block = compress_prepend_size(cib.root().to_xml_compact().as_bytes());
+    let mut compressed = Document::new(NAME);
+    compressed.set_attribute(compressed.root_id(), "lz4", &BASE64_STANDARD.encode(block));
+    compressed.into()
+}
+
+pub(super) fn is_one(sent: &Document) -> bool {
+    sent.root().name() == NAME
+}
+
+/// The CIB that was sent, compressed or not. None if it is damaged or too large.
+pub(super) fn read(sent: SharedDocument) -> Option<SharedDocument> {
+    if !is_one(&sent) {
+        return Some(sent);
+    }
+    let limits = ParseLimits::default();
+    let bytes = BASE64_STANDARD.decode(sent.root().attribute("lz4")?).ok()?;
+    let (length, block) =
+        uncompressed_size(&bytes).ok().filter(|(length, _)| *length <= limits.bytes)?;
+    Document::from_bytes_within(decompress(block, length).ok()?, &limits).ok().map(Into::into)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_damaged_or_claims_four_gibibytes_is_refused() {
+        for text in ["", "no Base64", "/////wA=", "BAAAAP8=", "AQAAABB4"] {
+            let sent = Document::parse(&format!("<{NAME} lz4='{text}'/>")).unwrap();
+            assert_eq!(read(sent.into()), None, "{text}");
+        }
+    }
+}

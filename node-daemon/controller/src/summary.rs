@@ -1,0 +1,43 @@
+//! What a member of a large cluster tells a new DC in place of its history, which the CIB most likely has.
+//!
+//! The DC compares the summary with its CIB. If they differ it makes another offer in the same round, which the node
+//! answers with the history.
+
+use cib_model::digest::md5_hex;
+use cib_model::{Document, Element};
+
+/// Ends the feature set in the offer of a DC that takes summaries. Release 0.1.0 reads only the first two numbers.
+pub const WELCOME: &str = ".summary";
+const NAME: &str = "summary";
+/// What tells one result of an operation from another.
+const TELLING: [&str; 5] = ["id", "call-id", "op-status", "rc-code", "transition-key"];
+
+/// The summary of a node's own `node_state`, and of the feature set that its command lines understand.
+pub fn of(state: &Document, understood: &str) -> Document {
+    let mut summary = Document::new(NAME);
+    summary.set_attribute(summary.root_id(), "digest", &digest(state.root(), understood));
+    summary
+}
+
+pub fn is_one(told: &Document) -> bool {
+    told.root().name() == NAME
+}
+
+/// Whether a `node_state` of the CIB says the same.
+pub fn fits(summary: &Document, state: &Document) -> bool {
+    let pair = state.elements().find(|pair| pair.attribute("name") == Some("#feature-set"));
+    pair.and_then(|pair| pair.attribute("value"))
+        .is_some_and(|understood| *summary == of(state, understood))
+}
+
+fn digest(state: Element<'_>, understood: &str) -> String {
+    let operations = state.descendants().filter(|element| element.name() == "lrm_rsc_op");
+    let mut lines: Vec<String> = operations
+        .map(|operation| {
+            TELLING.map(|name| operation.attribute(name).unwrap_or_default()).join(" ")
+        })
+        .collect();
+    lines.sort_unstable();
+    lines.push(understood.to_owned());
+    md5_hex(&lines.join("\n"))
+}

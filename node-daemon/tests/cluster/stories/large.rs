@@ -1,0 +1,53 @@
+//! Joins as they go in a cluster of more than 16 nodes.
+
+use std::time::Duration;
+
+use node_daemon::subsystem::{CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope};
+
+use crate::world::{World, id};
+use crate::{check, configuration, settle, started, whole_and_quiet};
+
+const LONG: Duration = Duration::from_secs(30);
+
+fn dc(world: &World) -> NodeId {
+    world.nodes.values().find_map(|sim| sim.controller.dc()).unwrap()
+}
+
+/// The ids of the nodes whose history was sent with a confirmation.
+fn resent(world: &World) -> Vec<String> {
+    let status = world.nodes[&dc(world)].cib.document().root().child("status").unwrap();
+    let histories = status.children().filter_map(|state| state.child("lrm"));
+    let resent = histories.filter(|history| history.to_xml().contains("build_active_RAs"));
+    resent.map(|history| history.xml_id().unwrap().to_owned()).collect()
+}
+
+#[test]
+fn a_new_dc_of_eighteen_nodes_is_sent_no_history() {
+    let mut world = started(18, 1);
+    settle(&mut world, LONG);
+    world.kill(dc(&world));
+    world.run_for(Duration::from_secs(2));
+    whole_and_quiet(&mut world, Duration::from_secs(1));
+    assert_eq!(resent(&world), [dc(&world).to_string()]);
+    check(&world);
+}
+
+#[test]
+fn a_node_sends_its_history_if_the_cib_has_another() {
+    let mut world = World::new(3, 1);
+    world.large_above = 0;
+    world.configure(&configuration(3));
+    world.start_all();
+    settle(&mut world, LONG);
+    let node = id(dc(&world).get() % 3 + 1);
+    let expression = format!("//node_state[@id='{node}']//lrm_resource[@id='clone-member']");
+    let update =
+        CibUpdate::Delete { scope: Scope::XPath { expression, multiple: true }, content: None };
+    let operation = CibOperation::Update { update, dry_run: false };
+    let request = CibRequest { token: 0, operation, client: "cibadmin".to_owned(), user: None };
+    world.deliver(node, Room::Cib, request.into());
+    settle(&mut world, LONG);
+    assert!(resent(&world).contains(&node.to_string()));
+    assert_eq!(resent(&world).len(), 2, "the DC writes its own, and the third node none");
+    check(&world);
+}
