@@ -9,7 +9,7 @@ use crate::ordering::{Acceptance, Custody, Rotation, Source};
 use crate::scale::is_large;
 use crate::time::{Time, due, earliest};
 use crate::window::Window;
-use crate::wire::{Body, Data, Guarantee, HoldCancel, Join, Packet, Probe, Token};
+use crate::wire::{Body, Bundle, Data, Guarantee, HoldCancel, Join, Packet, Probe, Token};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -127,6 +127,10 @@ impl Operational {
             delivered: self.delivered,
             safe_to: self.rotation.safe_to,
         }
+    }
+
+    pub(crate) fn relay(&mut self, env: &mut Environment, bundle: &Bundle) {
+        self.rotation.relay(env, bundle);
     }
 
     pub(crate) fn on_data(&mut self, env: &mut Environment, data: Data) {

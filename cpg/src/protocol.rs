@@ -26,7 +26,7 @@ use crate::recovery::{Recovery, RecoveryStep};
 use crate::ring::{Reconfiguration, RingConfiguration};
 use crate::statistics::RingStatistics;
 use crate::time::Time;
-use crate::wire::{CommitToken, Guarantee, Join, Packet, Probe, Token};
+use crate::wire::{Bundle, CommitToken, Guarantee, Join, Packet, Probe, Token};
 use bytes::Bytes;
 
 #[derive(Debug)]
@@ -77,17 +77,13 @@ impl Protocol {
     pub fn handle_packet(&mut self, bytes: Bytes, now: Time) {
         self.env.read_from = self.expected.filter(|expected| *expected < now);
         self.wake(now);
-        match Packet::decode(bytes) {
-            // Others have neither token nor data of a ring of one. Taken for its own they would keep it
-            // from ever coming to rest.
-            Ok(Packet::Token(_) | Packet::Data(_)) if self.is_alone() => {
-                self.env.statistics.rx_msg_dropped += 1;
-            }
-            Ok(packet) => self.dispatch(packet, now),
-            Err(error) => {
-                self.env.statistics.rx_undecodable += 1;
-                log::debug!("packet dropped: {error}");
-            }
+        let taken = match Bundle::decode(&bytes) {
+            Some(bundle) => bundle.map(|bundle| self.on_bundle(bundle, now)),
+            None => Packet::decode(bytes).map(|packet| self.on_packet(packet, now)),
+        };
+        if let Err(error) = taken {
+            self.env.statistics.rx_undecodable += 1;
+            log::debug!("packet dropped: {error}");
         }
         self.env.read_from = None;
         self.finish(now);
@@ -407,6 +403,28 @@ impl Protocol {
             self.dispatch(packet, now);
         }
         self.expected = self.poll_timeout();
+    }
+
+    fn on_bundle(&mut self, bundle: Bundle, now: Time) {
+        let is_alone = self.is_alone();
+        match &mut self.phase {
+            _ if is_alone => {}
+            Phase::Operational(operational) => operational.relay(&mut self.env, &bundle),
+            Phase::Recovery(recovery) => recovery.rotation.relay(&mut self.env, &bundle),
+            Phase::Gather(_) | Phase::Commit(_) | Phase::Left => {}
+        }
+        bundle.0.into_iter().for_each(|data| self.on_packet(Packet::Data(data), now));
+    }
+
+    fn on_packet(&mut self, packet: Packet, now: Time) {
+        match packet {
+            // Others have neither token nor data of a ring of one. Taken for its own they would keep it
+            // from ever coming to rest.
+            Packet::Token(_) | Packet::Data(_) if self.is_alone() => {
+                self.env.statistics.rx_msg_dropped += 1;
+            }
+            packet => self.dispatch(packet, now),
+        }
     }
 
     fn dispatch(&mut self, packet: Packet, now: Time) {

@@ -13,7 +13,7 @@ use cpg::memory::{Cluster, Group};
 use cpg::node::{Node, NodeEvent};
 use cpg::protocol::{Boot, Configuration, ConfigurationKind, Output, PhaseName};
 use cpg::ring::{RingConfiguration, WINDOW_BYTES};
-use cpg::wire::{Body, Data, Join, Packet, SeqRange, Token};
+use cpg::wire::{Body, Bundle, Data, Join, Packet, SeqRange, Token};
 use cpg::{GroupName, Guarantee, NodeId, Time};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -565,5 +565,31 @@ fn w21_the_first_message_after_a_rest_does_not_wait() {
             assert_eq!(messages(&mut cluster, group), ["awake"]);
         }
         assert_eq!((1..=3).map(|node| gathers(&cluster, node)).sum::<u64>(), before);
+    }
+}
+
+/// A member that drops bundles, as one of release 0.1.0 does, costs packets but no message and no ring.
+#[test]
+fn a_word_from_each_member_of_a_large_ring_does_not_take_a_packet_for_each_pair() {
+    for deaf in [None, Some(id(7))] {
+        let (mut cluster, groups) = grouped(24);
+        let ring = cluster.ring(id(1)).map(|(ring, _)| ring);
+        let packets = Rc::new(Cell::new(0));
+        let counted = packets.clone();
+        cluster.set_filter(move |_, to, bytes| {
+            let is_bundle = Bundle::decode(bytes).is_some();
+            let is_data = matches!(Packet::decode(bytes.clone()), Ok(Packet::Data(_)));
+            counted.set(counted.get() + u32::from(is_bundle || is_data));
+            !is_bundle || Some(to) != deaf
+        });
+        for (number, group) in groups.iter().enumerate() {
+            cluster.multicast(*group, Guarantee::Safe, number.to_string()).unwrap();
+        }
+        cluster.run_for(50 * MILLISECOND);
+        let orders: BTreeSet<_> =
+            groups.iter().map(|group| messages(&mut cluster, *group)).collect();
+        assert_eq!(orders.iter().map(Vec::len).collect::<Vec<_>>(), [24]);
+        assert_eq!(cluster.ring(id(1)).map(|(ring, _)| ring), ring);
+        assert_eq!(packets.get() < 24 * 5, deaf.is_none(), "{packets:?}");
     }
 }

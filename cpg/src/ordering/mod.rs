@@ -2,6 +2,7 @@
 
 mod custody;
 mod old_ring;
+mod relay;
 mod rotation;
 
 pub(crate) use custody::Custody;

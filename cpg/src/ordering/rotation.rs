@@ -1,13 +1,14 @@
 //! The ordering state of one ring and what a visit of the token does to it. The operational phase
 //! uses it, and recovery, which orders old-ring packets on the new ring.
 
+use super::relay::Relay;
 use crate::environment::Environment;
 use crate::identity::{NodeId, RingId};
 use crate::mutation::Mutation;
 use crate::ring::flow::{Budget, FlowControl, FlowLimits, Spent};
 use crate::time::Time;
 use crate::window::{WINDOW_SLOTS, Window};
-use crate::wire::{Body, Data, Guarantee, MAX_REQUESTS, Packet, SeqRange, Token};
+use crate::wire::{Body, Bundle, Data, Guarantee, MAX_REQUESTS, Packet, SeqRange, Token};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -74,6 +75,7 @@ pub(crate) struct Rotation {
     /// The highest safe message this node knows of.
     pub newest_safe: u64,
     flow: FlowControl,
+    relay: Relay,
     stuck_visits: u32,
     stuck_since: Time,
 }
@@ -101,6 +103,7 @@ impl Rotation {
             newest: (0, ring.representative),
             newest_safe: 0,
             flow: FlowControl::default(),
+            relay: Relay::default(),
             stuck_visits: 0,
             stuck_since: now,
         }
@@ -193,6 +196,22 @@ impl Rotation {
         new
     }
 
+    /// Sees that the successor gets what is new of a bundle; to be called before its packets are received.
+    pub(crate) fn relay(&mut self, env: &mut Environment, bundle: &Bundle) {
+        let mut is_overtaken = false;
+        for data in &bundle.0 {
+            let is_new = (self.window.aru() + 1..=self.window.limit()).contains(&data.seq)
+                && self.window.get(data.seq).is_none();
+            if is_new && data.ring == self.ring && self.is_member(data.originator) {
+                is_overtaken |= data.seq <= self.passed_seq;
+                self.relay.carry(data.clone());
+            }
+        }
+        if is_overtaken {
+            self.relay.pass(env, self.successor);
+        }
+    }
+
     /// Serves requests, originates packets (sending those that precede the token), and prepares
     /// the token for the successor.
     pub(crate) fn visit(
@@ -203,6 +222,7 @@ impl Rotation {
         source: &mut dyn Source,
         now: Time,
     ) -> Visit {
+        self.relay.visited(&token, self.passed_seq, self.members.len());
         let received_seq = token.seq;
         let received_aru = (token.aru, token.aru_owner);
         let mut allowed = self.flow.allowance(&token, source.backlog(env), limits);
@@ -214,6 +234,7 @@ impl Rotation {
         let repairs = Budget { packets: room.packets.min(limits.visit).max(1), ..room };
         let mut sent = self.serve(env, &mut token, repairs);
         let post_token = self.originate(env, &mut token, limits, allowed, &mut sent, source);
+        self.relay.pass(env, self.successor);
         self.lower_or_raise_aru(&mut token);
         self.count_stuck(received_aru, &token, now);
         let missing = self.request(env, &mut token);
@@ -298,6 +319,8 @@ impl Rotation {
             env.statistics.mcast_tx += 1;
             if post && limits.accelerated > 0 {
                 post_token.push(data);
+            } else if !many && self.relay.suits(&data) {
+                self.relay.carry(data);
             } else {
                 env.multicast(&self.others, data.encoded());
             }

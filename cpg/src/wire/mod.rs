@@ -4,12 +4,14 @@
 //! decoded [`Packet`] can be acted upon without further bounds checks. Nothing is copied: payloads
 //! are slices of the received datagram.
 
+mod bundle;
 mod codec;
 mod commit;
 mod data;
 mod join;
 mod token;
 
+pub use bundle::Bundle;
 pub use commit::{CommitEntry, CommitToken, MAX_ENTRY_RANGES};
 pub use data::{Body, Data, Guarantee};
 pub use join::{HoldCancel, Join, Probe};

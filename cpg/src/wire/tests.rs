@@ -120,3 +120,18 @@ fn nonsense_values_are_refused() {
     let last = CommitToken { hop: u64::MAX, ..commit.unwrap() };
     assert!(Packet::decode(Packet::Commit(last).encode()).is_err());
 }
+
+#[test]
+fn a_bundle_has_whole_data_packets_and_nothing_else() {
+    let Packet::Data(data) = samples().remove(1) else { panic!("data comes second") };
+    let bundle = Bundle(vec![data]);
+    let bytes = bundle.encode();
+    assert_eq!(Bundle::decode(&bytes), Some(Ok(bundle)));
+    for length in 3..bytes.len() {
+        assert!(matches!(Bundle::decode(&bytes.slice(..length)), Some(Err(_))), "{length}");
+    }
+    let token = samples()[0].encode();
+    assert_eq!(Bundle::decode(&token), None);
+    let with_token = [&bytes[..], &(token.len() as u16).to_be_bytes(), &token].concat();
+    assert_eq!(Bundle::decode(&with_token.into()), Some(Err(DecodeError::Kind { found: 0 })));
+}

@@ -110,6 +110,20 @@ impl Observer {
         bytes: &bytes::Bytes,
         limits: cpg::ring::FlowLimits,
     ) -> Verdict {
+        if let Some(Ok(cpg::wire::Bundle(packets))) = cpg::wire::Bundle::decode(bytes) {
+            for data in packets {
+                if data.originator == from {
+                    self.sent(from, &data.encoded(), limits)?;
+                }
+                let content = (data.originator, digest(&data.encoded()));
+                let known = self.contents.get(&(data.ring, data.seq));
+                ensure!(
+                    known == Some(&content),
+                    "O1: node {from} relays what nobody sent: {data:?}"
+                );
+            }
+            return Ok(());
+        }
         match Packet::decode(bytes.clone()) {
             Err(error) => Err(format!("node {from} sent what does not decode: {error}")),
             Ok(Packet::Data(data)) => {

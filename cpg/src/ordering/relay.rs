@@ -1,0 +1,61 @@
+//! Short packets that go from member to member ahead of the token, instead of from their sender to all.
+//!
+//! After a change of the ring, in an election and before fencing every member has a few bytes to say. Sent to all, that
+//! takes members² datagrams; in bundles, a tenth of them. Each member still has all packets when the token comes, and
+//! what is lost is asked for as usual.
+
+use crate::environment::Environment;
+use crate::identity::NodeId;
+use crate::scale::is_large;
+use crate::wire::{Bundle, Data, Token};
+
+/// Packets of others in one rotation from which a member takes it that all have something to say.
+const CROWD: u64 = 2;
+
+/// Bytes of a bundle. The links cut it into equal datagrams, which the kernel takes in one call.
+const LONGEST: usize = 32 << 10;
+/// Bytes of a packet that is relayed.
+const SHORT: usize = 1500;
+/// Visits without relaying after a loss: a lost bundle is missed by all later members.
+const WARY: u32 = 1000;
+
+#[derive(Debug, Default)]
+pub(super) struct Relay {
+    /// For the successor.
+    waiting: Vec<Data>,
+    is_crowded: bool,
+    wary: u32,
+}
+
+impl Relay {
+    /// The token has come; it had the sequence number `passed` when it left.
+    pub(super) fn visited(&mut self, token: &Token, passed: u64, members: usize) {
+        self.wary = if token.requests.is_empty() { self.wary.saturating_sub(1) } else { WARY };
+        self.is_crowded = is_large(members) && token.seq >= passed + CROWD;
+    }
+
+    /// Whether a packet that this node originates in this visit is to go this way.
+    pub(super) fn suits(&self, data: &Data) -> bool {
+        self.is_crowded && self.wary == 0 && data.encoded().len() <= SHORT
+    }
+
+    pub(super) fn carry(&mut self, data: Data) {
+        self.waiting.push(data);
+    }
+
+    pub(super) fn pass(&mut self, env: &mut Environment, successor: NodeId) {
+        let (mut bundle, mut length) = (Bundle::default(), 0);
+        for data in self.waiting.drain(..).filter(|data| data.originator != successor) {
+            let more = Bundle::OVERHEAD + data.encoded().len();
+            if length > 0 && length + more > LONGEST {
+                env.send_encoded(successor, std::mem::take(&mut bundle).encode());
+                length = 0;
+            }
+            length += more;
+            bundle.0.push(data);
+        }
+        if length > 0 {
+            env.send_encoded(successor, bundle.encode());
+        }
+    }
+}
