@@ -129,6 +129,9 @@ impl Document {
     /// A document that consists of one element without attributes.
     pub fn new(root_name: &str) -> Document {
         let mut document = Document::rootless(Names::default());
+        // Most new documents are short messages, which then need not grow.
+        document.text.reserve(256);
+        document.attributes.reserve(16);
         document.root = document.new_element(root_name).0;
         document
     }

@@ -178,6 +178,7 @@ impl Default for Names {
 }
 
 impl Names {
+    #[inline]
     pub(super) fn get(&self, id: Name) -> &str {
         &self.0[id.0 as usize]
     }

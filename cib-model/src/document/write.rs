@@ -6,6 +6,9 @@ use cib_text::escape::{Place, write_escaped};
 
 use super::{Document, Element, Node, NodeKind};
 
+/// Bytes of the result of an operation, which is most of what is written.
+const USUAL_MESSAGE: usize = 1000;
+
 /// How to lay out the text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Layout {
@@ -52,7 +55,7 @@ impl Element<'_> {
 impl Node<'_> {
     /// This node on one line, without a newline at the end.
     pub fn to_xml_compact(self) -> String {
-        let mut out = String::new();
+        let mut out = String::with_capacity(USUAL_MESSAGE);
         write(self, Layout::Compact, 0, &keep_all, &mut out).unwrap_or_default();
         out
     }

@@ -11,12 +11,13 @@ use super::message::CibPeer;
 use super::shared::SharedDocument;
 use crate::Document;
 use crate::document::ParseLimits;
+use crate::model::CibVersion;
 
 const NAME: &str = "compressed-cib";
 /// No ping has this number, so release 0.1.0 ignores an answer with it.
 pub(super) const NO_PING: u64 = 0;
 
-/// Says that the sender reads a compressed CIB.
+/// Says that the sender may lack the CIB, and reads it compressed.
 pub(super) fn welcome() -> CibPeer {
     CibPeer::Pong { number: NO_PING, digest: NAME.to_owned() }
 }
@@ -25,10 +26,20 @@ pub(super) fn of(cib: &Document) -> SharedDocument {
     let block = compress_prepend_size(cib.root().to_xml_compact().as_bytes());
     let mut compressed = Document::new(NAME);
     compressed.set_attribute(compressed.root_id(), "lz4", &BASE64_STANDARD.encode(block));
+    compressed.set_attribute(compressed.root_id(), "version", &version(cib));
     compressed.into()
 }
 
-pub(super) fn is_one(sent: &Document) -> bool {
+/// Whether what was sent is compressed, and says that it has the version of this CIB.
+pub(super) fn has_version_of(sent: &Document, cib: &Document) -> bool {
+    is_one(sent) && sent.root().attribute("version") == Some(&version(cib))
+}
+
+fn version(cib: &Document) -> String {
+    CibVersion::of(cib.root(), 0).to_string()
+}
+
+fn is_one(sent: &Document) -> bool {
     sent.root().name() == NAME
 }
 

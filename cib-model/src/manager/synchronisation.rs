@@ -96,7 +96,7 @@ impl<H: Host> Manager<H> {
         ring: u64,
     ) {
         let is_large = history::has_more_nodes(&self.document, self.settings.pack_above);
-        if is_large && self.unity.is_whole() {
+        if is_large && self.unity.is_beyond_doubt() {
             self.perhaps_needless.insert(number, (from, ring));
             self.broadcast(CibPeer::Apply { number, origin, updates: Vec::new(), dry_run: false });
         } else {
@@ -106,7 +106,7 @@ impl<H: Host> Manager<H> {
 
     /// That empty change is delivered.
     pub(super) fn synchronise_if_needed(&mut self, number: u64, from: NodeId, ring: u64) {
-        if ring == self.unity.ring() && self.unity.is_whole() {
+        if ring == self.unity.ring() && self.unity.is_beyond_doubt() {
             self.conclude(number, Ok(None));
         } else if !self.unity.group().contains(&from) {
             self.conclude(number, Err(CibError::NotConnected));
@@ -161,7 +161,7 @@ impl<H: Host> Manager<H> {
             return self.install(now, document, digest, origin);
         }
         // The digest of a large CIB takes long, and is compared anyway once the cluster is quiet.
-        let has_it = compressed::is_one(&document) && question.is_of_same;
+        let has_it = question.is_of_same && compressed::has_version_of(&document, &question.had);
         if !has_it && digest::on_wire(question.had.root()) != digest {
             self.install(now, document, digest, origin)?;
             for (origin, updates) in since {

@@ -26,7 +26,7 @@ pub(super) struct Unity {
     group: BTreeSet<NodeId>,
     /// Those that have had the same CIB as this one since the last was sent to all.
     united: BTreeSet<NodeId>,
-    /// Those that have said that they read a compressed CIB.
+    /// Those that have said that they may lack it, and read it compressed.
     readers: BTreeSet<NodeId>,
 }
 
@@ -62,6 +62,7 @@ impl Unity {
 
     /// A CIB was sent to all, and these have it.
     pub(super) fn unite(&mut self, nodes: BTreeSet<NodeId>) {
+        self.readers.retain(|node| !nodes.contains(node));
         self.united = nodes;
     }
 
@@ -75,6 +76,11 @@ impl Unity {
 
     pub(super) fn reads_compressed(&mut self, node: NodeId) {
         self.readers.insert(node);
+    }
+
+    /// Whether all have the same CIB, and none has said that it doubts that.
+    pub(super) fn is_beyond_doubt(&self) -> bool {
+        self.is_whole() && self.readers.is_empty()
     }
 
     /// Whether each manager has this one's CIB or can read it compressed.

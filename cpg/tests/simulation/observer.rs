@@ -115,7 +115,7 @@ impl Observer {
                 if data.originator == from {
                     self.sent(from, &data.encoded(), limits)?;
                 }
-                let content = (data.originator, digest(&data.encoded()));
+                let content = (data.originator, digest(data.encoded()));
                 let known = self.contents.get(&(data.ring, data.seq));
                 ensure!(
                     known == Some(&content),

@@ -39,5 +39,5 @@ fn digest(state: Element<'_>, understood: &str) -> String {
         .collect();
     lines.sort_unstable();
     lines.push(understood.to_owned());
-    md5_hex(&lines.join("\n"))
+    md5_hex(lines.join("\n"))
 }

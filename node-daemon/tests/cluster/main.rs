@@ -325,7 +325,8 @@ fn what_a_quorum_changes_before_a_join_is_acknowledged_only_if_it_stays() {
 
 /// Runs until all nodes are there and the cluster was stable for so long.
 fn whole_and_quiet(world: &mut World, quiet: Duration) {
-    for _ in 0..8 {
+    // The connection to a machine that stays off is tried from each node in turn.
+    for _ in 0..world.everyone.len().max(8) {
         // Whoever was on its way out when peace came is started again.
         for node in world.everyone.clone() {
             world.start(node);

@@ -59,6 +59,8 @@ enum Timer {
     Written,
     /// Too few members have said how new their CIB is.
     Unheard,
+    /// Many steps wait for a limit, and were looked at a moment ago.
+    Pass,
 }
 
 /// What a controller has while it leads.
@@ -154,7 +156,7 @@ impl Leader {
             Some(Timer::Stage) => return self.stage_timed_out(cx),
             Some(Timer::QuorumGained) => self.restart_transition(cx, "Quorum gained"),
             Some(Timer::TransitionDelay) => self.want_calculation(),
-            Some(Timer::Pace | Timer::Count | Timer::Written | Timer::Unheard) => {}
+            Some(Timer::Pace | Timer::Count | Timer::Written | Timer::Unheard | Timer::Pass) => {}
             None => {
                 if let Some(number) = self.run.as_mut().and_then(|run| run.deadlines.pop_due(now)) {
                     self.action_lost(cx, number);

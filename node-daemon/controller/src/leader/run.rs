@@ -188,18 +188,22 @@ pub(super) struct Collector<'c> {
     pub jobs: &'c mut BTreeMap<String, (u32, u32)>,
     pub idle: &'c mut BTreeSet<u32>,
     pub fired: Vec<GraphAction>,
+    /// How many ready steps had to wait for a limit.
+    pub held: u32,
     pub local: &'c str,
     pub shutdown: &'c mut bool,
 }
 
 impl Driver for Collector<'_> {
     fn allowed(&mut self, action: &GraphAction) -> bool {
-        job_nodes(action).iter().all(|node| {
+        let allowed = job_nodes(action).iter().all(|node| {
             let (jobs, migrations) = self.jobs.get(node).copied().unwrap_or_default();
             let migrating =
                 is_migration(action) && self.migration_limit.is_some_and(|l| migrations >= l);
             jobs < self.limits.0.get(node).copied().unwrap_or(self.limits.1) && !migrating
-        })
+        });
+        self.held += u32::from(!allowed);
+        allowed
     }
 
     fn fire(&mut self, action: &GraphAction) -> Outcome {
@@ -269,6 +273,7 @@ mod tests {
                 jobs: &mut run.jobs,
                 idle: &mut run.idle,
                 fired: Vec::new(),
+                held: 0,
                 local: "a",
                 shutdown: &mut run.shutdown,
             };

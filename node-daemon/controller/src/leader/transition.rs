@@ -22,6 +22,11 @@ use crate::task::Task;
 /// How long a controller may be away from a node that is here.
 const CONTROLLER_RETURNS: Duration = Duration::from_secs(1);
 
+/// Each pass looks at all steps that wait for a limit. With more than so many, as when a large cluster is probed, results
+/// share a pass: one after each would take all the DC's time.
+const MANY_HELD: u32 = 2000;
+const PAUSE_FOR_EACH: Duration = Duration::from_nanos(500);
+
 impl Leader {
     /// Takes a transition; its first pass comes with the next [`Leader::pass`].
     pub(super) fn load(
@@ -53,6 +58,9 @@ impl Leader {
         let Some(run) = self.run.as_mut().filter(|run| !run.over && cx.is_ring_settled()) else {
             return Next::Stay;
         };
+        if self.timers.is_armed(&Timer::Pass) {
+            return Next::Stay;
+        }
         let limits = cx.load.job_limits(&cx.peers, &cx.options);
         let batch = cx.load.batch_limit(&cx.peers, run.batch);
         loop {
@@ -65,17 +73,23 @@ impl Leader {
                 jobs: &mut run.jobs,
                 idle: &mut run.idle,
                 fired: Vec::new(),
+                held: 0,
                 local: &cx.name,
                 shutdown: &mut run.shutdown,
             };
             let progress = run.executor.pass(&mut collector);
-            let fired = collector.fired;
+            let Collector { fired, held, .. } = collector;
             for action in fired {
                 run.initiate(cx, &action);
             }
             match progress {
                 Progress::Active => {}
-                Progress::Pending => return Next::Stay,
+                Progress::Pending => {
+                    if held > MANY_HELD {
+                        self.timers.arm(Timer::Pass, cx.now.elapsed + PAUSE_FOR_EACH * held);
+                    }
+                    return Next::Stay;
+                }
                 Progress::Complete | Progress::Terminated => {
                     return self.complete(cx, progress);
                 }

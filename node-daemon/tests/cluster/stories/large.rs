@@ -51,3 +51,22 @@ fn a_node_sends_its_history_if_the_cib_has_another() {
     assert_eq!(resent(&world).len(), 2, "the DC writes its own, and the third node none");
     check(&world);
 }
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimisation")]
+fn thousands_of_probes_that_wait_for_their_turn_all_run() {
+    let primitive = |number| {
+        format!("<primitive id='p{number}' class='ocf' provider='virtual' type='Virtual'/>")
+    };
+    let many: String = (0..700).map(primitive).collect();
+    let mut world = World::new(3, 1);
+    world.large_above = 0;
+    world.configure(&configuration(3).replace("</resources>", &(many + "</resources>")));
+    world.start_all();
+    settle(&mut world, LONG);
+    assert!(
+        (0..700)
+            .all(|number| world.reality.lock().unwrap().places(&format!("p{number}")).len() == 1)
+    );
+    check(&world);
+}
