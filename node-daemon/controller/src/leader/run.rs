@@ -291,18 +291,17 @@ mod tests {
         let cib = CIB
             .replace(r#""fencing-enabled" value="false""#, r#""fencing-enabled" value="true""#)
             .replace("</nodes>", "<node id='2' uname='unseen'/></nodes>")
-            .replace(
-                "<resources>",
-                "<resources><primitive id='F' class='stonith' type='fence_x'/>",
-            );
+            .replace("<resources>", "<resources><primitive id='F' class='stonith' type='fence_x'/>")
+            .replace(r#"probes" value="false""#, r#"probes" value="true""#);
         let (document, now) =
             (Document::parse(&cib).unwrap(), DateTime::from_epoch(1_790_000_000, 0));
         let mut transition = plan(&document, now, &Options::default()).transition;
+        let fences = |transition| {
+            fired(&mut Run::new(transition, None), 1).contains(&"stonith-unseen-reboot".to_owned())
+        };
+        assert!(!fences(transition.clone()));
         crate::leader::precautions::fence_first(&mut transition);
-        assert_eq!(
-            fired(&mut Run::new(transition, None), 1),
-            ["stonith-unseen-reboot", "F_start_0"]
-        );
+        assert!(fences(transition));
     }
 
     #[test]

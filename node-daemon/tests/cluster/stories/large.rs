@@ -22,6 +22,7 @@ fn resent(world: &World) -> Vec<String> {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimisation")]
 fn a_new_dc_of_eighteen_nodes_is_sent_no_history() {
     let mut world = started(18, 1);
     settle(&mut world, LONG);
