@@ -192,7 +192,8 @@ impl Device {
     }
 
     /// Whether the local node may execute the action. Some agents run only on the target itself;
-    /// others run there only if the request allows a node to fence itself.
+    /// others run there only if the request allows a node to fence itself. The watchdog needs no such
+    /// permission: a member keeps feeding it unless it is asked.
     pub fn may_execute(
         &self,
         action: Action,
@@ -201,6 +202,7 @@ impl Device {
         allow_self: bool,
     ) -> bool {
         let is_target = target == Some(local);
+        let allow_self = allow_self || self.definition.agent.is_watchdog();
         if self.runs_on_target(action) { is_target } else { !is_target || allow_self }
     }
 
