@@ -5,26 +5,33 @@ use cluster_mailbox::{CibOperation, NodeId, Scope, Services};
 
 use crate::context::{Call, Context, Expected};
 
-/// Asks the CIB which nodes it has a state of, if any is missing.
+/// Asks the CIB which nodes it has a state of, if any is missing or was never seen.
 pub(super) fn ask_who_is_known(cx: &mut Context) {
-    if cx.peers.iter().any(|(_, peer)| peer.is_missing()) {
+    if cx.peers.iter().any(|(_, peer)| peer.is_missing() || !peer.seen) {
         cx.await_cib(states("@crmd"), Call::Known { round: cx.round });
     }
 }
 
 /// Of whom the cluster's CIB knows. It may come from a node that has begun anew and has forgotten what ran where:
-/// a node that is missing there was not seen to leave in order, and nobody knows what it still runs.
+/// a node that is missing there was not seen to leave in order, and nobody knows what it still runs. Or it
+/// may come from a node that was with others that this one has never seen: they are members no longer.
 pub fn known(cx: &mut Context, round: u32, states: Option<&Document>) {
     if round != cx.round {
         return;
     }
-    let is_known = |node: NodeId| {
+    let state_of = |node: NodeId| {
         let id = node.to_string();
         let mut states = states.iter().flat_map(|states| states.root().descendants());
-        states.any(|state| state.attribute("id") == Some(&id))
+        states.find(|state| state.name() == "node_state" && state.xml_id() == Some(&id))
     };
     for (node, peer) in cx.peers.iter_mut() {
-        if peer.is_missing() && !is_known(node) {
+        if !peer.seen {
+            let since = state_of(node).and_then(|state| state.attribute("in_ccm"));
+            if since.is_some_and(|since| !["0", "false"].contains(&since)) {
+                log::warn!("controller: the CIB has {} as a member, which is away", peer.name);
+                (peer.seen, peer.expected) = (true, Some(Expected::Member));
+            }
+        } else if peer.is_missing() && state_of(node).is_none() {
             log::warn!("controller: the cluster has forgotten {}, which is away", peer.name);
             peer.expected = Some(Expected::Member);
         }

@@ -56,22 +56,48 @@ pub(super) fn wait_for_probes(transition: &mut Transition) {
 
 /// A guest node is fenced by the stop of its machine. If the history of that machine is lost, the plan has no such stop,
 /// and takes the guest for fenced at once. So that waits until the machine was looked for, or its possible hosts are
-/// fenced. The plan does not tell which resource the machine is.
+/// fenced. The plan does not always tell which resource the machine is.
 pub(super) fn find_guests_before_fencing(transition: &mut Transition) {
     let fences_guest = |step: &Synapse| {
         step.action.head.kind == ActionKind::Pseudo && task(&step.action) == Task::Fence
     };
-    if !transition.synapses().iter().any(fences_guest) || Mistake::GuestFencedUnseen.is_planted() {
+    if !Mistake::GuestFencedUnseen.is_planted() {
+        let_wait(transition, fences_guest, |action| {
+            is_probe(action) || task(action) == Task::Fence
+        });
+    }
+}
+
+/// After `crm_resource --refresh` the plan takes a guest node for stopped until its machine is found, and looks for
+/// nothing on it. If it is up, nothing is started or promoted before that.
+pub(super) fn find_guests_before_starts(transition: &mut Transition, is_up: impl Fn(&str) -> bool) {
+    let begins = |step: &Synapse| {
+        step.action.head.kind == ActionKind::Resource
+            && matches!(task(&step.action), Task::Start | Task::Promote)
+    };
+    let_wait(transition, begins, |action| {
+        is_probe(action) && action.attributes.get("CRM_meta_remote_node").is_some_and(&is_up)
+    });
+}
+
+/// Has some steps wait for some actions, except for those that wait for one of these steps.
+fn let_wait(
+    transition: &mut Transition,
+    waits: impl Fn(&Synapse) -> bool,
+    is_awaited: impl Fn(&GraphAction) -> bool,
+) {
+    if !transition.synapses().iter().any(&waits) {
         return;
     }
-    let later = with_followers(transition, fences_guest);
     let actions = transition.synapses().iter().map(|step| &step.action);
-    let awaited: Vec<_> = actions
-        .filter(|action| is_probe(action) || task(action) == Task::Fence)
-        .filter(|action| !later.contains(&action.head.id))
-        .map(|action| action.head.clone())
-        .collect();
-    for step in transition.synapses_mut().iter_mut().filter(|step| fences_guest(step)) {
+    let mut awaited: Vec<_> =
+        actions.filter(|action| is_awaited(action)).map(|action| action.head.clone()).collect();
+    if awaited.is_empty() {
+        return;
+    }
+    let later = with_followers(transition, &waits);
+    awaited.retain(|action| !later.contains(&action.id));
+    for step in transition.synapses_mut().iter_mut().filter(|step| waits(step)) {
         add_inputs(step, awaited.clone());
     }
 }

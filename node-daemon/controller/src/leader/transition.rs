@@ -8,7 +8,8 @@ use policy_engine::transition::Transition;
 use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 
 use super::precautions::{
-    fence_first, find_guests_before_fencing, hold_back_arrivals, wait_for_probes,
+    fence_first, find_guests_before_fencing, find_guests_before_starts, hold_back_arrivals,
+    wait_for_probes,
 };
 use super::results::record_lost;
 use super::run::{Collector, Run};
@@ -37,6 +38,7 @@ impl Leader {
     ) {
         wait_for_probes(&mut transition);
         find_guests_before_fencing(&mut transition);
+        find_guests_before_starts(&mut transition, |node| cx.remotes.is_up(node) == Some(true));
         hold_back_arrivals(&mut transition, |node| cx.remotes.host(node).is_some());
         fence_first(&mut transition);
         let mut run = Run::new(transition, source);

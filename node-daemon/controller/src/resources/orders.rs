@@ -54,6 +54,10 @@ impl Resources {
                     "Not attempting start due to shutdown in progress",
                 );
             }
+            // An order of the last ring is still delivered, however long the next took to form.
+            Task::Start | Task::Promote if !cx.is_ring_settled() => {
+                acknowledge::refuse(cx, from, &action, "The ring is changing");
+            }
             task if task != Task::Stop && !state.may_act() => {
                 acknowledge::refuse(
                     cx,

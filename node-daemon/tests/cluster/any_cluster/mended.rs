@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use node_daemon::subsystem::Room;
+use node_daemon::subsystem::{ControllerRequest, Room};
 
 use super::shape::{Feature, Shape};
-use crate::world::{Fault, World};
+use crate::world::{Fault, World, id};
 
 fn play(story: &str) {
     super::play(&serde_json::from_str(story).unwrap());
@@ -59,4 +59,59 @@ pub fn host_of_guests_begins_anew(seed: u64) {
 #[test]
 fn a_guest_counts_as_fenced_only_when_its_machine_was_looked_for() {
     crate::thinned(1..=8).for_each(host_of_guests_begins_anew);
+}
+
+/// It kept feeding the watchdog, for which the others waited in vain.
+#[test]
+fn a_member_whose_stop_fails_is_fenced_by_its_watchdog() {
+    play(
+        r#"{"seed":6007936,"nodes":3,"features":["Watchdog"],"faults":[
+          [3469,{"Shutdown":1}],[3472,{"Break":[1,"a","stop"]}]]}"#,
+    );
+}
+
+/// The order arrives with the recovery of the old ring.
+#[test]
+fn no_start_begins_before_the_verdict_on_a_new_ring() {
+    play(
+        r#"{"seed":6000821,"nodes":3,"features":["Bundle"],"faults":[
+          [10300,{"SlowLink":[2,1,379]}],[17862,{"Shutdown":3}]]}"#,
+    );
+}
+
+/// A DC without quorum took the others for its members, and fenced their remote node.
+#[test]
+fn nodes_that_the_dc_has_never_seen_do_not_stay_members_in_the_cib() {
+    play(
+        r#"{"seed":6004607,"nodes":5,"features":["Remote","Migration","Ticket","MixedReleases","SlowAgents"],
+          "faults":[[8726,"Heal"],[8940,{"OneWay":[5,1]}],[13337,{"Kill":101}],[26653,{"Cut":[5,3]}]]}"#,
+    );
+}
+
+#[test]
+fn after_a_refresh_nothing_is_started_before_a_guest_was_found() {
+    let mut world = Shape { nodes: 2, features: [Feature::Guest].into() }.started(1);
+    crate::settle(&mut world, Duration::from_secs(20));
+    world.modify(
+        id(1),
+        0,
+        "constraints",
+        "<rsc_location id='inside' rsc='a' node='node102' score='100'/>",
+    );
+    crate::settle(&mut world, Duration::from_secs(20));
+    world
+        .reality
+        .lock()
+        .unwrap()
+        .slow
+        .insert(("vm".into(), "monitor".into()), Duration::from_secs(2));
+    world.deliver(
+        id(1),
+        Room::Controller,
+        ControllerRequest::Reprobe { token: 0, node: None }.into(),
+    );
+    world.run_for(Duration::from_millis(10));
+    world.modify(id(1), 0, "constraints", "<rsc_location id='inside' node='node1'/>");
+    crate::settle(&mut world, Duration::from_secs(60));
+    crate::assert_sound(&world);
 }
