@@ -49,11 +49,12 @@ impl AttributeManager {
         }
     }
 
-    /// Sends again what has changed on Pacemaker Remote nodes since a synchronisation was written. The
-    /// other nodes have just replaced it by older values, and such nodes do not speak for themselves.
+    /// Sends again what has changed on this node and on Pacemaker Remote nodes since a synchronisation was written. The
+    /// other nodes have just replaced it by older values, and each of them speaks only for itself.
     fn correct(&mut self, written: &[Update]) {
         let mut parts = Vec::new();
-        for part in written.iter().filter(|part| part.is_remote) {
+        let is_own = |part: &Update| part.host.as_deref().is_some_and(|host| self.is_local(host));
+        for part in written.iter().filter(|part| part.is_remote || is_own(part)) {
             let (Some(name), Some(host)) = (&part.name, &part.host) else { continue };
             let Some(attribute) = self.attributes.get(name) else { continue };
             let value = attribute.value(host).and_then(|value| value.current.clone());

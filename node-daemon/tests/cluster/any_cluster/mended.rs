@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use node_daemon::subsystem::{ControllerRequest, Room};
+use node_daemon::subsystem::Room;
 
 use super::shape::{Feature, Shape};
-use crate::world::{Fault, World, id};
+use crate::world::{Fault, World};
 
 fn play(story: &str) {
     super::play(&serde_json::from_str(story).unwrap());
@@ -88,30 +88,23 @@ fn nodes_that_the_dc_has_never_seen_do_not_stay_members_in_the_cib() {
     );
 }
 
+/// The refresh comes at the end, for the failed start of the connection.
 #[test]
 fn after_a_refresh_nothing_is_started_before_a_guest_was_found() {
-    let mut world = Shape { nodes: 2, features: [Feature::Guest].into() }.started(1);
-    crate::settle(&mut world, Duration::from_secs(20));
-    world.modify(
-        id(1),
-        0,
-        "constraints",
-        "<rsc_location id='inside' rsc='a' node='node102' score='100'/>",
+    play(
+        r#"{"seed":6008284,"nodes":6,
+          "features":["Remote","Guest","Promotable","Topology","PacketLoss","IdleNodes"],"faults":[
+          [4665,{"Clock":[1,61900]}],[9798,{"Kill":101}],[15037,{"Pause":[3,{"secs":0,"nanos":629000000}]}],
+          [28108,"Heal"],[33869,"Heal"],[35109,"Heal"],[45860,{"Standby":[4,false]}],[50199,{"Cut":[3,5]}]]}"#,
     );
-    crate::settle(&mut world, Duration::from_secs(20));
-    world
-        .reality
-        .lock()
-        .unwrap()
-        .slow
-        .insert(("vm".into(), "monitor".into()), Duration::from_secs(2));
-    world.deliver(
-        id(1),
-        Room::Controller,
-        ControllerRequest::Reprobe { token: 0, node: None }.into(),
+}
+
+/// A node's table was written before a change of its own attribute, and delivered after it.
+#[test]
+fn an_old_table_does_not_undo_a_change_on_the_other_nodes() {
+    play(
+        r#"{"seed":7009513,"nodes":2,"features":["Group","Topology","AsIfLarge"],"faults":[
+          [7315,{"SlowLink":[2,1,395]}],[7370,{"Fail":[2,"g2"]}],[7683,{"Fencing":false}],
+          [7700,{"Pause":[2,{"secs":3,"nanos":857000000}]}],[8020,{"OneWay":[2,1]}],[8826,{"Clock":[2,-182628]}]]}"#,
     );
-    world.run_for(Duration::from_millis(10));
-    world.modify(id(1), 0, "constraints", "<rsc_location id='inside' node='node1'/>");
-    crate::settle(&mut world, Duration::from_secs(60));
-    crate::assert_sound(&world);
 }
