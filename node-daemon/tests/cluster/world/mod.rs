@@ -512,6 +512,7 @@ impl World {
             }
             self.ring_work(node);
             self.nodes.remove(&node);
+            self.excuse_lost_quorum(node);
             self.disconnect(node);
         } else if ending == Ending::Failed {
             self.crash(node, room);
