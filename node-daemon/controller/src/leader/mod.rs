@@ -5,6 +5,7 @@ mod absent;
 mod actions;
 mod fencing;
 mod join;
+mod pending;
 mod precautions;
 mod results;
 mod run;

@@ -11,6 +11,7 @@ use cluster_mailbox::{
 };
 use quorum::election::FeatureSet;
 
+use super::pending::Promoted;
 use super::run::Run;
 use super::stage::{Planning, Stage};
 use super::{Leader, Timer};
@@ -117,19 +118,26 @@ impl Leader {
         }
         let token = cx.token();
         claim_feature_set(cx, &cib);
-        self.enter(cx, Stage::Planning(Planning::Calculating { token }));
+        let promoted = Promoted::on_pending_nodes(&cib);
+        self.enter(cx, Stage::Planning(Planning::Calculating { token, promoted }));
         cx.out.here(Room::Scheduler, ScheduleRequest { token, cib: SharedDocument::new(cib) });
     }
 
     pub fn scheduled(&mut self, cx: &mut Context, answer: ScheduleAnswer) {
-        if !matches!(self.stage, Stage::Planning(Planning::Calculating { token }) if token == answer.token)
-        {
-            return log::debug!("controller: an obsolete plan");
-        }
+        let promoted = match &mut self.stage {
+            Stage::Planning(Planning::Calculating { token, promoted })
+                if *token == answer.token =>
+            {
+                std::mem::take(promoted)
+            }
+            _ => return log::debug!("controller: an obsolete plan"),
+        };
         match answer.transition {
             Ok(transition) => {
                 self.enter(cx, Stage::Executing);
-                self.load(cx, transition.into_transition(), answer.input);
+                let mut transition = transition.into_transition();
+                promoted.hold_back(&mut transition);
+                self.load(cx, transition, answer.input);
             }
             Err(error) => {
                 log::error!("controller: no plan: {error}");

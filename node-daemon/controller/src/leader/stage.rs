@@ -6,6 +6,7 @@ use cib_model::schema::Schema;
 use cluster_mailbox::recent::Recent;
 use cluster_mailbox::{Certificate, CibOperation, JoinGeneration, NodeId};
 
+use super::pending::Promoted;
 use crate::context::{Call, Context, Phase};
 use crate::state::State;
 
@@ -125,5 +126,5 @@ pub(super) enum Planning {
     /// Asks for the attributes that have just changed, then for the CIB.
     Gathering { token: u64, recent: Recent },
     /// The scheduler has the CIB.
-    Calculating { token: u64 },
+    Calculating { token: u64, promoted: Promoted },
 }

@@ -108,3 +108,12 @@ fn an_old_table_does_not_undo_a_change_on_the_other_nodes() {
           [7700,{"Pause":[2,{"secs":3,"nanos":857000000}]}],[8020,{"OneWay":[2,1]}],[8826,{"Clock":[2,-182628]}]]}"#,
     );
 }
+
+/// The new controller of the promoted instance's node waits for its executor.
+#[test]
+fn nothing_is_promoted_while_it_is_so_on_a_member_that_has_not_joined() {
+    play(
+        r#"{"seed":8003243,"nodes":2,"features":["Promotable","SlowDisks"],"faults":[
+          [6371,{"Hang":[1,"Executor"]}],[6642,{"Crash":[1,"Fencer"]}]]}"#,
+    );
+}

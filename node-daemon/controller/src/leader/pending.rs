@@ -1,0 +1,71 @@
+//! Members that have not joined, as while their controller begins anew. The plan cannot demote what is promoted there,
+//! and promotes another instance all the same.
+
+use cib_model::{Document, Element};
+use policy_engine::transition::{ActionKind, Synapse, Transition};
+
+use super::run::{base, task};
+use crate::task::Task;
+
+/// What may be promoted on such nodes: the id of the node, and the name that all instances share.
+#[derive(Debug, Default)]
+pub(super) struct Promoted(Vec<(String, String)>);
+
+impl Promoted {
+    pub fn on_pending_nodes(cib: &Document) -> Promoted {
+        let is_pending = |state: &Element<'_>| {
+            state.attribute("in_ccm").is_some_and(|since| !["0", "false"].contains(&since))
+                && state.attribute("join").is_some_and(|join| join != "member")
+        };
+        let states = cib.root().child("status").into_iter().flat_map(Element::children);
+        let mut found = Vec::new();
+        for state in states.filter(is_pending) {
+            let resources = state.descendants().filter(|element| element.name() == "lrm_resource");
+            for id in resources.filter(may_be_promoted).filter_map(Element::xml_id) {
+                let name = id.split(':').next().unwrap_or_default();
+                found.push((state.xml_id().unwrap_or_default().to_owned(), name.to_owned()));
+            }
+        }
+        Promoted(found)
+    }
+
+    /// Holds promotions of the same resources back, unless the plan fences the node. A new plan follows when the node
+    /// joins or is lost.
+    pub fn hold_back(mut self, transition: &mut Transition) {
+        let is_fenced = |node: &String| {
+            let mut actions = transition.synapses().iter().map(|step| &step.action);
+            actions.any(|action| task(action) == Task::Fence && action.downed.contains(node))
+        };
+        self.0.retain(|(node, _)| !is_fenced(node));
+        for Synapse { action, inputs, .. } in transition.synapses_mut() {
+            if let Some((node, name)) = self.0.iter().find(|(_, name)| base(action) == Some(name))
+                && action.head.kind == ActionKind::Resource
+                && task(action) == Task::Promote
+            {
+                log::warn!(
+                    "controller: {name} is not promoted: it may be so on node {node}, which has not joined"
+                );
+                // What waits for itself never runs.
+                inputs.push(action.head.clone());
+            }
+        }
+    }
+}
+
+fn may_be_promoted(resource: &Element<'_>) -> bool {
+    // An operation under way has the call number -1, and is the latest.
+    let call = |operation: &Element<'_>| {
+        operation.attribute("call-id").and_then(|id| id.parse::<u32>().ok()).unwrap_or(u32::MAX)
+    };
+    let verdict = |operation: Element<'_>| {
+        let is_promoted = match (operation.attribute("operation")?, operation.attribute("rc-code")?)
+        {
+            ("promote", _) | (_, "8" | "9" | "191") => true,
+            ("demote", code) => code != "0",
+            ("start" | "stop" | "monitor", "0" | "7") => false,
+            _ => return None,
+        };
+        Some((call(&operation), is_promoted))
+    };
+    resource.children().filter_map(verdict).max().is_some_and(|(_, is_promoted)| is_promoted)
+}
