@@ -173,6 +173,16 @@ impl Path {
         self.next_ping = now + wait;
     }
 
+    /// Puts the next ping off while the last one is unanswered and younger than this. True if it does.
+    pub(super) fn awaits_answer(&mut self, within: Duration, now: Time) -> bool {
+        let until = self.last_ping + within;
+        let awaits = now < until && self.last_answer.is_none_or(|at| at <= self.last_ping);
+        if awaits {
+            self.next_ping = until;
+        }
+        awaits
+    }
+
     /// The next ping follows the last one after `apart` at the latest.
     pub(super) fn retry(&mut self, apart: Duration) {
         self.hurry(self.last_ping + apart);
@@ -313,10 +323,10 @@ impl Path {
         true
     }
 
-    /// Judges the link; true when its state changed.
-    pub(super) fn judge(&mut self, probing: &Probing, now: Time) -> bool {
-        let fresh =
-            self.rests || self.last_answer.is_some_and(|at| now.since(at) <= probing.timeout);
+    /// Judges the link, with so much more time for answers; true when its state changed.
+    pub(super) fn judge(&mut self, probing: &Probing, grace: Duration, now: Time) -> bool {
+        let fresh = self.rests
+            || self.last_answer.is_some_and(|at| now.since(at) <= probing.timeout + grace);
         let up = fresh && (self.up || self.answers >= probing.pong_count);
         if !fresh {
             self.answers = 0;

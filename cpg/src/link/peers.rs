@@ -121,6 +121,9 @@ pub struct Links {
     next_ping: Time,
     last_run: Time,
     company: Company,
+    /// Round-trip time of the last few answers of any peers.
+    lag: Duration,
+    started: Time,
 }
 
 impl Links {
@@ -149,6 +152,8 @@ impl Links {
             next_ping: now,
             last_run: now,
             company: Company::default(),
+            lag: Duration::ZERO,
+            started: now,
             own: own_addresses(&configuration),
             configuration: LinkConfiguration { peers: Vec::new(), ..configuration.clone() },
         };
@@ -457,10 +462,11 @@ impl Links {
     }
 
     fn judge(&mut self, at: usize, now: Time) {
+        let (grace, is_early) = (self.grace(), self.is_congested_by_start(now));
         let peer = &mut self.peers[at];
         let mut changed = None;
         for path in &mut peer.paths {
-            if path.judge(self.configuration.probing_of(path.link), now) {
+            if path.judge(self.configuration.probing_of(path.link), grace, now) {
                 changed = Some(path.up);
                 let counter = if path.up {
                     &mut self.statistics.link_up
@@ -495,7 +501,7 @@ impl Links {
             }
             peer.best = best;
         }
-        let reachable = peer.paths.iter().any(|path| path.up);
+        let reachable = peer.paths.iter().any(|path| path.up) && (peer.reachable || !is_early);
         if reachable != peer.reachable {
             peer.reachable = reachable;
             if !reachable {

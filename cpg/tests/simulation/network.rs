@@ -5,6 +5,9 @@ use rand::Rng;
 use rand::rngs::StdRng;
 use std::time::Duration;
 
+/// What would wait longer at a bottleneck is dropped.
+const LONGEST_QUEUE: Duration = Duration::from_secs(1);
+
 #[derive(Debug, Clone, Copy)]
 pub struct Link {
     pub open: bool,
@@ -33,6 +36,8 @@ pub struct Network {
     size: usize,
     links: Vec<Link>,
     last: Vec<Time>,
+    /// How long each datagram occupies a switch that all pass, and until when it is occupied.
+    pub bottleneck: Option<(Duration, Time)>,
 }
 
 impl Network {
@@ -41,6 +46,7 @@ impl Network {
             size,
             links: vec![Link::good(); size * size],
             last: vec![Time::ZERO; size * size],
+            bottleneck: None,
         }
     }
 
@@ -75,7 +81,15 @@ impl Network {
             }
             let jitter = link.jitter.as_nanos() as u64;
             let jitter = if jitter == 0 { 0 } else { rng.random_range(0..jitter) };
-            let mut at = now + link.delay + Duration::from_nanos(jitter);
+            let mut sent = now;
+            if let Some((each, until)) = &mut self.bottleneck {
+                if until.since(now) > LONGEST_QUEUE {
+                    continue;
+                }
+                *until = now.max(*until) + *each;
+                sent = *until;
+            }
+            let mut at = sent + link.delay + Duration::from_nanos(jitter);
             if link.jitter.is_zero() {
                 at = at.max(self.last[index] + Duration::from_nanos(1)); // in order
             }

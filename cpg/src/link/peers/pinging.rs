@@ -122,6 +122,9 @@ impl Links {
             return false; // not an answer to a challenge of this boot
         }
         self.statistics.pongs_rx += 1;
+        let round_trip =
+            peer.paths.iter().find(|path| path.link == link).map_or(self.lag, Path::round_trip);
+        self.lag = (self.lag * 3 + round_trip.min(self.configuration.silence)) / 4;
         if peer.session.as_ref().is_none_or(|session| session.epoch != frame.epoch) {
             let mut seen = ReplayWindow::default();
             seen.accept(frame.counter);
@@ -162,7 +165,9 @@ impl Links {
             for index in 0..self.peers[at].paths.len() {
                 // Those that are nearly due go along: one awakening for all.
                 let path = &self.peers[at].paths[index];
-                if path.ping_due(now + self.interval(at, path.link) / company as u32) {
+                if path.ping_due(now + self.interval(at, path.link) / company as u32)
+                    && !self.spares(at, index, now)
+                {
                     self.ping(at, index, now);
                 }
             }
@@ -191,10 +196,11 @@ impl Links {
     /// When something is to be sent or judged.
     fn next_call(&self) -> Option<Time> {
         let patience = self.configuration.patience();
+        let grace = self.grace();
         let of_peer = |peer: &PeerState| {
             let paths = peer.paths.iter().flat_map(|path| {
                 let down = path.down_from(self.configuration.probing_of(path.link));
-                [Some(path.next_ping()), down.map(|at| at + TICK)]
+                [Some(path.next_ping()), down.map(|at| at + grace + TICK)]
             });
             let heard = peer.awaited_since();
             paths.chain([peer.doubt, heard.map(|at| at + patience + TICK)]).flatten().min()

@@ -16,6 +16,12 @@ const NEIGHBOURS: usize = 2;
 /// Longest mean time between two checks of a link to a distant peer.
 const LONGEST_REST: Duration = Duration::from_secs(60);
 
+/// Round-trip times for which a large cluster waits longer for an answer.
+const ROUND_TRIPS: u32 = 4;
+
+/// After so long, late answers are taken to be the nature of the network.
+const LONGEST_START: Duration = Duration::from_secs(15);
+
 impl PeerState {
     /// A link works and nothing was asked on it, so silence means nothing.
     pub(super) fn rests(&self) -> bool {
@@ -24,7 +30,9 @@ impl PeerState {
 
     /// Whether there is anything to judge or to send.
     pub(super) fn is_awaited(&self, now: Time) -> bool {
-        self.doubt.is_some() || self.paths.iter().any(|path| !path.rests() || path.ping_due(now))
+        self.doubt.is_some()
+            || !self.reachable
+            || self.paths.iter().any(|path| !path.rests() || path.ping_due(now))
     }
 
     /// From when its silence counts, if it does.
@@ -46,6 +54,26 @@ impl Links {
             peer.check(now);
             self.next = now;
         }
+    }
+
+    /// How much longer answers may take while the network of a large cluster is congested. Links that timed out would be
+    /// pinged all the more. The time after which a node counts as silent stays as it is.
+    pub(super) fn grace(&self) -> Duration {
+        if is_large(self.peers.len() + 1) { self.lag * ROUND_TRIPS } else { Duration::ZERO }
+    }
+
+    /// Whether further peers are not yet reported as reachable: an attempt to form a ring would fail, and add to the load.
+    pub(super) fn is_congested_by_start(&self, now: Time) -> bool {
+        self.grace() > self.configuration.pulse() && now.since(self.started) < LONGEST_START
+    }
+
+    /// Whether a ping that is due is put off. If all nodes asked all others faster than the network answers, as they
+    /// would at the start, it would stay congested for good.
+    pub(super) fn spares(&mut self, at: usize, path: usize, now: Time) -> bool {
+        let grace = self.grace();
+        let peer = &mut self.peers[at];
+        let path = &mut peer.paths[path];
+        (peer.distant || !path.up) && peer.doubt.is_none() && path.awaits_answer(grace, now)
     }
 
     /// A distant peer has answered on a link. If that works, it rests for so long that the node checks one peer in
@@ -70,7 +98,8 @@ impl Links {
         }
     }
 
-    /// A link to a peer has come up or gone down, and others may share its fate.
+    /// A link to a peer has come up or gone down, and others may share its fate. Not all are checked while answers
+    /// are late anyway.
     pub(super) fn link_changed(&mut self, at: usize, up: bool, now: Time) {
         if !is_large(self.peers.len() + 1) {
             return;
@@ -78,7 +107,7 @@ impl Links {
         if up {
             let paths = self.peers.iter_mut().flat_map(|peer| &mut peer.paths);
             paths.filter(|path| !path.up).for_each(|path| path.retry(self.configuration.silence));
-        } else if !self.peers[at].distant {
+        } else if !self.peers[at].distant && self.lag < self.configuration.pulse() {
             self.peers.iter_mut().for_each(|peer| peer.check(now));
         }
         self.choose_neighbours(now);

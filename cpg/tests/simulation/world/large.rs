@@ -176,3 +176,15 @@ fn random_faults_break_no_invariant() {
         world.run().unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
     }
 }
+
+#[test]
+#[ignore = "takes some seconds"]
+fn a_hundred_nodes_find_each_other_through_a_congested_switch() {
+    let mut world = World::switched_on(1, 100, 1, FAST);
+    world.networks[0].bottleneck = Some((Duration::from_micros(30), world.now));
+    world.pass(TOKEN * 10);
+    let rings = world.rings_entered();
+    world.pass(TOKEN * 10);
+    let ring = world.slots[0].node.as_ref().unwrap().protocol().ring();
+    assert_eq!((ring.map(|(_, members)| members.len()), world.rings_entered()), (Some(100), rings));
+}
