@@ -1,4 +1,4 @@
-//! Children of an element that are kept compressed, at about a tenth of their size, and shared between copies.
+//! Children of an element that are kept compressed, and shared between copies.
 //!
 //! Views do not see packed children. They are written, compared, copied and removed with their parent, so only code
 //! that searches among them has to unpack them first. Only elements without grandchildren can be packed.

@@ -66,7 +66,7 @@ pub struct Manager<H: Host> {
     /// Questions for whole CIBs, and who is to send them.
     pub(super) awaited: BTreeMap<u64, NodeId>,
     pub(super) questions: Questions,
-    /// Synchronisations that wait for their place in the order before a CIB is asked for, with its node and ring.
+    /// Synchronisations that wait for their place in the order before a CIB is asked for, with source node and ring.
     pub(super) perhaps_needless: BTreeMap<u64, (NodeId, u64)>,
     /// Who is told of which changes.
     pub(super) subscribers: BTreeMap<H::Client, Subscriber>,

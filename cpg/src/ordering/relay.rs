@@ -1,7 +1,7 @@
 //! Short packets that go from member to member ahead of the token, instead of from their sender to all.
 //!
 //! After a change of the ring, in an election and before fencing every member has a few bytes to say. Sent to all, that
-//! takes members² datagrams; in bundles, a tenth of them. Each member still has all packets when the token comes, and
+//! takes members² datagrams; bundles take far fewer. Each member still has all packets when the token comes, and
 //! what is lost is asked for as usual.
 
 use crate::environment::Environment;
