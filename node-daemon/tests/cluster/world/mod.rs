@@ -12,6 +12,7 @@ mod time;
 mod watchdog;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -146,8 +147,8 @@ pub struct World {
     sequence: u64,
     /// Nothing gets from the one to the other, since then.
     cut: BTreeMap<(NodeId, NodeId), Duration>,
-    /// Machines that stand still, and until when.
-    paused: BTreeMap<NodeId, Duration>,
+    /// Machines that stand still, from when and until when.
+    paused: BTreeMap<NodeId, Range<Duration>>,
     /// By how many seconds the wall clock of a node is wrong.
     clocks: BTreeMap<NodeId, i64>,
     pub random: fastrand::Rng,

@@ -1,5 +1,6 @@
 //! The network between the nodes: packets take a moment, some are lost, and ways may be closed in one direction.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -79,9 +80,11 @@ impl World {
         if down_from.is_some() {
             return;
         }
+        let is_brief = |pause: &Range<Duration>| pause.end - pause.start < SILENCE;
+        let is_back_in_time = self.paused.get(&other).is_some_and(is_brief);
         let time = self.time();
         if let Some(node) = self.nodes.get_mut(&of) {
-            if silent_from.is_none() {
+            if silent_from.is_none() && !is_back_in_time {
                 node.ring.handle_silent(other.into(), !is_heard, time);
             }
             node.ring.handle_reachable(other.into(), answers, time);

@@ -21,14 +21,14 @@ impl World {
             return;
         }
         let until = self.now + time;
-        self.paused.insert(node, until);
+        self.paused.insert(node, self.now..until);
         self.unread.remove(&node);
         self.schedule(until, Event::GoOn(node));
         self.spread_evidence(&[node]);
     }
 
     pub(super) fn go_on(&mut self, node: NodeId) {
-        if self.paused.get(&node).is_some_and(|until| *until <= self.now) {
+        if self.paused.get(&node).is_some_and(|pause| pause.end <= self.now) {
             self.paused.remove(&node);
             self.note(format!("{node} goes on"));
             for (at, packet) in self.unread.remove(&node).unwrap_or_default() {
@@ -40,7 +40,7 @@ impl World {
 
     /// Lets time pass until nobody stands still any more.
     pub fn await_the_paused(&mut self) {
-        while let Some(last) = self.paused.values().max().copied() {
+        while let Some(last) = self.paused.values().map(|pause| pause.end).max() {
             self.run_until(last + 2 * NOTICED, |_| false);
         }
     }
@@ -66,7 +66,7 @@ impl World {
             ) => return Some(event.clone()).filter(|_| !self.paused.contains_key(node)),
             _ => return Some(event),
         };
-        let Some(until) = self.paused.get(&node).copied() else { return Some(event) };
+        let Some(until) = self.paused.get(&node).map(|pause| pause.end) else { return Some(event) };
         if !matches!(event, Event::Packet { .. }) || self.random.u8(0..4) == 0 {
             // Timers may run out before the machine comes to what waits.
             let after = if self.random.bool() { Duration::ZERO } else { NOTICED };
