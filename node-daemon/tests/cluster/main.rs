@@ -31,6 +31,9 @@ use node_daemon::attributes::Attributes;
 use node_daemon::subsystem::{NodeId, Room};
 use world::{Fault, World, id, name};
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Three primitives, a clone and a fence device that can fence everybody. The limit of actions keeps histories from
 /// depending on the processors of this machine.
 fn configuration(nodes: u32) -> String {
