@@ -141,6 +141,10 @@ impl Path {
         self.asked.get_or_insert(now);
     }
 
+    pub(super) fn is_unasked(&self) -> bool {
+        self.asked.is_none() && self.last_answer.is_none()
+    }
+
     pub(super) fn rests(&self) -> bool {
         self.rests
     }
@@ -233,7 +237,7 @@ impl Path {
 
     /// The same for a link that is seldom pinged: the size in use and the next larger one alternate.
     pub(super) fn probe_seldom(&mut self, nonce: u64, now: Time) -> Option<usize> {
-        if !self.up {
+        if !self.up || self.asked.is_some_and(|first| first < now) {
             return None;
         }
         self.pings = self.pings.wrapping_add(1);

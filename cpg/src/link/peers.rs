@@ -2,8 +2,10 @@
 
 mod pinging;
 mod watching;
+mod window;
 
 use self::pinging::Company;
+use self::window::Window;
 use super::fragment::{self, Fragments};
 use super::path::Path;
 use super::{
@@ -76,6 +78,8 @@ struct PeerState {
     reachable: bool,
     /// It is not pinged in every round, see [`watching`].
     distant: bool,
+    /// It has left the ring, and nothing was heard of it since.
+    has_left: bool,
     /// The network refused a datagram to this peer; it is dead unless it is heard until then.
     doubt: Option<Time>,
     turn: usize,
@@ -124,6 +128,11 @@ pub struct Links {
     /// Round-trip time of the last few answers of any peers.
     lag: Duration,
     started: Time,
+    window: Window,
+    /// Some peer still waits there for its first ping.
+    has_unasked: bool,
+    /// The neighbour to which a link went down last, and when.
+    last_down: Option<(NodeId, Time)>,
 }
 
 impl Links {
@@ -154,6 +163,9 @@ impl Links {
             company: Company::default(),
             lag: Duration::ZERO,
             started: now,
+            window: Window::default(),
+            has_unasked: false,
+            last_down: None,
             own: own_addresses(&configuration),
             configuration: LinkConfiguration { peers: Vec::new(), ..configuration.clone() },
         };
@@ -198,6 +210,7 @@ impl Links {
             silent: false,
             reachable: false,
             distant: false,
+            has_left: false,
             doubt: None,
             turn: 0,
             best: None,
@@ -451,6 +464,7 @@ impl Links {
         let peer = &mut self.peers[at];
         peer.last_heard = Some(now);
         peer.doubt = None;
+        peer.has_left = false;
         // This node is awake: pings that are nearly due need no awakening of their own.
         if self.next_ping <= now + self.configuration.pulse() / 8 {
             self.next = now;

@@ -29,7 +29,7 @@ pub(crate) struct MergeWatch {
     /// Outside nodes every member vouched for in the last rotation.
     pub unanimous: Vec<NodeId>,
     waiting: Option<Time>,
-    /// The most nodes that were reachable while waiting, and since when.
+    /// The highest sum of reachable and of ready nodes while waiting, and since when.
     arrived: (usize, Time),
     /// Announcements so far.
     announcements: usize,
@@ -91,8 +91,9 @@ impl MergeWatch {
         let since = *self.waiting.get_or_insert(now);
         let nodes: BTreeSet<NodeId> =
             chosen.iter().flat_map(|ring| ring.members.iter().copied()).collect();
-        if since == now || env.reachable.len() > self.arrived.0 {
-            self.arrived = (env.reachable.len(), now);
+        let progress = env.reachable.len() + nodes.len();
+        if since == now || progress > self.arrived.0 {
+            self.arrived = (progress, now);
         }
         // Nodes that are switched on together come in with one new ring.
         let included = |node: &NodeId| nodes.contains(node) || rotation.is_member(*node);

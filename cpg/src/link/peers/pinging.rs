@@ -9,6 +9,7 @@ use super::{LinkEvent, Links, PeerState, Session, Transmit};
 use crate::link::fragment::Fragments;
 use crate::link::path::{Answer, Path};
 use crate::report::Road;
+use crate::scale::is_large;
 use crate::security::{Frame, MAX_OVERHEAD, ReplayWindow};
 use crate::time::Time;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -157,7 +158,10 @@ impl Links {
         self.last_run = now;
         let company = std::mem::take(&mut self.company);
         let before = self.statistics.pings_tx;
-        for at in 0..self.peers.len() {
+        // Beginning behind this node, so that not all ask the same peers first.
+        let first = self.peers.partition_point(|peer| peer.node < self.configuration.node);
+        let first = if is_large(self.peers.len() + 1) { first } else { 0 };
+        for at in (first..self.peers.len()).chain(0..first) {
             if !self.peers[at].is_awaited(now) {
                 continue;
             }
@@ -172,10 +176,12 @@ impl Links {
                 }
             }
         }
+        self.has_unasked = self.window.full_until().is_some()
+            && self.peers.iter().flat_map(|peer| &peer.paths).any(Path::is_unasked);
         if self.statistics.pings_tx != before {
             self.events.push_back(LinkEvent::Pinged);
         }
-        let pings = self.peers.iter().flat_map(|peer| &peer.paths).map(Path::next_ping);
+        let pings = self.peers.iter().filter_map(|peer| peer.next_ping(&self.window));
         self.next_ping = pings.min().unwrap_or(now + shortest);
         self.next = self.next_call().unwrap_or(now + shortest);
     }
@@ -198,12 +204,12 @@ impl Links {
         let patience = self.configuration.patience();
         let grace = self.grace();
         let of_peer = |peer: &PeerState| {
-            let paths = peer.paths.iter().flat_map(|path| {
+            let paths = peer.paths.iter().map(|path| {
                 let down = path.down_from(self.configuration.probing_of(path.link));
-                [Some(path.next_ping()), down.map(|at| at + grace + TICK)]
+                down.map(|at| at + grace + TICK)
             });
-            let heard = peer.awaited_since();
-            paths.chain([peer.doubt, heard.map(|at| at + patience + TICK)]).flatten().min()
+            let silent = peer.awaited_since().map(|at| at + patience + TICK);
+            paths.chain([peer.next_ping(&self.window), peer.doubt, silent]).flatten().min()
         };
         self.peers.iter().filter_map(of_peer).min()
     }
@@ -227,9 +233,10 @@ impl Links {
         let interval = self.interval(at, self.peers[at].paths[index].link);
         let before = self.peers.iter().take_while(|peer| peer.node < self.configuration.node);
         let leads = !before.into_iter().any(|peer| peer.reachable);
+        let is_congested = self.is_congested_by_start(now);
         let doubted = self.peers[at].doubt.is_some();
         let peer = &mut self.peers[at];
-        let (distant, known) = (peer.distant, peer.last_heard.is_some());
+        let (distant, is_expected) = (peer.distant, peer.last_heard.is_some() && !peer.has_left);
         let path = &mut peer.paths[index];
         if path.end_rest(now) {
             peer.last_heard = Some(now);
@@ -240,9 +247,11 @@ impl Links {
         path.ping(nonce, if leads { interval * 31 / 32 } else { interval }, now);
         let owed = path.pay(now);
         let (size, token_road) = if distant {
-            let insist = if known { self.configuration.patience() } else { Duration::ZERO };
+            let insist = if is_expected { self.configuration.patience() } else { Duration::ZERO };
             path.back_off(interval, insist, now);
             (path.probe_seldom(probe, now), None)
+        } else if is_congested {
+            (None, None)
         } else {
             (path.probe(probe, now), path.challenge_token_road(token_nonce, now))
         };

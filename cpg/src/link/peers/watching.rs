@@ -1,11 +1,13 @@
 //! Who watches whom in a large cluster.
 //!
 //! A node pings its neighbours, in the circle of node ids, in every round. Links to the other, distant, peers are
-//! checked in turn, and at once when there is a reason: a link to a neighbour fails, a link comes back, the peer
+//! checked in turn, and at once when there is a reason: links to two neighbours fail, a link comes back, the peer
 //! leaves the ring. Time-outs of a distant peer count from the ping that it has not answered.
 
+use super::window::Window;
 use super::{Links, PeerState};
 use crate::identity::NodeId;
+use crate::link::path::Path;
 use crate::scale::is_large;
 use crate::time::Time;
 use chacha20::rand_core::Rng;
@@ -40,6 +42,16 @@ impl PeerState {
         self.last_heard.filter(|_| !self.silent && !self.rests())
     }
 
+    /// When its next ping can go out. One that no time-out depends on waits for a place in the window.
+    pub(super) fn next_ping(&self, window: &Window) -> Option<Time> {
+        let due = self.paths.iter().map(Path::next_ping).min()?;
+        Some(window.full_until().filter(|_| self.can_wait()).map_or(due, |free| free.max(due)))
+    }
+
+    fn can_wait(&self) -> bool {
+        self.distant && self.doubt.is_none() && self.awaited_since().is_none()
+    }
+
     pub(super) fn check(&mut self, now: Time) {
         self.paths.iter_mut().filter(|path| path.rests()).for_each(|path| path.hurry(now));
     }
@@ -51,6 +63,7 @@ impl Links {
     pub fn check(&mut self, nodes: &[NodeId], now: Time) {
         for peer in self.peers.iter_mut().filter(|peer| peer.rests() && nodes.contains(&peer.node))
         {
+            peer.has_left = true;
             peer.check(now);
             self.next = now;
         }
@@ -64,7 +77,8 @@ impl Links {
 
     /// Whether further peers are not yet reported as reachable: an attempt to form a ring would fail, and add to the load.
     pub(super) fn is_congested_by_start(&self, now: Time) -> bool {
-        self.grace() > self.configuration.pulse() && now.since(self.started) < LONGEST_START
+        (self.has_unasked || self.grace() > self.configuration.pulse())
+            && now.since(self.started) < LONGEST_START
     }
 
     /// Whether a ping that is due is put off. If all nodes asked all others faster than the network answers, as they
@@ -73,7 +87,9 @@ impl Links {
         let grace = self.grace();
         let peer = &mut self.peers[at];
         let path = &mut peer.paths[path];
-        (peer.distant || !path.up) && peer.doubt.is_none() && path.awaits_answer(grace, now)
+        let is_unanswered =
+            (peer.distant || !path.up) && peer.doubt.is_none() && path.awaits_answer(grace, now);
+        is_unanswered || peer.can_wait() && !self.window.admits(peer.node, grace, now)
     }
 
     /// A distant peer has answered on a link. If that works, it rests for so long that the node checks one peer in
@@ -83,6 +99,12 @@ impl Links {
         let until = now + mean / 2 + mean * self.rng.next_u32() / u32::MAX;
         let paths = self.peers[at].paths.iter_mut();
         paths.filter(|path| path.link == link).for_each(|path| path.rest(until));
+        if self.peers[at].rests() {
+            if self.window.full_until().is_some() {
+                self.next = now;
+            }
+            self.window.release(self.peers[at].node);
+        }
     }
 
     /// A distant peer pings, so a link to it that is down may work again. And it checks all its links at once: if it
@@ -108,7 +130,13 @@ impl Links {
             let paths = self.peers.iter_mut().flat_map(|peer| &mut peer.paths);
             paths.filter(|path| !path.up).for_each(|path| path.retry(self.configuration.silence));
         } else if !self.peers[at].distant && self.lag < self.configuration.pulse() {
-            self.peers.iter_mut().for_each(|peer| peer.check(now));
+            // A node that fails alone is watched by its own neighbours.
+            let node = self.peers[at].node;
+            let is_second =
+                |(other, when)| other != node && now.since(when) < self.configuration.silence;
+            if self.last_down.replace((node, now)).is_some_and(is_second) {
+                self.peers.iter_mut().for_each(|peer| peer.check(now));
+            }
         }
         self.choose_neighbours(now);
         self.next = now;
