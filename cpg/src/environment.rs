@@ -9,7 +9,7 @@ use crate::ring::RingConfiguration;
 use crate::scale::is_large;
 use crate::statistics::RingStatistics;
 use crate::time::Time;
-use crate::wire::{Data, Packet};
+use crate::wire::{Data, Join, Packet};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -38,6 +38,8 @@ pub(crate) struct Environment {
     pub silent: BTreeSet<NodeId>,
     /// Nodes that were out of reach at some time since the token of an installed ring came last.
     pub interrupted: BTreeSet<NodeId>,
+    /// This node sends no join before then.
+    pub hushed_until: Time,
     /// Rings outside of ours, by the node that announced them.
     pub sightings: BTreeMap<NodeId, Sighting>,
     /// Nodes that are not let in, with the digest of their configuration.
@@ -77,6 +79,7 @@ impl Environment {
             refused: Default::default(),
             flapping: Default::default(),
             read_from: None,
+            hushed_until: Time::ZERO,
             left_cleanly: Default::default(),
             mutation: None,
         }
@@ -97,6 +100,14 @@ impl Environment {
             });
         }
         encoded
+    }
+
+    /// A node that is excluded excludes its accuser in turn, but lets the others hear the accuser first. If some
+    /// believed the one and some the other, the ring would lose both.
+    pub(crate) fn hush_if_excluded(&mut self, by: &Join, now: Time) {
+        if by.fail.contains(&self.me) {
+            self.hushed_until = now + self.configuration.timing.join / 5;
+        }
     }
 
     /// Sends once more what was sent before.

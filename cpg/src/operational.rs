@@ -165,7 +165,7 @@ impl Operational {
             refused => {
                 env.statistics.rx_msg_dropped += 1;
                 if refused == Acceptance::Duplicate {
-                    self.custody.remind(env, now);
+                    self.custody.remind(env, self.rotation.members.len(), now);
                 }
                 return None;
             }

@@ -24,9 +24,10 @@ use crate::ordering::OldRing;
 use crate::outsiders::Sighting;
 use crate::recovery::{Recovery, RecoveryStep};
 use crate::ring::{Reconfiguration, RingConfiguration};
+use crate::scale::is_large;
 use crate::statistics::RingStatistics;
 use crate::time::Time;
-use crate::wire::{Bundle, CommitToken, Guarantee, Join, Packet, Probe, Token};
+use crate::wire::{Bundle, CommitToken, Guarantee, Join, Packet, Probe, Receipt, Token};
 use bytes::Bytes;
 
 #[derive(Debug)]
@@ -77,9 +78,12 @@ impl Protocol {
     pub fn handle_packet(&mut self, bytes: Bytes, now: Time) {
         self.env.read_from = self.expected.filter(|expected| *expected < now);
         self.wake(now);
-        let taken = match Bundle::decode(&bytes) {
-            Some(bundle) => bundle.map(|bundle| self.on_bundle(bundle, now)),
-            None => Packet::decode(bytes).map(|packet| self.on_packet(packet, now)),
+        let taken = if let Some(bundle) = Bundle::decode(&bytes) {
+            bundle.map(|bundle| self.on_bundle(bundle, now))
+        } else if let Some(receipt) = Receipt::decode(&bytes) {
+            receipt.map(|receipt| self.on_receipt(receipt))
+        } else {
+            Packet::decode(bytes).map(|packet| self.on_packet(packet, now))
         };
         if let Err(error) = taken {
             self.env.statistics.rx_undecodable += 1;
@@ -523,6 +527,7 @@ impl Protocol {
         now: Time,
     ) {
         candidates.learn(join, self.env.me, mates, &self.env.interrupted);
+        self.env.hush_if_excluded(join, now);
         self.gather(candidates, reason, now);
         self.count_vote(join, now);
     }
@@ -539,6 +544,7 @@ impl Protocol {
 
     fn on_commit_token(&mut self, token: CommitToken, now: Time) {
         self.env.statistics.memb_commit_token_rx += 1;
+        let (ring, receipt) = (token.ring, Receipt::of(&token));
         match &mut self.phase {
             Phase::Gather(gather) => {
                 let step = gather.on_commit_token(&self.env, token);
@@ -551,6 +557,24 @@ impl Protocol {
             }
             Phase::Recovery(recovery) => recovery.on_commit_token(&mut self.env, &token, now),
             Phase::Commit(_) | Phase::Operational(_) | Phase::Left => {}
+        }
+        let members = match &self.phase {
+            Phase::Commit(commit) if commit.ring == ring => &commit.members,
+            Phase::Recovery(recovery) if recovery.ring() == ring => &recovery.rotation.members,
+            _ => return,
+        };
+        if is_large(members.len()) {
+            let before = members.iter().rfind(|node| **node < self.env.me);
+            let predecessor = *before.unwrap_or(&members[members.len() - 1]);
+            self.env.send_encoded(predecessor, receipt.encode());
+        }
+    }
+
+    fn on_receipt(&mut self, receipt: Receipt) {
+        match &mut self.phase {
+            Phase::Commit(commit) => commit.custody.on_receipt(receipt),
+            Phase::Recovery(recovery) => recovery.custody.on_receipt(receipt),
+            Phase::Gather(_) | Phase::Operational(_) | Phase::Left => {}
         }
     }
 

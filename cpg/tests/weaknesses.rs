@@ -13,7 +13,7 @@ use cpg::memory::{Cluster, Group};
 use cpg::node::{Node, NodeEvent};
 use cpg::protocol::{Boot, Configuration, ConfigurationKind, Output, PhaseName};
 use cpg::ring::{RingConfiguration, WINDOW_BYTES};
-use cpg::wire::{Body, Bundle, Data, Join, Packet, SeqRange, Token};
+use cpg::wire::{Body, Bundle, Data, Join, Packet, Receipt, SeqRange, Token};
 use cpg::{GroupName, Guarantee, NodeId, Time};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -592,4 +592,54 @@ fn a_word_from_each_member_of_a_large_ring_does_not_take_a_packet_for_each_pair(
         assert_eq!(cluster.ring(id(1)).map(|(ring, _)| ring), ring);
         assert_eq!(packets.get() < 24 * 5, deaf.is_none(), "{packets:?}");
     }
+}
+
+#[test]
+fn a_commit_token_of_a_large_ring_is_repeated_only_until_its_receipt() {
+    let sent = [true, false].map(|has_receipts| {
+        let mut cluster = together(24);
+        let (tokens, mut lost) = (Rc::new(Cell::new(0)), BTreeSet::new());
+        let counted = tokens.clone();
+        cluster.set_filter(move |_, _, bytes| match Packet::decode(bytes.clone()) {
+            Ok(Packet::Commit(token)) => {
+                counted.set(counted.get() + 1);
+                !lost.insert(token.hop)
+            }
+            _ => has_receipts || Receipt::decode(bytes).is_none(),
+        });
+        cluster.kill(id(24));
+        cluster.run_for(2 * TOKEN);
+        assert_eq!(members(&cluster, 1).len(), 23);
+        tokens.get()
+    });
+    // Two rotations, in which the first copy of each hop is lost.
+    assert!(sent[0] == 2 * 2 * 23 && sent[1] > 2 * sent[0], "{sent:?}");
+}
+
+#[test]
+fn an_excluded_node_lets_its_accuser_be_heard_first() {
+    let (all, now) = ([id(1), id(2), id(3)], Time::ZERO + TOKEN);
+    let boot = Boot { ring_sequence: 0, incarnation: Incarnation(1) };
+    let mut node = Node::new(RingConfiguration::new(id(2), all.into()), boot, now);
+    node.handle_reachable(id(1), true, now);
+    let sends = |node: &mut Node| {
+        std::iter::from_fn(|| node.poll_output())
+            .filter(|output| matches!(output, Output::Send { .. }))
+            .count()
+    };
+    for (fail, answers) in [([].into(), 1), ([id(2), id(3)].into(), 0)] {
+        let join = Join {
+            originator: id(1),
+            proc: all.into(),
+            fail,
+            ring_sequence: 8,
+            highest_sequence: 8,
+            leave: false,
+            configuration: 0,
+        };
+        node.handle_packet(Packet::Join(join).encode(), now);
+        assert_eq!(sends(&mut node), answers);
+    }
+    node.handle_timeout(now + 10 * MILLISECOND);
+    assert_eq!(sends(&mut node), 1);
 }

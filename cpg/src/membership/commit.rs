@@ -9,7 +9,7 @@ use crate::ordering::Custody;
 use crate::ordering::OldRing;
 use crate::scale::is_large;
 use crate::time::Time;
-use crate::wire::{CommitToken, Join, Packet};
+use crate::wire::{CommitToken, Join, Packet, Receipt};
 
 #[derive(Debug)]
 pub(crate) struct Commit {
@@ -80,11 +80,12 @@ impl Custody {
         env.statistics.memb_commit_token_tx += 1;
         let at = members.binary_search(&env.me).unwrap_or(0);
         let successor = members[(at + 1) % members.len()];
+        let receipt = Receipt::of(&token);
         let saved = env.unicast(successor, Packet::Commit(token));
-        if is_large(members.len()) {
-            // It takes many datagrams there, and a wait for each lost one would add up to the token time-out.
-            env.send_encoded(successor, saved.clone());
-        }
         self.passed(env, now, successor, saved, false);
+        if is_large(members.len()) {
+            // It takes many datagrams there. If all who have passed it on repeated it, they would congest the network.
+            self.await_receipt(receipt);
+        }
     }
 }

@@ -76,6 +76,10 @@ impl Gather {
 
     /// States this node's sets.
     fn send_join(&mut self, env: &mut Environment, now: Time) {
+        if now < env.hushed_until {
+            self.resend = env.hushed_until;
+            return;
+        }
         let join = Join {
             originator: env.me,
             proc: self.candidates.consider.clone(),
@@ -149,7 +153,10 @@ impl Gather {
                 GatherStep::Stay
             }
             JoinEffect::Behind | JoinEffect::Ignored => GatherStep::Stay,
-            JoinEffect::Grew => GatherStep::Again(Reason::MergeDuringJoin),
+            JoinEffect::Grew => {
+                env.hush_if_excluded(join, now);
+                GatherStep::Again(Reason::MergeDuringJoin)
+            }
         }
     }
 

@@ -3,8 +3,9 @@
 use crate::environment::Environment;
 use crate::identity::NodeId;
 use crate::mutation::Mutation;
-use crate::scale::SMALL;
+use crate::scale::{SMALL, is_large};
 use crate::time::{Time, due, earliest};
+use crate::wire::Receipt;
 use bytes::Bytes;
 use std::time::Duration;
 
@@ -17,12 +18,16 @@ pub(crate) struct Custody {
     received: Time,
     loss: Time,
     saved: Option<(NodeId, Bytes)>,
+    /// What the successor will answer, for a commit token of a large ring.
+    receipt: Option<Receipt>,
     sent: Time,
     again: Option<Time>,
     warning: Option<Time>,
     wait: Duration,
     rotation: Duration,
     quickest: Duration,
+    /// The token may rest somewhere, so its copy is not due soon.
+    patient: bool,
 }
 
 impl Custody {
@@ -34,6 +39,8 @@ impl Custody {
             received: now,
             loss: now + timing.token,
             saved: None,
+            receipt: None,
+            patient: false,
             sent: now,
             again: None,
             warning: warning(env, now),
@@ -75,6 +82,8 @@ impl Custody {
             (self.rotation * 2).clamp(self.quickest, slowest)
         };
         self.saved = Some((to, token));
+        self.receipt = None;
+        self.patient = patient;
         self.sent = now;
         self.again = Some(now + self.wait);
     }
@@ -82,6 +91,19 @@ impl Custody {
     /// The successor is known to have the token, so no copy is due.
     pub(crate) fn confirmed(&mut self) {
         self.again = None;
+    }
+
+    /// The token that was just passed on is missed after one hop, not after a rotation.
+    pub(crate) fn await_receipt(&mut self, receipt: Receipt) {
+        self.receipt = Some(receipt);
+        self.wait = QUICKEST_RETRANSMIT;
+        self.again = Some(self.sent + self.wait);
+    }
+
+    pub(crate) fn on_receipt(&mut self, receipt: Receipt) {
+        if self.receipt == Some(receipt) {
+            self.confirmed();
+        }
     }
 
     /// Somebody waits for the token, which nobody seems to have: it may have been lost behind this node.
@@ -94,8 +116,10 @@ impl Custody {
     /// The predecessor has sent its token again, so somebody misses it: if it was lost behind this node, that one
     /// has to be sent again. Who holds it has none to send, and on a busy ring there was a newer one meanwhile, so
     /// no copy goes round for ever.
-    pub(crate) fn remind(&mut self, env: &mut Environment, now: Time) {
-        if now.since(self.sent) < self.quickest {
+    pub(crate) fn remind(&mut self, env: &mut Environment, members: usize, now: Time) {
+        // A slow rotation of a large ring would be slowed further if every copy caused another.
+        let is_on_its_way = is_large(members) && !self.patient;
+        if is_on_its_way || now.since(self.sent) < self.quickest {
             return;
         }
         let Some((to, token)) = self.saved.clone() else { return };

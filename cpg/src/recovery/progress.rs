@@ -96,8 +96,10 @@ impl Recovery {
         token: &CommitToken,
         now: Time,
     ) {
+        // A copy from the end of the first rotation is complete, too.
         let returned = token.ring == self.rotation.ring
             && token.is_complete()
+            && token.hop > token.members.len() as u64
             && self.rotation.is_representative();
         if !returned || self.first_token_sent {
             return;

@@ -9,12 +9,14 @@ mod codec;
 mod commit;
 mod data;
 mod join;
+mod receipt;
 mod token;
 
 pub use bundle::Bundle;
 pub use commit::{CommitEntry, CommitToken, MAX_ENTRY_RANGES};
 pub use data::{Body, Data, Guarantee};
 pub use join::{HoldCancel, Join, Probe};
+pub use receipt::Receipt;
 pub use token::{MAX_REQUESTS, SeqRange, Token};
 
 use bytes::{BufMut, Bytes, BytesMut};

@@ -125,6 +125,7 @@ impl Observer {
             return Ok(());
         }
         match Packet::decode(bytes.clone()) {
+            Err(_) if matches!(cpg::wire::Receipt::decode(bytes), Some(Ok(_))) => Ok(()),
             Err(error) => Err(format!("node {from} sent what does not decode: {error}")),
             Ok(Packet::Data(data)) => {
                 self.visits.packet(from, &data);

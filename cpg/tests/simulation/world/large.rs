@@ -180,11 +180,16 @@ fn random_faults_break_no_invariant() {
 #[test]
 #[ignore = "takes some seconds"]
 fn a_hundred_nodes_find_each_other_through_a_congested_switch() {
-    let mut world = World::switched_on(1, 100, 1, FAST);
-    world.networks[0].bottleneck = Some((Duration::from_micros(30), world.now));
-    world.pass(TOKEN * 10);
-    let rings = world.rings_entered();
-    world.pass(TOKEN * 10);
-    let ring = world.slots[0].node.as_ref().unwrap().protocol().ring();
-    assert_eq!((ring.map(|(_, members)| members.len()), world.rings_entered()), (Some(100), rings));
+    for seed in seeds() {
+        let each = Duration::from_micros([30, 60, 45][seed as usize % 3]);
+        println!("seed {seed}, {each:?} for each datagram");
+        let mut world = World::switched_on(seed, 100, 1, FAST);
+        world.networks[0].bottleneck = Some((each, world.now));
+        world.pass(TOKEN * 20);
+        let ring = world.slots[0].node.as_ref().unwrap().protocol().ring();
+        assert_eq!(ring.map(|(_, members)| members.len()), Some(100));
+        let gone = Vec::from_iter((0..100).step_by(10));
+        world.switch_off(&gone);
+        world.one_new_ring("ten killed", &gone);
+    }
 }

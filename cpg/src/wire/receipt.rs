@@ -1,0 +1,35 @@
+use super::codec::{Reader, put_ring};
+use super::{CommitToken, DecodeError, WIRE_VERSION, framed};
+use crate::identity::RingId;
+use bytes::{BufMut, Bytes};
+
+const KIND: u8 = 7;
+
+/// Tells the predecessor in a large ring that its commit token has arrived. Release 0.1.0 neither sends nor reads one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Receipt {
+    ring: RingId,
+    hop: u64,
+}
+
+impl Receipt {
+    pub(crate) fn of(token: &CommitToken) -> Receipt {
+        Receipt { ring: token.ring, hop: token.hop }
+    }
+
+    /// Decodes a receipt; none if the bytes are of another kind.
+    pub fn decode(bytes: &Bytes) -> Option<Result<Receipt, DecodeError>> {
+        bytes.starts_with(&[WIRE_VERSION, KIND]).then(|| {
+            let mut reader = Reader::new(bytes.slice(2..));
+            let receipt = Receipt { ring: reader.ring()?, hop: reader.u64()? };
+            reader.finish().map(|()| receipt)
+        })
+    }
+
+    pub(crate) fn encode(&self) -> Bytes {
+        framed(KIND, |out| {
+            put_ring(out, &self.ring);
+            out.put_u64(self.hop);
+        })
+    }
+}
