@@ -12,6 +12,7 @@
 
 mod ballot;
 mod feature_set;
+mod vacancy;
 mod withheld;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -20,6 +21,7 @@ use std::time::Duration;
 pub use ballot::{Ballot, BallotError, Kind};
 pub use feature_set::{FeatureSet, FeatureSetError};
 
+use self::vacancy::Vacancy;
 use self::withheld::{Withheld, beats};
 use crate::id::NodeId;
 use crate::mutation::{self, Mutation};
@@ -137,6 +139,8 @@ pub struct Election {
     storm: Option<(Duration, u64)>,
     age: Option<(Duration, Duration)>,
     withheld: Withheld,
+    successor_above: usize,
+    vacancy: Option<Vacancy>,
     outputs: VecDeque<Output>,
 }
 
@@ -165,8 +169,17 @@ impl Election {
             storm: None,
             age: None,
             withheld: Withheld::default(),
+            successor_above: usize::MAX,
+            vacancy: None,
             outputs: VecDeque::new(),
         }
+    }
+
+    /// When the leader leaves more than so many members behind, the one with the lowest id follows it, unless another
+    /// has an older version. That takes one ballot of each member. By default the ages always decide.
+    #[must_use]
+    pub fn with_successor_above(self, members: usize) -> Election {
+        Election { successor_above: members, ..self }
     }
 
     /// Handles one input. `now` is the time since any fixed instant and must not go back. `cpu` is
@@ -187,12 +200,20 @@ impl Election {
                 self.withheld.left(now, node);
                 if was_controller {
                     self.last_loss = None;
+                    if self.active.len() > self.successor_above
+                        && self.deadline.is_none()
+                        && self.vacancy_timeout().is_none()
+                    {
+                        self.vacancy = Some(Vacancy::since(now));
+                    }
                 }
+                self.start_if_due(now, cpu);
             }
             Input::Eligible(eligible) => self.eligible = eligible,
             Input::Check => self.check(),
             Input::Reset => self.reset(),
             Input::Timeout => {
+                self.start_if_due(now, cpu);
                 for (from, vote) in self.withheld.take_due(now) {
                     self.agree(from, &vote);
                 }
@@ -213,7 +234,7 @@ impl Election {
     /// The time at which [`Input::Timeout`] is due.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Duration> {
-        self.deadline.into_iter().chain(self.withheld.timeout()).min()
+        self.deadline.into_iter().chain(self.withheld.timeout()).chain(self.vacancy_timeout()).min()
     }
 
     /// The present state of the election on this node.
@@ -228,16 +249,35 @@ impl Election {
         self.round
     }
 
+    fn vacancy_timeout(&self) -> Option<Duration> {
+        self.vacancy.and_then(Vacancy::timeout)
+    }
+
+    fn start_if_due(&mut self, now: Duration, cpu: Duration) {
+        if self.vacancy_timeout().is_some() {
+            self.start(now, cpu);
+        }
+    }
+
     fn reset(&mut self) {
+        self.vacancy = None;
         self.voters.clear();
         self.deadline = None;
     }
 
     fn start(&mut self, now: Duration, cpu: Duration) {
+        let vacancy = self.vacancy.take().filter(|vacancy| now < vacancy.until);
         if !self.active.contains(&self.me.id) {
             return;
         }
         self.reset();
+        if let Some(vacancy) = vacancy
+            && self.active.first() != Some(&self.me.id)
+        {
+            self.vacancy = Some(Vacancy { is_round_due: true, ..vacancy });
+            self.state = State::Start;
+            return;
+        }
         self.withheld = Withheld::default(); // their senders lose to this vote, or vote again
         self.state = State::InProgress;
         // The message format has 31 bits for the number.
@@ -279,6 +319,7 @@ impl Election {
             Count::Better if self.may_object(now) => {
                 self.count_win(now);
                 self.last_loss = None;
+                self.vacancy = None;
                 self.deadline = None;
                 self.state = State::Start;
                 self.outputs.push_back(Output::Restart);
@@ -310,6 +351,10 @@ impl Election {
         }
         if ballot.kind == Kind::NoVote || from == self.me.id {
             return self.agreement(ballot);
+        }
+        let is_vacant = self.vacancy.is_some_and(|vacancy| now < vacancy.until);
+        if is_vacant && self.me.version.compare(&ballot.version).is_ge() {
+            return Ok(Count::Worse);
         }
         let own_age = self.own_age(now, cpu);
         Ok(if self.is_better(own_age, ballot) { Count::Better } else { Count::Worse })

@@ -240,3 +240,39 @@ fn more_wins_than_members_explain_are_told_once() {
     assert_eq!(storms(NOW + STORM_WINDOW, 16), 0, "counted anew");
     assert_eq!(storms(NOW + 3 * STORM_WINDOW, 16), 0, "after the window, too");
 }
+
+/// Node 3 of four, whose leader 4 has left.
+fn after_the_leader() -> Election {
+    let me = Candidate { id: id(3), ..election().me };
+    let mut e = Election::new(me).with_successor_above(0);
+    for n in 1..=4 {
+        feed(&mut e, NOW, Input::Joined(id(n)));
+    }
+    feed(&mut e, NOW, Input::Left { node: id(4), was_controller: true });
+    assert_eq!(feed(&mut e, NOW, Input::Start), []);
+    e
+}
+
+#[test]
+fn a_successor_is_contested_only_by_an_older_version() {
+    let mut e = after_the_leader();
+    assert!(matches!(
+        feed(&mut e, NOW, vote(1, "3.2", 1, "z"))[..],
+        [Output::Send { .. }, Output::Lost]
+    ));
+    assert_eq!(e.poll_timeout(), None);
+    let mut e = after_the_leader();
+    assert_eq!(feed(&mut e, NOW, vote(1, "3.3", 1, "z")), [Output::Restart]);
+    assert!(matches!(feed(&mut e, NOW, Input::Start)[..], [Output::Broadcast(_)]));
+}
+
+#[test]
+fn a_successor_that_is_silent_or_gone_is_not_waited_for() {
+    let mut e = after_the_leader();
+    let late = e.poll_timeout().unwrap();
+    assert!(matches!(feed(&mut e, late, Input::Timeout)[..], [Output::Broadcast(_)]));
+    let mut e = after_the_leader();
+    let mut left = |n| feed(&mut e, NOW, Input::Left { node: id(n), was_controller: false });
+    assert_eq!(left(1), []);
+    assert!(matches!(left(2)[..], [Output::Broadcast(_)]));
+}
