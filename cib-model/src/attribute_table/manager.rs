@@ -167,6 +167,13 @@ pub struct AttributeManager {
     pub(super) remote_nodes: BTreeSet<NodeKey>,
     /// Own values that a writer lacked, while the message that tells them is under way.
     pub(super) telling: Vec<Update>,
+    /// No node has joined since a writer's table was delivered.
+    pub(super) is_table_shared: bool,
+    /// The writer has left since then.
+    pub(super) is_writer_lost: bool,
+    /// When a new writer sends its table, if it has put that off.
+    table_due: Option<Duration>,
+    late_table_above: usize,
     /// Nodes whose values the next writer is to erase.
     pub(super) to_erase: BTreeMap<NodeKey, String>,
     pub(super) writer: Option<String>,
@@ -185,6 +192,9 @@ pub struct AttributeManager {
     pub(super) shutting_down: bool,
 }
 
+/// Longer than a failover takes.
+const LATE_TABLE: Duration = Duration::from_secs(2);
+
 /// The attribute by which nodes tell each other their protocol.
 pub(super) const PROTOCOL_ATTRIBUTE: &str = "#attrd-protocol";
 
@@ -198,6 +208,10 @@ impl AttributeManager {
             members: BTreeSet::new(),
             remote_nodes: BTreeSet::new(),
             telling: Vec::new(),
+            is_table_shared: false,
+            is_writer_lost: false,
+            table_due: None,
+            late_table_above: usize::MAX,
             to_erase: BTreeMap::new(),
             writer: None,
             election: ElectionState::Start,
@@ -212,6 +226,13 @@ impl AttributeManager {
             now: Duration::ZERO,
             shutting_down: false,
         }
+    }
+
+    /// Among more than so many nodes, a new writer waits two seconds before it sends a table that all should have.
+    /// Reading it would delay the recovery from the loss of the last writer.
+    #[must_use]
+    pub fn with_late_table_above(self, nodes: usize) -> AttributeManager {
+        AttributeManager { late_table_above: nodes, ..self }
     }
 
     /// Takes in what happened at `now`, counted from any fixed instant.
@@ -255,7 +276,7 @@ impl AttributeManager {
     pub fn poll_timeout(&self) -> Option<Duration> {
         let timer = self.timers.first().map(|&(deadline, _)| deadline);
         let waiting = self.waiting.values().filter_map(|waiting| waiting.deadline).min();
-        timer.into_iter().chain(waiting).min()
+        timer.into_iter().chain(waiting).chain(self.table_due).min()
     }
 
     /// The attribute of this name, private or not; nothing if the table has none.
@@ -392,6 +413,7 @@ impl AttributeManager {
             return;
         }
         self.telling.clear();
+        (self.is_table_shared, self.table_due) = (false, None);
         // Only now is nothing left of what no longer holds for any of them.
         if self.is_writer() {
             let everything = self.everything();
@@ -416,6 +438,7 @@ impl AttributeManager {
         self.forget_confirmations(node);
         self.remove_node(node, false);
         if self.writer.as_deref() == Some(node) {
+            self.is_writer_lost = true;
             self.writer = None;
             self.elect(true);
         }
@@ -438,8 +461,12 @@ impl AttributeManager {
 
     fn become_writer(&mut self) {
         self.writer = Some(self.settings.local.clone());
-        let everything = self.everything();
-        self.broadcast(everything);
+        if self.is_table_shared && self.is_writer_lost && self.members.len() > self.late_table_above
+        {
+            self.table_due = Some(self.now + LATE_TABLE);
+        } else {
+            self.broadcast(self.everything());
+        }
         for (_, node) in std::mem::take(&mut self.to_erase) {
             self.emit(Output::Erase { node });
         }
@@ -494,6 +521,9 @@ impl AttributeManager {
             self.stop_timer(&name);
             self.write_or_elect(&name);
         }
+        if self.table_due.take_if(|due| *due <= self.now).is_some() && self.is_writer() {
+            self.broadcast(self.everything());
+        }
         self.time_out_waiting();
     }
 
@@ -536,5 +566,30 @@ mod tests {
         let lately = manager.changed_since(Duration::from_secs(3));
         let names: Vec<_> = lately.map(|(name, value)| (name, value.node.as_str())).collect();
         assert_eq!(names, [("new", "n1")]);
+    }
+
+    #[test]
+    fn a_new_writer_puts_its_table_off_unless_a_node_may_lack_it() {
+        let sends_table = |manager: &mut AttributeManager| {
+            std::iter::from_fn(|| manager.poll_output()).any(|output| matches!(output, Output::Broadcast(message) if message.task == Task::SyncResponse))
+        };
+        for has_newcomer in [false, true] {
+            let mut manager = AttributeManager::new(Settings::new("n1")).with_late_table_above(0);
+            let mut feed = |input| manager.handle(Duration::ZERO, input);
+            let joined = |node: &str| Input::Joined { nodes: vec![(node.to_owned(), None)] };
+            feed(joined("n1"));
+            feed(joined("n2"));
+            let writer_state = Some(ElectionState::Won.number());
+            let message = Message { writer_state, ..Message::new(Task::SyncResponse) };
+            feed(Input::Peer { from: "n2".to_owned(), message });
+            if has_newcomer {
+                feed(joined("n3"));
+            }
+            feed(Input::Left { node: "n2".to_owned() });
+            feed(Input::Election { state: ElectionState::Won, from: None });
+            assert_eq!(sends_table(&mut manager), has_newcomer);
+            manager.handle(LATE_TABLE, Input::Timeout);
+            assert_eq!(sends_table(&mut manager), !has_newcomer);
+        }
     }
 }

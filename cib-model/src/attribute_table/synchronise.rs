@@ -30,6 +30,7 @@ impl AttributeManager {
     pub(super) fn synchronise(&mut self, from: &str, message: Message) {
         let from_writer = message.writer_state == Some(WRITER);
         if from_writer {
+            (self.is_table_shared, self.is_writer_lost) = (true, false);
             self.check_writer(from);
         }
         if self.is_local(from) {
