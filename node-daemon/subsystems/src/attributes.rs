@@ -14,7 +14,7 @@ use cluster_mailbox::recent::{self, WRITTEN_WITHIN};
 use cluster_mailbox::{
     Address, AttributeValue, AttributesAnswer, AttributesPeer, AttributesRequest, Body, CibError,
     CibOperation, CibRequest, CibUpdate, ElectionBallot, Ending, Envelope, GroupView, NodeId, Now,
-    Outputs, Room, Scope, SharedDocument, Subsystem, WrittenValue,
+    Outputs, Room, SMALL_CLUSTER, Scope, SharedDocument, Subsystem, WrittenValue,
 };
 use quorum::election::{self, Election};
 
@@ -52,6 +52,15 @@ impl Attributes {
             next_token: 1,
             writes: BTreeMap::new(),
         }
+        .large_above(SMALL_CLUSTER)
+    }
+
+    /// Above so many nodes the writer is replaced with few messages.
+    #[must_use]
+    pub fn large_above(mut self, nodes: usize) -> Attributes {
+        self.election = self.election.with_successor_above(nodes);
+        self.manager = self.manager.with_late_table_above(nodes);
+        self
     }
 
     /// The attributes of all nodes, as this node knows them.

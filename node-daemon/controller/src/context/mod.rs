@@ -94,7 +94,7 @@ impl Context {
             dc: None,
             round: 0,
             confirmed: None,
-            summaries_above: 16,
+            summaries_above: cluster_mailbox::SMALL_CLUSTER,
             shutting_down: false,
             fence_failures: BTreeMap::new(),
             calls: Calls::beginning_after(random.u64(..1 << 30)),

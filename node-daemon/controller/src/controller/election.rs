@@ -55,9 +55,10 @@ impl Controller {
         self.check_election();
     }
 
-    /// Sees whether the election is won by the votes that are in.
+    /// Sees whether the election is won by the votes that are in. Offers before the verdict on the ring would have
+    /// to be made again.
     pub(super) fn check_election(&mut self) {
-        if self.state() == State::Election {
+        if self.state() == State::Election && self.cx.is_ring_settled() {
             self.tell_election(Input::Check);
         }
         self.drain_election();
@@ -183,6 +184,11 @@ impl Controller {
             return;
         };
         self.cx.confirmed = Some((dc, round));
+        if self.cx.shutting_down {
+            // There may have been no DC to hear it.
+            self.cx.tell_all(ControllerPeer::ShutdownRequest);
+            self.as_leader(|leader, cx| leader.await_own_wish(cx));
+        }
         let confirmation = self.resources.confirm(&self.cx);
         if let Role::Leader(leader) = &mut self.role {
             // A message to itself could be overtaken by a result, which would then be written over.

@@ -44,6 +44,7 @@ impl Controller {
             });
             self.begin();
             if !was_settled {
+                self.check_election();
                 self.consider_election();
             }
         }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use ::fencing::clock::Timers;
 use cluster_mailbox::{
     CibOperation, ControllerPeer, Ending, Envelope, ExecutorRequest, Interest, NodeId, Now,
-    Outputs, Room, Subsystem, candidate,
+    Outputs, Room, SMALL_CLUSTER, Subsystem, candidate,
 };
 use quorum::election::{Candidate, Election, FeatureSetError};
 
@@ -64,7 +64,8 @@ impl Controller {
         Controller {
             cx: Context::new(me, name, seed),
             role: Role::Starting(Starting::default()),
-            election: Election::new(candidate(me, name, Options::default().election_timeout)),
+            election: Election::new(candidate(me, name, Options::default().election_timeout))
+                .with_successor_above(SMALL_CLUSTER),
             resources: Resources::default(),
             clients: Clients::default(),
             timers: Timers::default(),
@@ -83,10 +84,12 @@ impl Controller {
         self
     }
 
-    /// With more nodes than this, 16 by default, members tell a new DC only a digest of their history.
+    /// With more nodes than this, 16 by default, the lowest node id follows a lost DC, and members tell it only a digest
+    /// of their history.
     #[must_use]
     pub fn with_summaries_above(mut self, nodes: usize) -> Controller {
         self.cx.summaries_above = nodes;
+        self.election = self.election.with_successor_above(nodes);
         self
     }
 
@@ -97,7 +100,8 @@ impl Controller {
     pub fn of_release(mut self, feature_set: &str) -> Result<Controller, FeatureSetError> {
         let own = candidate(self.cx.me, &self.cx.name, Options::default().election_timeout);
         let version = feature_set.parse()?;
-        self.election = Election::new(Candidate { version, ..own });
+        self.election = Election::new(Candidate { version, ..own })
+            .with_successor_above(self.cx.summaries_above);
         feature_set.clone_into(&mut self.cx.feature_set);
         Ok(self)
     }

@@ -80,6 +80,12 @@ impl Run {
         }
     }
 
+    /// Frees the steps of a transition that is over: the probes of a large cluster take tens of megabytes.
+    pub fn forget_steps(&mut self) {
+        self.executor = TransitionExecutor::new(Transition::default());
+        self.positions.clear();
+    }
+
     /// Whether nothing of it is left.
     pub fn is_over(&self) -> bool {
         self.over

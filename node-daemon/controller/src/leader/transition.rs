@@ -130,6 +130,9 @@ impl Leader {
             run.source.as_deref().unwrap_or("none"),
             reason.map(|reason| format!(" ({reason})")).unwrap_or_default()
         );
+        if tally.pending == 0 && run.fences.is_empty() {
+            run.forget_steps();
+        }
         match completion {
             CompletionAction::Done | CompletionAction::Wait => {
                 if matches!(self.stage, Stage::Executing) {

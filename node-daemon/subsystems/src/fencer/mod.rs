@@ -101,7 +101,7 @@ enum Reading {
 const PACE: Duration = Duration::from_millis(20);
 /// The same among more than [`FEW`] nodes, where a reading costs more than the change.
 const PACE_OF_MANY: Duration = Duration::from_millis(500);
-const FEW: usize = 16;
+const FEW: usize = cluster_mailbox::SMALL_CLUSTER;
 /// So many readings may be without a pause.
 const BURST: u32 = 6;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use node_daemon::subsystem::Room;
 
 use super::shape::{Feature, Shape};
-use crate::world::{Fault, World};
+use crate::world::{Fault, World, id};
 
 fn play(story: &str) {
     super::play(&serde_json::from_str(story).unwrap());
@@ -116,4 +116,15 @@ fn nothing_is_promoted_while_it_is_so_on_a_member_that_has_not_joined() {
         r#"{"seed":8003243,"nodes":2,"features":["Promotable","SlowDisks"],"faults":[
           [6371,{"Hang":[1,"Executor"]}],[6642,{"Crash":[1,"Fencer"]}]]}"#,
     );
+}
+
+/// The wish was repeated only when something was to be started on the node.
+#[test]
+fn a_node_that_is_stopped_before_there_is_a_dc_leaves() {
+    let mut world = World::new(3, 1);
+    world.configure(&crate::configuration(3));
+    world.start(id(1));
+    world.run_for(Duration::from_secs(1));
+    world.fault(Fault::Shutdown(id(1)));
+    assert!(world.run_until(world.now + Duration::from_secs(5), |world| world.nodes.is_empty()));
 }

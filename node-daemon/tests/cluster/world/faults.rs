@@ -119,7 +119,9 @@ impl World {
                     sim.cib = CibManager::new(node, &own, store, "pacemaker-3.9")
                         .with_packing_above(self.large_above);
                 }
-                Room::Attributes => sim.attributes = Attributes::new(node, &own),
+                Room::Attributes => {
+                    sim.attributes = Attributes::new(node, &own).large_above(self.large_above)
+                }
                 Room::Fencer => {
                     let fence = VirtualFence::new(node, self.reality.clone());
                     sim.fencer = FencerRoom::new(node, &own, fence, seed)

@@ -359,7 +359,7 @@ impl World {
             messaging,
             cib: CibManager::new(node, &own, Box::new(VirtualStore::new(disk)), "pacemaker-3.9")
                 .with_packing_above(self.large_above),
-            attributes: Attributes::new(node, &own),
+            attributes: Attributes::new(node, &own).large_above(self.large_above),
             executor: ExecutorRoom::new(&own, local).with_links(links),
             fencer: FencerRoom::new(node, &own, fence, seed)
                 .unwrap()
