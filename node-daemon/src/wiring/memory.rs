@@ -5,11 +5,14 @@
 //! messaging alone: all run the same file, whose pages they share, and none of them outlives messaging for
 //! long. So the program is in memory once, and does not count as resident in every process.
 
+mod trimming;
+
 use std::io;
 
-use cluster_configuration::NodeSettings;
 use rustix::mm::{MlockAllFlags, mlockall};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+pub(super) use trimming::Trimming;
 
 /// What a process keeps in memory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,19 +51,6 @@ fn lock(what: Hold) -> io::Result<()> {
         }
     }
     Ok(())
-}
-
-/// In a large cluster, has blocks of the size of a CIB go back to the system when they are freed. By itself the GNU
-/// allocator keeps up to 64 MiB for each thread, which would stay locked. A small cluster is faster if it does.
-#[allow(unsafe_code)]
-pub(crate) fn return_large_blocks(node: &NodeSettings) {
-    if node.node_names().len() > 16 {
-        #[cfg(target_env = "gnu")]
-        // SAFETY: the call takes two numbers, and the allocator's own lock.
-        unsafe {
-            nix::libc::mallopt(nix::libc::M_MMAP_THRESHOLD, 512 << 10);
-        }
-    }
 }
 
 /// Says that it did not work; one process does so for all of a node.

@@ -8,6 +8,7 @@ use cpg::node::NodeEvent;
 use mio::Token;
 use quorum::votes::{Refusal, Request};
 
+use super::programs::Programs;
 use super::{RingError, RingLoop, Wish, reopened};
 use crate::logging;
 
@@ -138,8 +139,8 @@ impl RingLoop {
         let now = self.now().elapsed;
         let Some(programs) = &mut self.programs else { return Ok(()) };
         programs.note(ready);
-        if programs.are_due_to_count(now) {
-            self.unshown = true;
+        self.unshown |= programs.are_due_to_count(now);
+        if !programs.rest(now) {
             self.show_programs();
         }
         if let Some(programs) = &mut self.programs {
@@ -203,7 +204,10 @@ impl RingLoop {
             rulings.push(ruling);
         }
         self.unshown |= !rulings.is_empty();
-        self.show_programs();
+        // The report grows with the cluster, and a new ring is the worst moment to make one for nobody.
+        if self.programs.as_ref().is_some_and(Programs::are_connected) {
+            self.show_programs();
+        }
         let Some(programs) = &mut self.programs else { return Ok(()) };
         if !rulings.is_empty() {
             let has_device = self.messaging.votes().status().device.is_some();

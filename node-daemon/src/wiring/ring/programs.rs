@@ -65,6 +65,10 @@ impl Programs {
         })
     }
 
+    pub(super) fn are_connected(&self) -> bool {
+        !self.connections.is_empty()
+    }
+
     /// Takes note of what is ready.
     pub(super) fn note(&mut self, ready: &[Token]) {
         ready.iter().for_each(|token| self.transport.note_token(*token));
