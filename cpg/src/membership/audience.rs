@@ -1,22 +1,28 @@
 //! To whom a node states its sets while a large ring is formed.
 //!
 //! Only the lowest candidate, the coordinator, has to know that all agree. So the others send their joins to it, and it
-//! sends its own to all. If that brings no ring within half the consensus time-out, every node asks all that it has not
-//! heard, so that none is excluded unasked.
+//! sends its own to all. A node that hears no lower one agree for half the consensus time-out asks all that it has not
+//! heard, so that none is excluded unasked. Higher nodes wait longer: the lowest that lives asks for them all.
 
 use super::Candidates;
 use crate::identity::NodeId;
 use crate::ring::Timing;
 use crate::time::Time;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// How often a node that does not answer is asked before the consensus time-out.
 const ATTEMPTS: u32 = 8;
+/// Consensus time-outs for which lower nodes are relied on. They cannot see a broken link between two others.
+const RELIANCE: u32 = 2;
 
 #[derive(Debug)]
 pub(super) struct Audience {
     /// When those that have not agreed are asked next.
     ask_all: Time,
+    /// How long after the last word of a lower node that is.
+    patience: Duration,
+    relies_until: Time,
     /// Whose next join is an answer.
     asked: BTreeSet<NodeId>,
     /// Who waits for an answer. Nodes of release 0.1.0 always ask everybody.
@@ -24,9 +30,25 @@ pub(super) struct Audience {
 }
 
 impl Audience {
-    pub(super) fn new(timing: &Timing, now: Time) -> Audience {
-        let ask_all = now + timing.consensus / 2;
-        Audience { ask_all, asked: BTreeSet::new(), asking: BTreeSet::new() }
+    pub(super) fn new(me: NodeId, candidates: &Candidates, timing: &Timing, now: Time) -> Audience {
+        let (members, half) = (candidates.members(), timing.consensus / 2);
+        let lower = members.partition_point(|node| *node < me);
+        let patience = half + half * lower as u32 / members.len() as u32;
+        Audience {
+            ask_all: now + patience,
+            patience,
+            relies_until: now + timing.consensus * RELIANCE,
+            asked: BTreeSet::new(),
+            asking: BTreeSet::new(),
+        }
+    }
+
+    /// Leaves the asking to lower nodes for now. Gives the new end of the consensus time-out, if they are still relied on.
+    pub(super) fn rely(&mut self, timing: &Timing, now: Time) -> Option<Time> {
+        (now < self.relies_until).then(|| {
+            self.ask_all = now + self.patience;
+            self.ask_all + timing.consensus / 2
+        })
     }
 
     pub(super) fn heard(&mut self, from: NodeId) {

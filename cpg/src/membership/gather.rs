@@ -57,6 +57,7 @@ impl Gather {
         candidates.exclude.extend(silent);
         let timing = env.configuration.timing;
         let large = is_large(candidates.consider.len());
+        let audience = large.then(|| Audience::new(env.me, &candidates, &timing, now));
         let mut gather = Gather {
             old,
             candidates,
@@ -64,14 +65,21 @@ impl Gather {
             resend: now + timing.join,
             consensus: now + timing.consensus,
             answered: now,
-            audience: large.then(|| Audience::new(&timing, now)),
+            audience,
         };
         if large {
+            gather.rely_on_lower_nodes(env, now);
             gather.resend = now; // one join for all the news that is read before the timers run
         } else {
             gather.send_join(env, now);
         }
         gather
+    }
+
+    fn rely_on_lower_nodes(&mut self, env: &Environment, now: Time) {
+        let timing = &env.configuration.timing;
+        let later = self.audience.as_mut().and_then(|audience| audience.rely(timing, now));
+        self.consensus = later.unwrap_or(self.consensus);
     }
 
     /// States this node's sets.
@@ -142,6 +150,9 @@ impl Gather {
             JoinEffect::Agrees => {
                 if !join.leave {
                     self.agreed.insert(join.originator);
+                    if join.originator < env.me {
+                        self.rely_on_lower_nodes(env, now);
+                    }
                 }
                 self.settle(env)
             }

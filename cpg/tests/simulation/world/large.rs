@@ -179,7 +179,7 @@ fn random_faults_break_no_invariant() {
 
 #[test]
 #[ignore = "takes some seconds"]
-fn a_hundred_nodes_find_each_other_through_a_congested_switch() {
+fn a_hundred_nodes_stay_together_behind_a_congested_switch() {
     for seed in seeds() {
         let each = Duration::from_micros([30, 60, 45][seed as usize % 3]);
         println!("seed {seed}, {each:?} for each datagram");
@@ -188,6 +188,10 @@ fn a_hundred_nodes_find_each_other_through_a_congested_switch() {
         world.pass(TOKEN * 20);
         let ring = world.slots[0].node.as_ref().unwrap().protocol().ring();
         assert_eq!(ring.map(|(_, members)| members.len()), Some(100));
+        world.connect(&(0..10), false);
+        world.one_new_ring("the lowest ten cut off", &Vec::from_iter(0..10));
+        world.connect(&(0..10), true);
+        world.pass(TOKEN * 10);
         let gone = Vec::from_iter((0..100).step_by(10));
         world.switch_off(&gone);
         world.one_new_ring("ten killed", &gone);
