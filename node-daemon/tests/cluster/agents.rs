@@ -202,7 +202,7 @@ impl Reality {
         match action {
             "start" if failing => {
                 self.failing.remove(&(node, resource.to_owned()));
-                active.remove(resource);
+                self.dies(node, resource);
                 1
             }
             "stop" => {
@@ -216,8 +216,7 @@ impl Reality {
             }
             "monitor" if failing && active.contains(resource) => {
                 self.failing.remove(&(node, resource.to_owned()));
-                active.remove(resource);
-                promoted.remove(resource);
+                self.dies(node, resource);
                 7
             }
             "monitor" if promoted.contains(resource) => 8,

@@ -22,6 +22,8 @@ impl World {
         }
         let until = self.now + time;
         self.paused.insert(node, self.now..until);
+        // What is on its way there stands still, too.
+        self.reality.lock().unwrap().without_quorum.entry(node).and_modify(|since| *since += time);
         self.unread.remove(&node);
         self.schedule(until, Event::GoOn(node));
         self.spread_evidence(&[node]);
