@@ -101,6 +101,10 @@ impl Leader {
         if *token != number {
             return;
         }
+        if !cx.is_ring_settled() {
+            // Whether there is quorum is not known, and a plan without it would stop everything.
+            return self.want_calculation();
+        }
         if !recent.are_in(&cib) {
             let until = *self.patience.get_or_insert(cx.now.elapsed + WRITTEN_WITHIN);
             if cx.now.elapsed < until {

@@ -128,3 +128,19 @@ fn a_node_that_is_stopped_before_there_is_a_dc_leaves() {
     world.fault(Fault::Shutdown(id(1)));
     assert!(world.run_until(world.now + Duration::from_secs(5), |world| world.nodes.is_empty()));
 }
+
+/// The DC got the CIB to plan for between two rings, took that for the loss of quorum, and stopped everything.
+#[test]
+fn a_ring_that_forms_anew_while_the_dc_plans_stops_nothing() {
+    for seed in 1..=3 {
+        let mut world = crate::started(3, seed);
+        crate::settle(&mut world, Duration::from_secs(10));
+        let dc = world.nodes[&id(1)].controller.dc().unwrap();
+        world.fault(Fault::Hang(dc, Room::Attributes));
+        world.fault(Fault::Write(dc, "change".to_owned()));
+        world.run_for(Duration::from_millis(50));
+        world.fault(Fault::Pause(dc, Duration::from_millis(990)));
+        world.run_for(Duration::from_secs(2));
+        assert!(world.reality.lock().unwrap().deeds.iter().all(|deed| deed.action != "stop"));
+    }
+}
