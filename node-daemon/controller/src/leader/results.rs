@@ -190,8 +190,11 @@ impl Leader {
                 None => self.restart_transition(cx, "Resource operation removal"),
             }
         } else if last.starts_with("lrm[") || last == "lrm" || last.starts_with("node_state") {
-            // What this controller removes itself, at a join or after fencing, it has planned for.
-            if !internal && !self.is_expected_down(path) {
+            // What this controller removes itself, at a join or after fencing, it has planned for. Not so
+            // the history of a Pacemaker Remote node that is connected again: it has to be probed first.
+            let is_remote =
+                quoted(path, "node_state").is_some_and(|id| cx.peers.by_xml_id(id).is_none());
+            if (!internal || is_remote) && !self.is_expected_down(path) {
                 self.restart_transition(cx, "Resource state removal");
             }
         }

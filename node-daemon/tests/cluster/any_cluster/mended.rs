@@ -122,7 +122,6 @@ fn nothing_is_promoted_while_it_is_so_on_a_member_that_has_not_joined() {
 #[test]
 fn a_node_that_is_stopped_before_there_is_a_dc_leaves() {
     let mut world = World::new(3, 1);
-    world.configure(&crate::configuration(3));
     world.start(id(1));
     world.run_for(Duration::from_secs(1));
     world.fault(Fault::Shutdown(id(1)));
@@ -143,4 +142,13 @@ fn a_ring_that_forms_anew_while_the_dc_plans_stops_nothing() {
         world.run_for(Duration::from_secs(2));
         assert!(world.reality.lock().unwrap().deeds.iter().all(|deed| deed.action != "stop"));
     }
+}
+
+/// A stop ended there while nobody was connected, and what depends on that service was started.
+#[test]
+fn a_remote_node_that_is_connected_again_is_probed_before_a_start() {
+    play(
+        r#"{"seed":11004361,"nodes":2,"features":["Remote","Group"],"faults":[
+          [5629,{"Define":[2,"a",231]}],[5723,{"Crash":[1,"Cib"]}]]}"#,
+    );
 }
