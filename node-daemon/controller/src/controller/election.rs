@@ -184,11 +184,7 @@ impl Controller {
             return;
         };
         self.cx.confirmed = Some((dc, round));
-        if self.cx.shutting_down {
-            // There may have been no DC to hear it.
-            self.cx.tell_all(ControllerPeer::ShutdownRequest);
-            self.as_leader(|leader, cx| leader.await_own_wish(cx));
-        }
+
         let confirmation = self.resources.confirm(&self.cx);
         if let Role::Leader(leader) = &mut self.role {
             // A message to itself could be overtaken by a result, which would then be written over.

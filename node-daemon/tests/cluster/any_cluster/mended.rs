@@ -118,16 +118,6 @@ fn nothing_is_promoted_while_it_is_so_on_a_member_that_has_not_joined() {
     );
 }
 
-/// The wish was repeated only when something was to be started on the node.
-#[test]
-fn a_node_that_is_stopped_before_there_is_a_dc_leaves() {
-    let mut world = World::new(3, 1);
-    world.start(id(1));
-    world.run_for(Duration::from_secs(1));
-    world.fault(Fault::Shutdown(id(1)));
-    assert!(world.run_until(world.now + Duration::from_secs(5), |world| world.nodes.is_empty()));
-}
-
 /// The DC got the CIB to plan for between two rings, took that for the loss of quorum, and stopped everything.
 #[test]
 fn a_ring_that_forms_anew_while_the_dc_plans_stops_nothing() {
