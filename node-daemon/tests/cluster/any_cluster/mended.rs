@@ -142,3 +142,12 @@ fn a_remote_node_that_is_connected_again_is_probed_before_a_start() {
           [5629,{"Define":[2,"a",231]}],[5723,{"Crash":[1,"Cib"]}]]}"#,
     );
 }
+
+/// The next DC knew only that it had wanted to leave, and started the service a second time.
+#[test]
+fn a_leaving_dc_that_is_cut_off_during_its_last_stop_is_fenced() {
+    play(
+        r#"{"seed":11006114,"nodes":3,"features":["Guest","SlowDisks"],"faults":[
+          [3787,{"Endless":[1,"vm","stop"]}],[4143,{"Shutdown":1}],[4897,{"Kill":2}],[7069,{"Cut":[2,3]}]]}"#,
+    );
+}
