@@ -1,6 +1,6 @@
 //! Nodes that are away, and of which the CIB does not tell what they run.
 
-use cib_model::{Document, Element};
+use cib_model::Document;
 use cluster_mailbox::{CibOperation, NodeId, Scope, Services};
 
 use crate::context::{Call, Context, Expected};
@@ -54,20 +54,6 @@ pub fn unexplored(cx: &mut Context, states: Option<&Document>) {
         let peer = cx.peers.entry(node);
         peer.seen = true;
         peer.serves(Services::Running);
-    }
-}
-
-/// A node that went during a stop or a probe has not left in order, even if it wanted to leave. The plan would take the
-/// service for stopped, so its input says that the node is expected: then it is fenced.
-pub(super) fn expect_the_interrupted(cib: &mut Document) {
-    let is_under_way = |operation: Element<'_>| {
-        ["interval", "op-status"].map(|name| operation.attribute(name)) == [Some("0"), Some("-1")]
-    };
-    let states = cib.root().child("status").into_iter().flat_map(Element::children);
-    let gone = states.filter(|state| state.attribute("expected") == Some("down"));
-    let interrupted = gone.filter(|state| state.descendants().any(is_under_way));
-    for state in interrupted.map(Element::id).collect::<Vec<_>>() {
-        cib.set_attribute(state, "expected", "member");
     }
 }
 

@@ -4,6 +4,7 @@
 mod absent;
 mod actions;
 mod fencing;
+mod input;
 mod join;
 mod pending;
 mod precautions;

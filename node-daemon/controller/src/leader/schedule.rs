@@ -14,7 +14,7 @@ use quorum::election::FeatureSet;
 use super::pending::Promoted;
 use super::run::Run;
 use super::stage::{Planning, Stage};
-use super::{Leader, Timer, absent};
+use super::{Leader, Timer, input};
 use crate::context::{Call, Context};
 
 /// How long the scheduler may take.
@@ -122,7 +122,7 @@ impl Leader {
         }
         let token = cx.token();
         claim_feature_set(cx, &cib);
-        absent::expect_the_interrupted(&mut cib);
+        input::correct(&mut cib);
         let promoted = Promoted::on_pending_nodes(&cib);
         self.enter(cx, Stage::Planning(Planning::Calculating { token, promoted }));
         cx.out.here(Room::Scheduler, ScheduleRequest { token, cib: SharedDocument::new(cib) });

@@ -151,3 +151,12 @@ fn a_leaving_dc_that_is_cut_off_during_its_last_stop_is_fenced() {
           [3787,{"Endless":[1,"vm","stop"]}],[4143,{"Shutdown":1}],[4897,{"Kill":2}],[7069,{"Cut":[2,3]}]]}"#,
     );
 }
+
+/// The connection was stopped and started for ever.
+#[test]
+fn an_old_migration_to_a_node_whose_clock_is_behind_is_over() {
+    play(
+        r#"{"seed":11013502,"nodes":6,"features":["Remote"],"faults":[
+          [8770,{"Standby":[1,true]}],[40072,{"Clock":[2,-58582]}],[47770,{"Kill":2}]]}"#,
+    );
+}

@@ -1,0 +1,91 @@
+//! What the DC corrects in its copy of the CIB before a plan is made for it.
+
+use cib_model::{Document, Element};
+
+pub(super) fn correct(cib: &mut Document) {
+    expect_the_interrupted(cib);
+    forget_finished_migrations(cib);
+}
+
+/// A node that went during a stop or a probe has not left in order, even if it wanted to leave. The plan would take the
+/// service for stopped. A node that is expected is fenced.
+fn expect_the_interrupted(cib: &mut Document) {
+    let is_under_way = |entry| has(entry, "op-status", "-1") && has(entry, "interval", "0");
+    let gone = states(cib).filter(|state| has(*state, "expected", "down"));
+    let interrupted = gone.filter(|state| state.descendants().any(is_under_way));
+    for state in interrupted.map(Element::id).collect::<Vec<_>>() {
+        cib.set_attribute(state, "expected", "member");
+    }
+}
+
+/// Once the target of a migration has lost its history, the plan compares the clocks of both nodes to see whether the
+/// migration is over. If the target's is behind, it recovers the resource again and again. But a transition stops the
+/// source only when the target has taken over.
+fn forget_finished_migrations(cib: &mut Document) {
+    let is_finished = |migration: &Element<'_>| {
+        let mut entries = migration.parent().into_iter().flat_map(Element::children);
+        transition_of(*migration).is_some_and(|transition| {
+            entries.any(|entry| {
+                has_succeeded(entry, "stop") && transition_of(entry) == Some(transition)
+            })
+        })
+    };
+    let entries = states(cib).flat_map(Element::descendants);
+    let finished = entries.filter(|entry| has_succeeded(*entry, "migrate_to")).filter(is_finished);
+    for entry in finished.map(Element::id).collect::<Vec<_>>() {
+        cib.remove(entry);
+    }
+}
+
+fn states(cib: &Document) -> impl Iterator<Item = Element<'_>> {
+    cib.root().child("status").into_iter().flat_map(Element::children)
+}
+
+fn has(element: Element<'_>, name: &str, value: &str) -> bool {
+    element.attribute(name) == Some(value)
+}
+
+fn has_succeeded(entry: Element<'_>, operation: &str) -> bool {
+    has(entry, "operation", operation) && has(entry, "rc-code", "0")
+}
+
+/// The transition key without the number of the action.
+fn transition_of(entry: Element<'_>) -> Option<&str> {
+    Some(entry.attribute("transition-key")?.split_once(':')?.1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn corrected(entries: &str) -> String {
+        let text = format!(
+            "<cib><status><node_state expected='down'><lrm_resource>{entries}</lrm_resource></node_state></status></cib>"
+        );
+        let mut cib = Document::parse(&text).unwrap();
+        correct(&mut cib);
+        cib.to_xml()
+    }
+
+    #[test]
+    fn only_an_unfinished_single_operation_has_a_node_expected() {
+        for (status, interval, is_expected) in [(-1, 0, true), (0, 0, false), (-1, 5000, false)] {
+            let cib =
+                corrected(&format!("<lrm_rsc_op op-status='{status}' interval='{interval}'/>"));
+            assert_eq!(cib.contains("member"), is_expected, "{cib}");
+        }
+    }
+
+    #[test]
+    fn only_the_stop_of_its_own_transition_finishes_a_migration() {
+        for (key, code, stays) in
+            [("5:3:0:u", 0, false), ("5:4:0:u", 0, true), ("5:3:0:u", 193, true)]
+        {
+            let cib = corrected(&format!(
+                "<lrm_rsc_op operation='migrate_to' rc-code='0' transition-key='7:3:0:u'/>\
+                 <lrm_rsc_op operation='stop' rc-code='{code}' transition-key='{key}'/>"
+            ));
+            assert_eq!(cib.contains("migrate_to"), stays, "{cib}");
+        }
+    }
+}
