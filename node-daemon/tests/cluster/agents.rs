@@ -96,8 +96,6 @@ pub struct Reality {
     pub quorum_matters: bool,
     /// Resources that are machines themselves.
     pub guests: BTreeMap<String, NodeId>,
-    /// What was active on a remote node when its connection ended, until an agent has looked at it.
-    pub unprobed: BTreeMap<NodeId, BTreeSet<String>>,
     /// Such machines that were switched on or off.
     pub switched: Vec<(NodeId, bool)>,
     /// How much the agent of `s` wants to be promoted on a node, if not as usual.
@@ -131,14 +129,7 @@ impl Reality {
             action: action.to_owned(),
             interval,
         });
-        // Without quorum a DC probes no remote node, and stops there what it has found since the last connection.
-        let is_overlooked = |other: &str| {
-            !self.without_quorum.is_empty()
-                && self.unprobed.get(&node).is_some_and(|set| set.contains(other))
-        };
-        let is_active = |other: &str| {
-            self.active.get(&node).is_some_and(|set| set.contains(other)) && !is_overlooked(other)
-        };
+        let is_active = |other: &str| self.active.get(&node).is_some_and(|set| set.contains(other));
         if let Some((first, then)) = self.dependencies.begin(node, resource, action, is_active) {
             self.violations.push(format!("{at:?}: order broken by {action} of {resource} on node {node}: {then} needs {first}"));
         }
@@ -177,7 +168,6 @@ impl Reality {
     /// The exit code of an action that ends.
     fn end(&mut self, node: NodeId, resource: &str, action: &str) -> i32 {
         let code = self.effect(node, resource, action);
-        self.unprobed.entry(node).or_default().remove(resource);
         if code == 0 && matches!(action, "start" | "monitor") {
             self.dependencies.started(node, resource);
         } else if action == "stop" {
@@ -313,9 +303,6 @@ impl VirtualExecutor {
     /// Nobody who gave it orders is there any more.
     pub fn clients_gone(&mut self, now: Now) {
         self.with(now, Executor::remote_clients_gone);
-        let mut reality = self.reality.lock().unwrap();
-        let active = reality.active.get(&self.node).cloned().unwrap_or_default();
-        reality.unprobed.insert(self.node, active);
     }
 
     /// The executor is gone; the agents it started end nevertheless.

@@ -2,6 +2,7 @@
 //! was asked for whoever wants to know later.
 
 pub mod inputs;
+mod parting;
 
 pub use policy_engine::transition::read as graph;
 
@@ -89,7 +90,7 @@ pub fn calculate(
         series = series.max(of);
         log::log!(level, "scheduler: {}", message.text);
     }
-    (Ok(plan.transition), series)
+    (Ok(parting::with_last_probes(plan.transition, &cib, now)), series)
 }
 
 impl Subsystem for Scheduler {

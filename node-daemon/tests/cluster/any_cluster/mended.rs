@@ -160,3 +160,12 @@ fn an_old_migration_to_a_node_whose_clock_is_behind_is_over() {
           [8770,{"Standby":[1,true]}],[40072,{"Clock":[2,-58582]}],[47770,{"Kill":2}]]}"#,
     );
 }
+
+/// Quorum is lost while the node is probed; what was not found yet went on running, without what it depends on.
+#[test]
+fn without_quorum_a_remote_node_is_probed_before_it_is_left() {
+    play(
+        r#"{"seed":12013094,"nodes":5,"features":["Remote","Group","PacketLoss"],"faults":[
+          [8045,{"Cut":[1,4]}],[8121,{"Shutdown":2}],[9122,{"Define":[1,"a",189]}]]}"#,
+    );
+}
