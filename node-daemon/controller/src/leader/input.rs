@@ -5,6 +5,7 @@ use cib_model::{Document, Element};
 pub(super) fn correct(cib: &mut Document) {
     expect_the_interrupted(cib);
     forget_finished_migrations(cib);
+    repeat_remote_stops(cib);
 }
 
 /// A node that went during a stop or a probe has not left in order, even if it wanted to leave. The plan would take the
@@ -34,6 +35,29 @@ fn forget_finished_migrations(cib: &mut Document) {
     let finished = entries.filter(|entry| has_succeeded(*entry, "migrate_to")).filter(is_finished);
     for entry in finished.map(Element::id).collect::<Vec<_>>() {
         cib.remove(entry);
+    }
+}
+
+/// While a stop of an earlier DC is under way on a Pacemaker Remote node, the plan takes the service for running if it
+/// had a monitor, and starts what depends on it. Shown as started with other parameters, it is stopped first.
+fn repeat_remote_stops(cib: &mut Document) {
+    let entries = states(cib)
+        .filter(|state| has(*state, "remote_node", "true"))
+        .flat_map(Element::descendants);
+    let stops =
+        entries.filter(|entry| has(*entry, "operation", "stop") && has(*entry, "op-status", "-1"));
+    let latest = i32::MAX.to_string();
+    for entry in stops.map(Element::id).collect::<Vec<_>>() {
+        for (name, value) in [
+            ("operation", "start"),
+            ("call-id", &latest),
+            ("op-status", "0"),
+            ("rc-code", "0"),
+            ("op-digest", "stopping"),
+            ("op-restart-digest", "stopping"),
+        ] {
+            cib.set_attribute(entry, name, value);
+        }
     }
 }
 

@@ -169,3 +169,11 @@ fn without_quorum_a_remote_node_is_probed_before_it_is_left() {
           [8045,{"Cut":[1,4]}],[8121,{"Shutdown":2}],[9122,{"Define":[1,"a",189]}]]}"#,
     );
 }
+
+#[test]
+fn a_new_dc_does_not_build_on_what_is_stopping_on_a_remote_node() {
+    play(
+        r#"{"seed":13000594,"nodes":2,"features":["Remote","Group","Promotable","Rules"],"faults":[
+          [7409,{"Define":[2,"a",56]}],[7518,{"Crash":[2,"Controller"]}]]}"#,
+    );
+}
