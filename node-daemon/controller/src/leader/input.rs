@@ -1,6 +1,7 @@
 //! What the DC corrects in its copy of the CIB before a plan is made for it.
 
 use cib_model::{Document, Element};
+use policy_engine::transition::TransitionKey;
 
 pub(super) fn correct(cib: &mut Document) {
     expect_the_interrupted(cib);
@@ -19,23 +20,43 @@ fn expect_the_interrupted(cib: &mut Document) {
     }
 }
 
-/// Once the target of a migration has lost its history, the plan compares the clocks of both nodes to see whether the
-/// migration is over. If the target's is behind, it recovers the resource again and again. But a transition stops the
-/// source only when the target has taken over.
+/// Without a `migrate_from` in the target's history, the plan compares the clocks of both nodes to see whether a
+/// migration is over. If the target's is behind, it recovers the resource again and again.
 fn forget_finished_migrations(cib: &mut Document) {
-    let is_finished = |migration: &Element<'_>| {
-        let mut entries = migration.parent().into_iter().flat_map(Element::children);
-        transition_of(*migration).is_some_and(|transition| {
-            entries.any(|entry| {
-                has_succeeded(entry, "stop") && transition_of(entry) == Some(transition)
-            })
-        })
-    };
     let entries = states(cib).flat_map(Element::descendants);
-    let finished = entries.filter(|entry| has_succeeded(*entry, "migrate_to")).filter(is_finished);
+    let finished = entries
+        .filter(|entry| has_succeeded(*entry, "migrate_to"))
+        .filter(|entry| is_finished(cib, *entry).unwrap_or(false));
     for entry in finished.map(Element::id).collect::<Vec<_>>() {
         cib.remove(entry);
     }
+}
+
+/// Whether the source has stopped or started the resource since, and the transitions show that the target is done, too.
+fn is_finished(cib: &Document, migration: Element<'_>) -> Option<bool> {
+    let resource = migration.parent()?;
+    let call = |entry: Element<'_>| entry.attribute("call-id")?.parse::<i32>().ok();
+    let later = resource.children().find(|entry| {
+        call(*entry) > call(migration)
+            && (has_succeeded(*entry, "stop") || has_succeeded(*entry, "start"))
+    })?;
+    let (began, ended) = (key(migration)?, key(later)?);
+    // A transition stops the source only when the target has taken over.
+    if (&began.uuid, began.transition) == (&ended.uuid, ended.transition) {
+        return Some(true);
+    }
+    let target = migration.attribute("migrate_target")?;
+    let state = states(cib).find(|state| has(*state, "uname", target))?;
+    let history = state
+        .descendants()
+        .find(|other| other.name() == resource.name() && other.xml_id() == resource.xml_id())?;
+    let done = history
+        .children()
+        .filter(|entry| has(*entry, "interval", "0") && has(*entry, "op-status", "0"));
+    Some(done.filter_map(key).any(|key| {
+        key.uuid == began.uuid && key.transition > began.transition
+            || key.uuid == ended.uuid && key.transition >= ended.transition
+    }))
 }
 
 /// While a stop of an earlier DC is under way on a Pacemaker Remote node, the plan takes the service for running if it
@@ -73,9 +94,8 @@ fn has_succeeded(entry: Element<'_>, operation: &str) -> bool {
     has(entry, "operation", operation) && has(entry, "rc-code", "0")
 }
 
-/// The transition key without the number of the action.
-fn transition_of(entry: Element<'_>) -> Option<&str> {
-    Some(entry.attribute("transition-key")?.split_once(':')?.1)
+fn key(entry: Element<'_>) -> Option<TransitionKey> {
+    TransitionKey::parse(entry.attribute("transition-key")?)
 }
 
 #[cfg(test)]
@@ -101,13 +121,13 @@ mod tests {
     }
 
     #[test]
-    fn only_the_stop_of_its_own_transition_finishes_a_migration() {
+    fn without_word_of_the_target_only_its_own_stop_finishes_a_migration() {
         for (key, code, stays) in
             [("5:3:0:u", 0, false), ("5:4:0:u", 0, true), ("5:3:0:u", 193, true)]
         {
             let cib = corrected(&format!(
-                "<lrm_rsc_op operation='migrate_to' rc-code='0' transition-key='7:3:0:u'/>\
-                 <lrm_rsc_op operation='stop' rc-code='{code}' transition-key='{key}'/>"
+                "<lrm_rsc_op operation='migrate_to' call-id='1' rc-code='0' transition-key='7:3:0:u'/>\
+                 <lrm_rsc_op operation='stop' call-id='2' rc-code='{code}' transition-key='{key}'/>"
             ));
             assert_eq!(cib.contains("migrate_to"), stays, "{cib}");
         }

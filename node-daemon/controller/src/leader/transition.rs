@@ -9,7 +9,7 @@ use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 
 use super::precautions::{
     fence_first, find_guests_before_fencing, find_guests_before_starts, hold_back_arrivals,
-    wait_for_probes,
+    route_through_hosts, wait_for_probes,
 };
 use super::results::record_lost;
 use super::run::{Collector, Run};
@@ -40,6 +40,7 @@ impl Leader {
         find_guests_before_fencing(&mut transition);
         find_guests_before_starts(&mut transition, |node| cx.remotes.is_up(node) == Some(true));
         hold_back_arrivals(&mut transition, |node| cx.remotes.host(node).is_some());
+        route_through_hosts(&mut transition, |node| Some(cx.peers.name(cx.remotes.host(node)?)));
         fence_first(&mut transition);
         let mut run = Run::new(transition, source);
         if let Some(last) = self.run.take_if(|_| Mistake::KeepFencingTokens.is_planted()) {

@@ -177,3 +177,15 @@ fn a_new_dc_does_not_build_on_what_is_stopping_on_a_remote_node() {
           [7409,{"Define":[2,"a",56]}],[7518,{"Crash":[2,"Controller"]}]]}"#,
     );
 }
+
+/// Stops were sent through a node without a connection, and the remote node was fenced for their loss.
+#[test]
+fn a_connection_whose_migration_is_given_up_still_carries_the_stops() {
+    let text = r#"{"seed":13004698,"nodes":2,"features":["Remote","Group","Promotable","Topology","PacketLoss"],"faults":[
+      [7904,{"Cut":[1]}],[7922,{"Clock":[1,88887]}],[8009,{"Write":[1,"36fc67db"]}],[8012,{"OneWay":[1,2]}],
+      [8030,{"Standby":[2,true]}],[8054,{"Standby":[1,true]}]]}"#;
+    let story: super::Story = serde_json::from_str(text).unwrap();
+    let mut world = story.shape.started(story.seed);
+    super::play::play(&story, &mut world);
+    assert!(world.reality.lock().unwrap().fenced.is_empty());
+}
