@@ -195,6 +195,8 @@ fn write_all(jobs: &Receiver<Job>) {
         if let Err(error) = write(&job) {
             log::warn!("scheduler: {} is not kept: {error}", job.path.display());
         }
+        // Before the wait: it has a whole CIB.
+        drop(job);
         next = next.or_else(|| jobs.recv().ok());
     }
 }
