@@ -124,9 +124,21 @@ impl World {
                 }
                 Room::Fencer => {
                     let fence = VirtualFence::new(node, self.reality.clone());
-                    sim.fencer = FencerRoom::new(node, &own, fence, seed)
+                    let fencer = FencerRoom::new(node, &own, fence, seed)
                         .unwrap()
                         .with_watchdog(self.watchdog_timeout);
+                    let serves = self
+                        .reality
+                        .lock()
+                        .unwrap()
+                        .active
+                        .get(&node)
+                        .is_some_and(|set| !set.is_empty());
+                    sim.fencer = if serves && self.watchdog_timeout.is_some() {
+                        fencer.with_boot_mark(super::watchdog::services_were_started())
+                    } else {
+                        fencer
+                    };
                 }
                 Room::Executor => {
                     sim.executor.local_mut().orphan();

@@ -3,9 +3,19 @@
 use std::time::Duration;
 
 use fencing::watchdog::FeedingPlan;
+use node_daemon::fencer::BootMark;
 use node_daemon::subsystem::{NodeId, Room};
+use tempfile::TempDir;
 
 use super::{Event, World};
+
+/// The mark that a fencer finds when it begins anew under running services.
+pub(super) fn services_were_started() -> BootMark {
+    thread_local!(static DIRECTORY: TempDir = TempDir::new().unwrap());
+    let mark = DIRECTORY.with(|directory| BootMark::of(directory.path()));
+    mark.set();
+    mark
+}
 
 impl World {
     pub(super) fn watch(&mut self) {
