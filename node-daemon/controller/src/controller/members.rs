@@ -147,6 +147,9 @@ impl Controller {
                 Ending::Fatal
             });
         }
+        if notice.result.ok && target.is_some_and(|node| self.may_have_outlived(node, notice)) {
+            return log::warn!("controller: {} is back, and has to be fenced again", notice.target);
+        }
         if notice.result.ok {
             remote::drop_fenced(&mut self.cx, &notice.target);
         }
@@ -154,6 +157,17 @@ impl Controller {
             Role::Leader(leader) => leader.fencing_notice(&mut self.cx, notice),
             _ => self.note_fencing(notice, target),
         }
+    }
+
+    /// A DC lets no node in that it is still fencing, but the next DC does not know of that, and may have started
+    /// services there before the result came.
+    fn may_have_outlived(&self, node: NodeId, notice: &FencerNotice) -> bool {
+        let Some(asker) = notice.client.strip_prefix("controller.") else { return false };
+        self.cx.peers.is_active(node)
+            && match &self.role {
+                Role::Leader(leader) => leader.relies_on(&self.cx, node),
+                _ => self.cx.dc.is_some_and(|dc| dc.to_string() != asker),
+            }
     }
 
     /// Whoever does not lead remembers, to know it if the lead falls to it.

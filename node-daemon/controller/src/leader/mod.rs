@@ -18,9 +18,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ::fencing::clock::Timers;
-use cluster_mailbox::{CibOperation, Ending, Interest};
+use cluster_mailbox::{CibOperation, Ending, Interest, NodeId};
 
-use crate::context::{Context, Expected};
+use crate::context::{Context, Expected, Phase};
 use crate::joiner::Joiner;
 use crate::state::State;
 
@@ -129,6 +129,12 @@ impl Leader {
 
     pub fn is_settled(&self, cx: &Context) -> bool {
         matches!(self.stage, Stage::Idle) && !cx.calls.any_awaited() && !self.wanted
+    }
+
+    /// Whether a node is in, and is not being taken down.
+    pub fn relies_on(&self, cx: &Context, node: NodeId) -> bool {
+        cx.peers.get(node).is_some_and(|peer| peer.phase == Phase::Confirmed)
+            && self.run.as_ref().is_none_or(|run| run.takes_down(&node.to_string()).is_none())
     }
 
     /// This node has said again that it wants to leave: no plan is made before that can have been heard.

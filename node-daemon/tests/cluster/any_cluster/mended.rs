@@ -189,3 +189,13 @@ fn a_connection_whose_migration_is_given_up_still_carries_the_stops() {
     super::play::play(&story, &mut world);
     assert!(world.reality.lock().unwrap().fenced.is_empty());
 }
+
+/// The result of its fencing came a minute late, and its new services were started a second time.
+#[test]
+fn a_node_that_a_later_dc_has_let_in_does_not_count_as_fenced() {
+    play(
+        r#"{"seed":15051271,"nodes":4,
+          "features":["Guest","Topology","QuorumDevice","MixedReleases","SlowAgents","PacketLoss"],"faults":[
+          [7184,{"Hang":[1,"Fencer"]}],[7379,{"Kill":4}],[7546,{"Standby":[3,true]}]]}"#,
+    );
+}
