@@ -129,7 +129,7 @@ pub struct Links {
     lag: Duration,
     started: Time,
     window: Window,
-    /// Some peer still waits there for its first ping.
+    /// The window is full, and some peer has not been pinged yet.
     has_unasked: bool,
     /// The neighbour to which a link went down last, and when.
     last_down: Option<(NodeId, Time)>,

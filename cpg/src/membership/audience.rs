@@ -20,7 +20,7 @@ const RELIANCE: u32 = 2;
 pub(super) struct Audience {
     /// When those that have not agreed are asked next.
     ask_all: Time,
-    /// How long after the last word of a lower node that is.
+    /// Time from the last agreement of a lower node until all are asked.
     patience: Duration,
     relies_until: Time,
     /// Whose next join is an answer.

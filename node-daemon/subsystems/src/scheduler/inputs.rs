@@ -195,7 +195,7 @@ fn write_all(jobs: &Receiver<Job>) {
         if let Err(error) = write(&job) {
             log::warn!("scheduler: {} is not kept: {error}", job.path.display());
         }
-        // Before the wait: it has a whole CIB.
+        // The job holds a whole CIB, which must not stay in memory during the wait.
         drop(job);
         next = next.or_else(|| jobs.recv().ok());
     }
