@@ -67,12 +67,10 @@ impl Candidates {
                 let side = join.proc.difference(&join.fail);
                 self.exclude.extend(side.filter(|node| !ring_mates.contains(node)));
             }
-        } else if interrupted.contains(&join.originator)
-            && join.fail.difference(&self.exclude).any(is_steady)
-            && most_are_steady()
-        {
-            // The silence that it blames on others was its own.
-            self.exclude.insert(join.originator);
+        } else if interrupted.contains(&join.originator) && most_are_steady() {
+            // The silence that it blames on others may have been its own. If they live, they exclude it.
+            let trusted = join.fail.iter().filter(|node| !is_steady(node));
+            self.exclude.extend(trusted.filter(|node| mate || !ring_mates.contains(node)));
         } else {
             // Ring mates are trusted about everyone, others about nodes outside of my ring.
             let trusted = join.fail.iter().filter(|node| mate || !ring_mates.contains(node));
