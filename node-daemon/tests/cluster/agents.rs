@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use cib_model::Document;
 use fencing::agent::{Action as FenceAction, Metadata};
 use fencing::executor::{AgentReport, AgentRun};
 use fencing::name::AgentName;
@@ -65,6 +66,8 @@ pub struct Reality {
     pub promoted: BTreeMap<NodeId, BTreeSet<String>>,
     /// What was active on a node that lost its power and was neither fenced nor switched on since.
     pub lost: BTreeMap<NodeId, BTreeSet<String>>,
+    /// What was active on a node when its executor crashed, and has not been looked for since.
+    pub forgotten: BTreeSet<(NodeId, String)>,
     /// What was seen that must not be.
     pub violations: Vec<String>,
     /// Nodes to be powered off by a fence agent; true: and on again.
@@ -129,6 +132,9 @@ impl Reality {
             action: action.to_owned(),
             interval,
         });
+        if interval == 0 {
+            self.forgotten.remove(&(node, resource.to_owned()));
+        }
         let is_active = |other: &str| self.active.get(&node).is_some_and(|set| set.contains(other));
         if let Some((first, then)) = self.dependencies.begin(node, resource, action, is_active) {
             self.violations.push(format!("{at:?}: order broken by {action} of {resource} on node {node}: {then} needs {first}"));
@@ -248,6 +254,18 @@ impl Reality {
         self.lost.remove(&node);
     }
 
+    /// What is active on a node and could have been stopped. Of a resource that is both forgotten and deleted the
+    /// cluster has no parameters any more.
+    pub fn left_behind(&self, node: NodeId, cib: &Document) -> Vec<String> {
+        let is_defined = |id: &str| {
+            cib.elements().any(|one| one.name() == "primitive" && one.xml_id() == Some(id))
+        };
+        let active = self.active.get(&node).into_iter().flatten().cloned();
+        active
+            .filter(|id| !self.forgotten.contains(&(node, id.clone())) || is_defined(id))
+            .collect()
+    }
+
     /// Where a resource is active.
     pub fn places(&self, resource: &str) -> Vec<NodeId> {
         let there = self.active.iter().filter(|(_, set)| set.contains(resource));
@@ -313,6 +331,8 @@ impl VirtualExecutor {
                 reality.end(self.node, key.resource.as_str(), key.action.as_str());
             }
         }
+        let active = reality.active.get(&self.node).cloned().unwrap_or_default();
+        reality.forgotten.extend(active.into_iter().map(|resource| (self.node, resource)));
     }
 
     fn with<R>(&mut self, now: Now, call: impl FnOnce(&mut Executor, LrmNow) -> R) -> R {

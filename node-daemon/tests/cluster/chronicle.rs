@@ -2,9 +2,12 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use log::{LevelFilter, Log, Metadata, Record};
+use node_daemon::scheduler::Scheduler;
+use node_daemon::scheduler::inputs::{Input, Inputs};
 use node_daemon::subsystem::NodeId;
 
 /// A line of the source that logs.
@@ -50,6 +53,26 @@ pub fn start() {
 pub fn note(now: Duration, text: &str) {
     if PRINTS.get() {
         println!("{:12.6} world {text}", now.as_secs_f64());
+    }
+}
+
+/// A scheduler that keeps the input of each plan in the folder `CLUSTER_INPUTS`, if that is set.
+pub fn scheduler() -> Scheduler {
+    match std::env::var_os("CLUSTER_INPUTS") {
+        Some(folder) => Scheduler::new(0).keeping(Box::new(Folder(folder.into()))),
+        None => Scheduler::new(0),
+    }
+}
+
+struct Folder(PathBuf);
+
+impl Inputs for Folder {
+    fn keep(&mut self, input: Input) -> Option<String> {
+        let (now, node) = NOW.get();
+        let path = self.0.join(format!("{:.6}-node{node}.xml", now.as_secs_f64()));
+        std::fs::create_dir_all(&self.0).unwrap();
+        std::fs::write(&path, input.cib.to_xml()).unwrap();
+        Some(path.display().to_string())
     }
 }
 

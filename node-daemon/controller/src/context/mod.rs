@@ -6,6 +6,7 @@ mod peers;
 mod remotes;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use cluster_mailbox::mutation::{Mutation, planted};
 use cluster_mailbox::{
@@ -30,6 +31,8 @@ use remotes::Remotes;
 pub(crate) struct Context {
     /// When the input at hand came.
     pub now: Now,
+    /// When this controller was started.
+    pub began: Duration,
     /// What the input at hand has led to so far.
     pub out: Outputs,
     pub me: NodeId,
@@ -76,6 +79,7 @@ impl Context {
         name.clone_into(&mut peers.entry(me).name);
         Context {
             now: Now::default(),
+            began: Duration::ZERO,
             out: Outputs::default(),
             me,
             name: name.to_owned(),

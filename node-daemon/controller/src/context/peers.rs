@@ -196,6 +196,13 @@ impl Peers {
                 changed.push((node, member));
             }
         }
+        if membership.settled && 2 * membership.members.len() <= membership.configured.len() {
+            // With a quorum device the others can have quorum in turn, and no node in common with this ring: nobody
+            // here would hear what they start on a node that was idle.
+            for peer in self.0.values_mut().filter(|peer| !peer.member && peer.is_missing()) {
+                peer.expected = Some(Expected::Member);
+            }
+        }
         changed
     }
 

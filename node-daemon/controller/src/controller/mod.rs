@@ -271,6 +271,7 @@ impl Subsystem for Controller {
 
     fn start(&mut self, now: Now, out: &mut Outputs) {
         self.turn(now, out, |Controller { cx, .. }| {
+            cx.began = now.elapsed;
             cx.out.here(Room::Executor, ExecutorRequest::Recall);
             cx.cib(CibOperation::Subscribe(Interest::Options), None);
             cx.ask_options();

@@ -57,6 +57,16 @@ pub fn unexplored(cx: &mut Context, states: Option<&Document>) {
     }
 }
 
+/// The names of nodes that neither this controller nor the CIB has ever had as members.
+pub(super) fn strangers(cx: &Context, cib: &Document) -> Vec<String> {
+    let has_state = |node: NodeId| {
+        let (id, status) = (node.to_string(), cib.root().child("status"));
+        status.is_some_and(|status| status.children().any(|state| state.xml_id() == Some(&id)))
+    };
+    let strangers = cx.peers.iter().filter(|(node, peer)| !peer.seen && !has_state(*node));
+    strangers.map(|(_, peer)| peer.name.clone()).collect()
+}
+
 fn states(condition: &str) -> CibOperation {
     let expression = format!("/cib/status/node_state[{condition}]");
     CibOperation::Query { scope: Scope::XPath { expression, multiple: true }, children: false }

@@ -7,6 +7,7 @@ pub(super) fn correct(cib: &mut Document) {
     expect_the_interrupted(cib);
     forget_finished_migrations(cib);
     repeat_remote_stops(cib);
+    give_up_remote_arrivals(cib);
 }
 
 /// A node that went during a stop or a probe has not left in order, even if it wanted to leave. The plan would take the
@@ -62,21 +63,30 @@ fn is_finished(cib: &Document, migration: Element<'_>) -> Option<bool> {
 /// While a stop of an earlier DC is under way on a Pacemaker Remote node, the plan takes the service for running if it
 /// had a monitor, and starts what depends on it. Shown as started with other parameters, it is stopped first.
 fn repeat_remote_stops(cib: &mut Document) {
+    let started = [
+        ("operation", "start"),
+        ("rc-code", "0"),
+        ("op-digest", "stopping"),
+        ("op-restart-digest", "stopping"),
+    ];
+    show_as_ended(cib, "stop", &started);
+}
+
+/// While a `migrate_from` is under way on a Pacemaker Remote node, the plan may not know yet that the node is online,
+/// and recovers the service on the source alone. Shown as failed, it is stopped on both.
+fn give_up_remote_arrivals(cib: &mut Document) {
+    show_as_ended(cib, "migrate_from", &[("rc-code", "1")]);
+}
+
+/// Makes each such operation that is under way on a Pacemaker Remote node the latest one that has ended there.
+fn show_as_ended(cib: &mut Document, operation: &str, result: &[(&str, &str)]) {
     let entries = states(cib)
         .filter(|state| has(*state, "remote_node", "true"))
-        .flat_map(Element::descendants);
-    let stops =
-        entries.filter(|entry| has(*entry, "operation", "stop") && has(*entry, "op-status", "-1"));
+        .flat_map(Element::descendants)
+        .filter(|entry| has(*entry, "operation", operation) && has(*entry, "op-status", "-1"));
     let latest = i32::MAX.to_string();
-    for entry in stops.map(Element::id).collect::<Vec<_>>() {
-        for (name, value) in [
-            ("operation", "start"),
-            ("call-id", &latest),
-            ("op-status", "0"),
-            ("rc-code", "0"),
-            ("op-digest", "stopping"),
-            ("op-restart-digest", "stopping"),
-        ] {
+    for entry in entries.map(Element::id).collect::<Vec<_>>() {
+        for (name, value) in [("call-id", &*latest), ("op-status", "0")].iter().chain(result) {
             cib.set_attribute(entry, name, value);
         }
     }

@@ -197,7 +197,7 @@ impl Leader {
         round: u32,
         confirmation: Confirmation,
     ) {
-        let Confirmation { state, remote, connected } = confirmation;
+        let Confirmation { state, mut remote, connected } = confirmation;
         let finalized = cx.peers.get(from).is_some_and(|peer| peer.phase == Phase::Finalized);
         if round != cx.round || !finalized {
             return;
@@ -220,6 +220,14 @@ impl Leader {
         for node in &connected {
             updates.push(removal_of_unheard_of(node, &under_way(node, &remote)));
         }
+        remote.retain(|state| {
+            // The node that has the connection now may have recorded the end of what this one knows as under way.
+            let node = state.root().attribute("uname").unwrap_or_default();
+            let is_outdated = !connected.iter().any(|own| own == node)
+                && cx.remotes.host(node).is_some_and(|host| host != from);
+            updates.extend(is_outdated.then(|| removal_of_unheard_of(node, &[])));
+            !is_outdated
+        });
         let states = std::iter::once(state).chain(remote);
         updates.extend(states.map(|state| modify_status(state.into_document())));
         updates.extend(cx.peers.node_state(from).map(modify_status));

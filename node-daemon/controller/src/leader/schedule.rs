@@ -7,15 +7,17 @@ use cib_model::{Document, Version};
 use cluster_mailbox::recent::{Recent, WRITTEN_WITHIN};
 use cluster_mailbox::{
     AttributesAnswer, CibOperation, CibUpdate, PACEMAKER, Room, ScheduleAnswer, ScheduleRequest,
-    Scope, SharedDocument, recent,
+    Scope, SharedDocument, SharedTransition, recent,
 };
+use policy_engine::transition::Transition;
 use quorum::election::FeatureSet;
 
 use super::pending::Promoted;
-use super::run::Run;
+use super::run::{Run, task};
 use super::stage::{Planning, Stage};
-use super::{Leader, Timer, input};
+use super::{Leader, Timer, absent, input};
 use crate::context::{Call, Context};
+use crate::task::Task;
 
 /// How long the scheduler may take.
 pub(super) const PATIENCE: Duration = Duration::from_secs(120);
@@ -124,23 +126,30 @@ impl Leader {
         claim_feature_set(cx, &cib);
         input::correct(&mut cib);
         let promoted = Promoted::on_pending_nodes(&cib);
-        self.enter(cx, Stage::Planning(Planning::Calculating { token, promoted }));
+        let strangers = absent::strangers(cx, &cib);
+        self.enter(cx, Stage::Planning(Planning::Calculating { token, promoted, strangers }));
         cx.out.here(Room::Scheduler, ScheduleRequest { token, cib: SharedDocument::new(cib) });
     }
 
     pub fn scheduled(&mut self, cx: &mut Context, answer: ScheduleAnswer) {
-        let promoted = match &mut self.stage {
-            Stage::Planning(Planning::Calculating { token, promoted })
+        let (promoted, strangers) = match &mut self.stage {
+            Stage::Planning(Planning::Calculating { token, promoted, strangers })
                 if *token == answer.token =>
             {
-                std::mem::take(promoted)
+                (std::mem::take(promoted), std::mem::take(strangers))
             }
             _ => return log::debug!("controller: an obsolete plan"),
         };
-        match answer.transition {
-            Ok(transition) => {
+        let start_is_over = cx.began + cx.options.dc_deadtime;
+        match answer.transition.map(SharedTransition::into_transition) {
+            // A node that is told to leave while it is alone leads at once, and may gain quorum before it is out.
+            Ok(plan) if cx.now.elapsed < start_is_over && fences_any(&plan, &strangers) => {
+                log::info!("controller: waiting for {} to start", strangers.join(", "));
+                self.want_calculation();
+                self.timers.arm(Timer::TransitionDelay, start_is_over);
+            }
+            Ok(mut transition) => {
                 self.enter(cx, Stage::Executing);
-                let mut transition = transition.into_transition();
                 promoted.hold_back(&mut transition);
                 self.load(cx, transition, answer.input);
             }
@@ -188,6 +197,13 @@ impl Leader {
         let wait = Duration::from_secs(u64::try_from(at - cx.now.epoch()).unwrap_or(0));
         Some(wait.max(Duration::from_millis(500)).min(interval))
     }
+}
+
+fn fences_any(transition: &Transition, nodes: &[String]) -> bool {
+    let actions = transition.synapses().iter().map(|step| &step.action);
+    actions
+        .filter(|action| task(action) == Task::Fence)
+        .any(|action| action.head.node.as_deref().is_some_and(|(name, _)| nodes.contains(name)))
 }
 
 /// Asks for the CIB to plan for.

@@ -125,6 +125,6 @@ pub(super) enum Planning {
     Waiting,
     /// Asks for the attributes that have just changed, then for the CIB.
     Gathering { token: u64, recent: Recent },
-    /// The scheduler has the CIB.
-    Calculating { token: u64, promoted: Promoted },
+    /// The scheduler has the CIB. `strangers` are the nodes that may still be starting.
+    Calculating { token: u64, promoted: Promoted, strangers: Vec<String> },
 }

@@ -9,7 +9,7 @@ use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 
 use super::precautions::{
     fence_first, find_guests_before_fencing, find_guests_before_starts, hold_back_arrivals,
-    route_through_hosts, wait_for_probes,
+    route_through_hosts, untie_stops, wait_for_probes,
 };
 use super::results::record_lost;
 use super::run::{Collector, Run};
@@ -36,6 +36,7 @@ impl Leader {
         mut transition: Transition,
         source: Option<String>,
     ) {
+        untie_stops(&mut transition);
         wait_for_probes(&mut transition);
         find_guests_before_fencing(&mut transition);
         find_guests_before_starts(&mut transition, |node| cx.remotes.is_up(node) == Some(true));

@@ -62,6 +62,12 @@ impl Known {
         self.pending.retain(|_, entry| get(entry, "transition-key") != Some(key));
     }
 
+    /// Forgets the operations that have ended. False if there were none.
+    pub fn forget_results(&mut self) -> bool {
+        let recurring = std::mem::take(&mut self.recurring);
+        self.last.take().or(self.last_failure.take()).is_some() || !recurring.is_empty()
+    }
+
     fn is_service(&self) -> bool {
         !self.agent.is_fence_device() && !self.agent.is_connection()
     }

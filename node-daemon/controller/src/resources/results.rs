@@ -41,10 +41,11 @@ impl Resources {
     }
 
     /// The executor has forgotten a resource. What it took on before, yet after the history was removed, has brought
-    /// a record of its own, and its end will be recorded nowhere.
+    /// a record of its own, and its end will be recorded nowhere. A controller that began after the order was given
+    /// has been told earlier results, too.
     fn unregistered(&mut self, cx: &mut Context, place: &ExecutorPlace, resource: &str) {
-        let known = self.places.known(place, resource);
-        if known.is_some_and(|known| !known.pending.is_empty()) {
+        let Some(known) = self.places.known(place, resource) else { return };
+        if known.forget_results() || !known.pending.is_empty() {
             let node = cx.name_at(place).to_owned();
             delete_record(cx, &node, resource);
         }

@@ -199,3 +199,58 @@ fn a_node_that_a_later_dc_has_let_in_does_not_count_as_fenced() {
           [7184,{"Hang":[1,"Fencer"]}],[7379,{"Kill":4}],[7546,{"Standby":[3,true]}]]}"#,
     );
 }
+
+/// The former host of the connection recorded `migrate_from` as under way again, and the plan left the target out.
+#[test]
+fn a_service_that_has_migrated_to_a_remote_node_is_not_started_again() {
+    play(
+        r#"{"seed":16050403,"nodes":4,"features":["Remote","Migration","Ticket","Topology"],"faults":[
+          [4789,{"Shutdown":1}],[4848,{"Crash":[1,"Cib"]}]]}"#,
+    );
+}
+
+/// The new controller kept the probe from before the clean-up, and nobody recorded the end of the start.
+#[test]
+fn a_clean_up_holds_for_a_controller_that_begins_anew() {
+    play(
+        r#"{"seed":16051427,"nodes":2,"features":["SlowAgents","AsIfLarge"],"faults":[
+          [1550,{"Kill":1}],[2399,{"Cut":[2]}],[2616,{"CleanUp":[2,"a"]}],[2783,{"Crash":[2,"Scheduler"]}]]}"#,
+    );
+}
+
+/// The quorum device changed sides, and each side took the other for idle.
+#[test]
+fn half_of_the_nodes_do_not_take_a_missing_one_for_idle() {
+    play(
+        r#"{"seed":16070368,"nodes":4,"features":["Guest","Group","Ticket","QuorumDevice","SlowAgents","AsIfLarge"],"faults":[
+          [8846,{"Cut":[3,4]}],[8914,{"Kill":2}],[10549,{"Delete":[1,"x"]}]]}"#,
+    );
+}
+
+/// The plan had a circle, as that of the reference has.
+#[test]
+fn a_failed_guest_is_recovered_while_a_remote_node_is_to_be_connected() {
+    play(
+        r#"{"seed":16022416,"nodes":3,"features":["Remote","Guest"],"faults":[
+          [24198,{"CutLine":[1,101]}],[31034,{"Fail":[2,"vm"]}],[32784,{"OneWay":[2,1]}],
+          [37096,{"Standby":[2,true]}]]}"#,
+    );
+}
+
+/// It led at once to get out, gained quorum, and fenced a node that was a moment late.
+#[test]
+fn a_node_that_leaves_during_the_start_fences_nobody() {
+    play(
+        r#"{"seed":16092820,"nodes":7,"features":["Remote","Bundle","PacketLoss"],"faults":[
+          [2093,{"Shutdown":6}]]}"#,
+    );
+}
+
+/// A node that had been cut off excluded a healthy one, for accusing the node that had just died.
+#[test]
+fn a_true_accusation_after_a_brief_cut_costs_no_node() {
+    play(
+        r#"{"seed":15051002,"nodes":5,"features":["Remote","Promotable","SlowAgents"],"faults":[
+          [4983,"Heal"],[5371,{"Cut":[5,3]}],[5612,{"Kill":5}],[5877,"Heal"],[5933,{"Crash":[5,"Cib"]}]]}"#,
+    );
+}

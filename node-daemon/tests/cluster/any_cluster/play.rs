@@ -14,9 +14,6 @@ use crate::{assert_agreement, assert_recorded, assert_sound, whole_and_quiet};
 /// a subsystem may hang for 4 s, and an election may wait for `dc-deadtime`, 20 s.
 const OUTAGE: Duration = Duration::from_secs(40);
 
-/// Milliseconds by which all nodes have found each other.
-const ALL_STARTED: u64 = 1600;
-
 pub fn play(story: &Story, world: &mut World) {
     let mut end = world.now;
     for (at, fault) in &story.faults {
@@ -50,10 +47,8 @@ pub fn play(story: &Story, world: &mut World) {
 /// The nodes that no fault has touched, if they are more than half.
 fn majority_left_alone(story: &Story) -> Option<BTreeSet<NodeId>> {
     let mut well: BTreeSet<NodeId> = (1..=story.shape.nodes).map(id).collect();
-    for (at, fault) in &story.faults {
+    for (_, fault) in &story.faults {
         match fault {
-            // It leads at once, to get out, and a DC fences nodes that it has not seen yet.
-            Fault::Shutdown(_) if *at < ALL_STARTED => return None,
             // A ring with such a link may fall apart anywhere.
             Fault::OneWay(..) | Fault::SlowLink(..) | Fault::FencingLies => return None,
             Fault::Write(..) | Fault::Define(..) | Fault::Delete(..) | Fault::Ticket(..) => {}

@@ -6,7 +6,6 @@ use node_daemon::attributes::Attributes;
 use node_daemon::cib::CibManager;
 use node_daemon::executor::ExecutorRoom;
 use node_daemon::fencer::FencerRoom;
-use node_daemon::scheduler::Scheduler;
 use node_daemon::subsystem::{Body, NodeId, Outputs, Room};
 
 use super::remote::VirtualLinks;
@@ -146,7 +145,7 @@ impl World {
                     let links = VirtualLinks::new(node, self.lines.clone());
                     sim.executor = ExecutorRoom::new(&own, local).with_links(Box::new(links));
                 }
-                Room::Scheduler => sim.scheduler = Scheduler::new(0),
+                Room::Scheduler => sim.scheduler = crate::chronicle::scheduler(),
                 _ => {
                     sim.controller = anew.take().expect("one controller ends at a time");
                     // A new process has used no time yet.

@@ -364,7 +364,7 @@ impl World {
             fencer: FencerRoom::new(node, &own, fence, seed)
                 .unwrap()
                 .with_watchdog(self.watchdog_timeout),
-            scheduler: Scheduler::new(0),
+            scheduler: crate::chronicle::scheduler(),
             controller: self.controller(node, seed),
             inboxes: BTreeMap::new(),
             gone: BTreeSet::new(),
@@ -500,8 +500,7 @@ impl World {
         if room == Room::Controller && ending == Ending::Done {
             let time = self.time();
             if let Some(sim) = self.nodes.get_mut(&node) {
-                let left =
-                    self.reality.lock().unwrap().active.get(&node).cloned().unwrap_or_default();
+                let left = self.reality.lock().unwrap().left_behind(node, sim.cib.document());
                 if !left.is_empty() && !self.services_stay && !self.escalated.contains(&node) {
                     let text = format!("{:?}: node {node} left with {left:?} active", self.now);
                     self.reality.lock().unwrap().violations.push(text);

@@ -26,6 +26,7 @@ impl World {
     }
 
     pub(super) fn arrive(&mut self, to: NodeId, from: NodeId, bytes: Bytes) {
+        crate::chronicle::at(self.now, to);
         let time = self.time();
         let Some(sim) = self.nodes.get_mut(&to).filter(|_| !self.cut.contains_key(&(from, to)))
         else {
@@ -82,6 +83,7 @@ impl World {
         }
         let is_brief = |pause: &Range<Duration>| pause.end - pause.start < SILENCE;
         let is_back_in_time = self.paused.get(&other).is_some_and(is_brief);
+        crate::chronicle::at(self.now, of);
         let time = self.time();
         if let Some(node) = self.nodes.get_mut(&of) {
             if silent_from.is_none() && !is_back_in_time {
