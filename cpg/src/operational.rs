@@ -6,6 +6,7 @@ use crate::membership::{self, Candidates, Reason};
 use crate::mutation::Mutation;
 use crate::ordering::OldRing;
 use crate::ordering::{Acceptance, Custody, Rotation, Source};
+use crate::ring::Timing;
 use crate::scale::is_large;
 use crate::time::{Time, due, earliest};
 use crate::window::Window;
@@ -42,6 +43,8 @@ pub(crate) struct Operational {
     held: Option<(Time, Token)>,
     /// Visits in a row in which sending was put off.
     put_off: u32,
+    /// The token of a large ring came so late that it was probably lost on its way.
+    was_missed: bool,
     cancel_again: Option<Time>,
     probe: Option<Time>,
     /// In a large cluster, announcements of other rings do not move the token before this.
@@ -86,6 +89,7 @@ impl Operational {
             heard: 0,
             held: None,
             put_off: 0,
+            was_missed: false,
             cancel_again: None,
             probe: Some(now),
             next_vote: now,
@@ -174,6 +178,9 @@ impl Operational {
         // When all members of a large ring send in one rotation, it can outlast the token time-out.
         let is_late = is_large(self.rotation.members.len())
             && self.custody.since_received(now) > env.configuration.timing.token / 3;
+        let Timing { hold, token_retransmit, .. } = env.configuration.timing;
+        self.was_missed = is_large(self.rotation.members.len())
+            && self.custody.since_received(now) > hold + token_retransmit;
         self.put_off = if is_late && self.put_off < PUT_OFF { self.put_off + 1 } else { 0 };
         env.interrupted.retain(|node| !env.reachable.contains(node));
         self.custody.received(env, now);
@@ -289,6 +296,8 @@ impl Operational {
         // Where it is to rest it is missed at once.
         let home = self.rotation.resting_place() == env.me;
         let patient = if home { self.is_idle(env) } else { self.may_rest(env) };
+        // A long rotation may lose the token several times, and only one long wait fits into the time-out.
+        let patient = patient && !self.was_missed;
         let saved = env.pass(&self.rotation, token, post);
         self.custody.passed(env, now, self.rotation.successor, saved, patient);
     }

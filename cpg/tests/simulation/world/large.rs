@@ -80,8 +80,10 @@ impl World {
             (self.now.since(began), (self.datagrams - datagrams) / well.len() as u64);
         println!("  {what}: {took:?}, {each} datagrams a node");
         self.pass(TOKEN * 5);
-
-        assert_eq!(rings(self), expected, "{what}: rings of each node");
+        let more = rings(self).iter().zip(expected).map(|(rings, expected)| rings - expected).max();
+        let nodes = well.iter().filter_map(|node| self.slots[*node].node.as_ref());
+        let lost: u64 = nodes.map(|node| node.protocol().statistics().operational_token_lost).sum();
+        assert_eq!(more, Some(0), "{what}: further rings; nodes have lost the token {lost} times");
         took
     }
 
