@@ -1,17 +1,16 @@
 //! Short packets that go from member to member ahead of the token, instead of from their sender to all.
 //!
 //! After a change of the ring, in an election and before fencing every member has a few bytes to say. Sent to all, that
-//! takes members² datagrams; bundles take far fewer. Each member still has all packets when the token comes, and
-//! what is lost is asked for as usual.
+//! takes members² datagrams; bundles take far fewer, and wake a member only when the token does. Each member still has
+//! all packets when the token comes, and what is lost is asked for as usual.
 
 use crate::environment::Environment;
 use crate::identity::NodeId;
 use crate::scale::is_large;
 use crate::wire::{Bundle, Data, Token};
 
-/// Packets of others in one rotation from which a member takes it that all have something to say.
-const CROWD: u64 = 2;
-
+/// Most packets of one visit that are relayed. A member that has more sends them to all, behind the token.
+const MOST: u32 = 16;
 /// Bytes of a bundle. The links cut it into equal datagrams, which the kernel takes in one call.
 const LONGEST: usize = 32 << 10;
 /// Bytes of a packet that is relayed.
@@ -23,20 +22,21 @@ const WARY: u32 = 1000;
 pub(super) struct Relay {
     /// For the successor.
     waiting: Vec<Data>,
-    is_crowded: bool,
     wary: u32,
 }
 
 impl Relay {
-    /// The token has come; it had the sequence number `passed` when it left.
-    pub(super) fn visited(&mut self, token: &Token, passed: u64, members: usize) {
+    pub(super) fn visited(&mut self, token: &Token) {
         self.wary = if token.requests.is_empty() { self.wary.saturating_sub(1) } else { WARY };
-        self.is_crowded = is_large(members) && token.seq >= passed + CROWD;
     }
 
-    /// Whether a packet that this node originates in this visit is to go this way.
-    pub(super) fn suits(&self, data: &Data) -> bool {
-        self.is_crowded && self.wary == 0 && data.encoded().len() <= SHORT
+    /// Whether the short ones of so many packets are to go this way in this visit.
+    pub(super) fn takes(&self, packets: u32, members: usize) -> bool {
+        is_large(members) && self.wary == 0 && packets <= MOST
+    }
+
+    pub(super) fn is_short(data: &Data) -> bool {
+        data.encoded().len() <= SHORT
     }
 
     pub(super) fn carry(&mut self, data: Data) {

@@ -222,7 +222,7 @@ impl Rotation {
         source: &mut dyn Source,
         now: Time,
     ) -> Visit {
-        self.relay.visited(&token, self.passed_seq, self.members.len());
+        self.relay.visited(&token);
         let received_seq = token.seq;
         let received_aru = (token.aru, token.aru_owner);
         let mut allowed = self.flow.allowance(&token, source.backlog(env), limits);
@@ -301,7 +301,8 @@ impl Rotation {
         let waiting = source.backlog(env).min(count);
         // The successor waits for what travels before the token. For a few it does: it can say at once that it
         // has them, which spares a quiet ring whole rotations.
-        let many = waiting > FEW;
+        let relays = self.relay.takes(waiting, self.members.len());
+        let many = waiting > FEW && !relays;
         let before_token = if many { waiting.saturating_sub(limits.accelerated) } else { waiting };
         let mut post_token = Vec::new();
         for index in 0..count {
@@ -319,7 +320,7 @@ impl Rotation {
             env.statistics.mcast_tx += 1;
             if post && limits.accelerated > 0 {
                 post_token.push(data);
-            } else if !many && self.relay.suits(&data) {
+            } else if relays && Relay::is_short(&data) {
                 self.relay.carry(data);
             } else {
                 env.multicast(&self.others, data.encoded());
