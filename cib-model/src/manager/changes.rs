@@ -36,9 +36,9 @@ impl<H: Host> Manager<H> {
             && let Some(merges) =
                 StatusMerges::of(&self.document, updates, self.settings.pack_above)
         {
+            let is_watched = self.is_watched();
             let document = Arc::make_mut(&mut self.document);
-            let mut interests = self.subscribers.values().map(|subscriber| subscriber.interest);
-            if interests.any(|interest| matches!(interest, Interest::Leading | Interest::All)) {
+            if is_watched {
                 if let Some(patch) = merges.make(document) {
                     self.changed(now, patch, origin.clone());
                 }

@@ -163,6 +163,18 @@ impl<H: Host> Manager<H> {
         self.settings.pack_above = nodes;
     }
 
+    /// Whether other nodes' changes may be handed in later, as long as no other input overtakes them: the cluster has
+    /// more than [`Settings::pack_above`] nodes, and nobody here follows each change.
+    pub fn may_lag(&self) -> bool {
+        self.unity.configured() > self.settings.pack_above && !self.primary && !self.is_watched()
+    }
+
+    /// Whether a subscriber is told of changes of the status.
+    pub(super) fn is_watched(&self) -> bool {
+        let mut interests = self.subscribers.values().map(|subscriber| subscriber.interest);
+        interests.any(|interest| matches!(interest, Interest::Leading | Interest::All))
+    }
+
     /// Takes in what happened.
     pub fn handle(&mut self, now: Now, input: Input<H::Client>) {
         match input {

@@ -1,6 +1,7 @@
 //! The CIB manager of a node: [`cib_model::manager`], connected to a mailbox and to a [`Store`].
 
 pub mod apply;
+mod backlog;
 mod directory;
 mod host;
 mod journal;
@@ -25,6 +26,7 @@ use cluster_mailbox::{
     NodeId, Now, Outputs, Room, Stable, Subsystem,
 };
 
+use self::backlog::Backlog;
 use crate::fencer::WatchdogCheck;
 
 /// See the [module](self).
@@ -32,6 +34,7 @@ pub struct CibManager {
     me: NodeId,
     manager: Manager<host::Node>,
     store: Box<dyn Store>,
+    backlog: Backlog,
 }
 
 impl CibManager {
@@ -52,7 +55,8 @@ impl CibManager {
         settings.disk_timeout = writer::PATIENCE;
         let host =
             host::Node { groups_of: |_| Vec::new(), watchdog: None, newest_schema: Schema::NEWEST };
-        CibManager { me, manager: Manager::new(settings, host, document, certificate), store }
+        let manager = Manager::new(settings, host, document, certificate);
+        CibManager { me, manager, store, backlog: Backlog::default() }
     }
 
     /// This node's replica of the CIB.
@@ -96,9 +100,12 @@ impl CibManager {
     fn step(&mut self, now: Now, input: Input<Address>, out: &mut Outputs) {
         // A store whose write hangs cannot report that.
         self.manager.handle(now, self.disk());
-        self.manager.handle(now, input);
-        while let Some(output) = self.manager.poll_output() {
-            self.carry_out(now, output, out);
+        let backlog = self.backlog.take().into_iter();
+        for input in backlog.map(|(from, change)| Input::Delivered(from, change)).chain([input]) {
+            self.manager.handle(now, input);
+            while let Some(output) = self.manager.poll_output() {
+                self.carry_out(now, output, out);
+            }
         }
         self.store.begin();
     }
@@ -141,6 +148,12 @@ impl Subsystem for CibManager {
             Body::CibPeer(message) if from.node == self.me && from.room != Room::Cib => {
                 Input::DeliveredFromClient(from, message)
             }
+            Body::CibPeer(message) if from.node != self.me && self.manager.may_lag() => {
+                let Some(message) = self.backlog.keep(now.elapsed, from.node, message) else {
+                    return;
+                };
+                Input::Delivered(from.node, message)
+            }
             Body::CibPeer(message) => Input::Delivered(from.node, message),
             Body::CibKept(_) => self.disk(),
             Body::Stable(Stable(messages)) => Input::Stable(messages),
@@ -149,7 +162,10 @@ impl Subsystem for CibManager {
                 let configured = configured.len();
                 Input::Ring(Ring { sequence, members, configured, quorate, settled })
             }
-            Body::Stop => return out.end(Ending::Done),
+            Body::Stop => {
+                self.step(now, self.disk(), out);
+                return out.end(Ending::Done);
+            }
             other => return log::warn!("cib: unexpected {other:?}"),
         };
         self.step(now, input, out);
@@ -160,6 +176,6 @@ impl Subsystem for CibManager {
     }
 
     fn poll_timeout(&self) -> Option<Duration> {
-        self.manager.poll_timeout()
+        self.manager.poll_timeout().into_iter().chain(self.backlog.until()).min()
     }
 }
