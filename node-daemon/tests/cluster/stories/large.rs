@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use node_daemon::subsystem::{CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope};
+use node_daemon::subsystem::{Body, CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope};
 
-use crate::world::{World, id};
+use crate::world::{Fault, World, id};
 use crate::{check, configuration, settle, started, whole_and_quiet};
 
 const LONG: Duration = Duration::from_secs(30);
@@ -70,4 +70,29 @@ fn thousands_of_probes_that_wait_for_their_turn_all_run() {
             .all(|number| world.reality.lock().unwrap().places(&format!("p{number}")).len() == 1)
     );
     check(&world);
+}
+
+#[test]
+fn a_follower_puts_changes_off_until_it_is_asked_and_not_for_long() {
+    let mut world = World::new(4, 1);
+    world.large_above = 0;
+    world.configure(&configuration(4));
+    world.start_all();
+    settle(&mut world, LONG);
+    let [writer, asked, unasked] = [0, 1, 2].map(|next| id((dc(&world).get() + next) % 4 + 1));
+    let has_it =
+        |world: &World, node| world.nodes[&node].cib.document().to_xml().contains("written-it");
+    world.fault(Fault::Write(writer, "it".to_owned()));
+    assert!(world.run_until(world.now + LONG, |world| !world.acknowledged.is_empty()));
+    assert_eq!([dc(&world), asked, unasked].map(|node| has_it(&world, node)), [true, false, false]);
+
+    let operation = CibOperation::Query { scope: Scope::All, children: true };
+    let request = CibRequest { token: 99, operation, client: "cibadmin".to_owned(), user: None };
+    world.deliver(asked, Room::Cib, request.into());
+    world.run_for(Duration::ZERO);
+    let Some((_, Body::CibAnswer(answer))) = world.answers.pop() else { panic!("no answer") };
+    assert!(answer.result.unwrap().unwrap().to_xml().contains("written-it"));
+
+    world.run_for(Duration::from_millis(400));
+    assert!(world.disk_holds(unasked, "written-it"));
 }
