@@ -38,6 +38,8 @@ impl Log for Chronicle {
         if PRINTS.get() {
             println!("{:12.6} node{node} {}", now.as_secs_f64(), record.args());
         }
+        // No simulated configuration has orderings that form a circle.
+        assert!(!record.target().ends_with("leader::circles"), "a circle: {}", record.args());
     }
 
     fn flush(&self) {}
@@ -87,7 +89,8 @@ pub fn steps_of<R>(work: impl FnOnce() -> R) -> (R, BTreeSet<(Place, Place)>) {
     (result, steps.map(|pair| (pair[0].1, pair[1].1)).collect())
 }
 
-fn listen() {
+/// Has what is logged checked from now on.
+pub fn listen() {
     if log::set_logger(&Chronicle).is_ok() {
         log::set_max_level(LevelFilter::Debug);
     }

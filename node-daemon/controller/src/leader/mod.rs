@@ -3,6 +3,7 @@
 
 mod absent;
 mod actions;
+mod circles;
 mod fencing;
 mod input;
 mod join;

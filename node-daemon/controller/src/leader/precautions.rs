@@ -4,8 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cluster_mailbox::mutation::Mistake;
-use petgraph::algo::kosaraju_scc;
-use petgraph::graph::DiGraph;
 use policy_engine::transition::{ActionKind, ActionRef, GraphAction, Synapse, Transition};
 
 use super::run::{base, is_probe, task};
@@ -104,31 +102,6 @@ fn let_wait(
     }
 }
 
-/// A stop may wait for a probe on a Pacemaker Remote node whose connection waits for that stop, through the fencing of
-/// a guest node. Nothing would ever happen, so the stop does not wait.
-pub(super) fn untie_stops(transition: &mut Transition) {
-    let steps = transition.synapses();
-    let remote_probes = steps.iter().filter(|step| {
-        is_probe(&step.action) && step.action.head.router_node.is_some() && !step.inputs.is_empty()
-    });
-    let probes: BTreeSet<u32> = remote_probes.map(|step| step.action.head.id).collect();
-    if probes.is_empty() {
-        return;
-    }
-    let waits = steps
-        .iter()
-        .flat_map(|step| step.inputs.iter().map(|input| (input.id, step.action.head.id)));
-    let graph = DiGraph::<(), ()>::from_edges(waits);
-    for circle in kosaraju_scc(&graph).into_iter().filter(|circle| circle.len() > 1) {
-        let circle: BTreeSet<u32> = circle.into_iter().map(|node| node.index() as u32).collect();
-        for Synapse { action, inputs, .. } in transition.synapses_mut() {
-            if task(action) == Task::Stop && circle.contains(&action.head.id) {
-                inputs.retain(|input| !(probes.contains(&input.id) && circle.contains(&input.id)));
-            }
-        }
-    }
-}
-
 /// A plan has its fencing last. Under a limit of steps it would wait for every stop, and all starts wait for it.
 pub(super) fn fence_first(transition: &mut Transition) {
     let steps = transition.synapses_mut();
@@ -141,7 +114,10 @@ pub(super) fn fence_first(transition: &mut Transition) {
 }
 
 /// The numbers of the chosen actions, and of all that wait for them, directly or not.
-fn with_followers(transition: &Transition, is_chosen: impl Fn(&Synapse) -> bool) -> BTreeSet<u32> {
+pub(super) fn with_followers(
+    transition: &Transition,
+    is_chosen: impl Fn(&Synapse) -> bool,
+) -> BTreeSet<u32> {
     let mut followers: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     for step in transition.synapses() {
         for input in &step.inputs {

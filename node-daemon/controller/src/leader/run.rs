@@ -161,12 +161,16 @@ pub(super) fn is_awaited(action: &GraphAction) -> bool {
     !action.attributes.get("CRM_meta_op_no_wait").is_some_and(crate::options::is_true)
 }
 
+/// The Pacemaker Remote node whose connection an action is of.
+pub(super) fn connection(action: &GraphAction) -> Option<&str> {
+    let resource = action.resource.as_ref()?;
+    is_connection(&resource.class, resource.provider.as_deref(), &resource.agent)
+        .then_some(&resource.id)
+}
+
 /// Whether all there is to an action is to wait: for the fencer, or for a Pacemaker Remote node.
 fn burdens_nobody(action: &GraphAction) -> bool {
-    let is_connection = action.resource.as_ref().is_some_and(|resource| {
-        is_connection(&resource.class, resource.provider.as_deref(), &resource.agent)
-    });
-    action.head.kind != ActionKind::Resource || is_connection
+    action.head.kind != ActionKind::Resource || connection(action).is_some()
 }
 
 /// Nodes on which an action counts as a job.

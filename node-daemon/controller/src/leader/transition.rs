@@ -9,12 +9,12 @@ use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 
 use super::precautions::{
     fence_first, find_guests_before_fencing, find_guests_before_starts, hold_back_arrivals,
-    route_through_hosts, untie_stops, wait_for_probes,
+    route_through_hosts, wait_for_probes,
 };
 use super::results::record_lost;
 use super::run::{Collector, Run};
 use super::stage::Stage;
-use super::{Leader, Next, Timer};
+use super::{Leader, Next, Timer, circles};
 use crate::context::{Call, Context, Expected};
 use crate::status;
 use crate::status::delete_all;
@@ -36,12 +36,12 @@ impl Leader {
         mut transition: Transition,
         source: Option<String>,
     ) {
-        untie_stops(&mut transition);
         wait_for_probes(&mut transition);
         find_guests_before_fencing(&mut transition);
         find_guests_before_starts(&mut transition, |node| cx.remotes.is_up(node) == Some(true));
         hold_back_arrivals(&mut transition, |node| cx.remotes.host(node).is_some());
         route_through_hosts(&mut transition, |node| Some(cx.peers.name(cx.remotes.host(node)?)));
+        circles::untie(&mut transition);
         fence_first(&mut transition);
         let mut run = Run::new(transition, source);
         if let Some(last) = self.run.take_if(|_| Mistake::KeepFencingTokens.is_planted()) {

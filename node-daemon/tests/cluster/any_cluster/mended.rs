@@ -254,3 +254,22 @@ fn a_true_accusation_after_a_brief_cut_costs_no_node() {
           [4983,"Heal"],[5371,{"Cut":[5,3]}],[5612,{"Kill":5}],[5877,"Heal"],[5933,{"Crash":[5,"Cib"]}]]}"#,
     );
 }
+
+/// The stop at the source waited for the connection, whose migration waited for that stop.
+#[test]
+fn a_service_migrates_to_a_remote_node_whose_connection_migrates() {
+    play(
+        r#"{"seed":22023448,"nodes":3,"features":["Remote","Group","Promotable","Bundle","Migration"],"faults":[
+          [8732,{"Define":[1,"a",91]}],[10186,{"Endless":[2,"c","monitor"]}],[13101,{"Kill":3}],
+          [15096,{"Shutdown":2}],[16625,{"Shutdown":1}]]}"#,
+    );
+}
+
+/// The stop of the connection waited for the arrival, which waited for its next start.
+#[test]
+fn a_service_migrates_to_a_remote_node_whose_connection_is_restarted() {
+    play(
+        r#"{"seed":25000063,"nodes":2,"features":["Remote","Migration","SlowAgents"],"faults":[
+          [6359,{"Kill":101}],[17669,{"Start":101}],[19951,{"Standby":[1,true]}]]}"#,
+    );
+}

@@ -15,6 +15,7 @@ pub use story::Story;
 const VARIATIONS: usize = 2;
 
 pub fn play(story: &Story) {
+    chronicle::listen();
     play::play(story, &mut story.shape.started(story.seed));
 }
 
