@@ -23,6 +23,8 @@ pub(super) struct Audience {
     /// Time from the last agreement of a lower node until all are asked.
     patience: Duration,
     relies_until: Time,
+    /// Until the join is repeated next.
+    pause: Duration,
     /// Whose next join is an answer.
     asked: BTreeSet<NodeId>,
     /// Who waits for an answer. Nodes of release 0.1.0 always ask everybody.
@@ -38,6 +40,7 @@ impl Audience {
             ask_all: now + patience,
             patience,
             relies_until: now + timing.consensus * RELIANCE,
+            pause: timing.join,
             asked: BTreeSet::new(),
             asking: BTreeSet::new(),
         }
@@ -49,6 +52,16 @@ impl Audience {
             self.ask_all = now + self.patience;
             self.ask_all + timing.consensus / 2
         })
+    }
+
+    /// When the join that was just sent is repeated. Pauses grow: at their first length the joins of a large ring can
+    /// keep a slow network congested for good.
+    pub(super) fn repeat_at(&mut self, timing: &Timing, now: Time) -> Time {
+        let longest = (timing.consensus / 6).max(timing.join);
+        let pause = self.pause;
+        self.pause = (pause * 2).min(longest);
+        // For the coordinator `ask_all` stays in the past.
+        if now < self.ask_all { self.ask_all.min(now + pause) } else { now + pause }
     }
 
     pub(super) fn heard(&mut self, from: NodeId) {

@@ -105,6 +105,9 @@ impl Gather {
             }
             None => env.others(self.candidates.consider.iter().copied()),
         };
+        if let Some(audience) = &mut self.audience {
+            self.resend = audience.repeat_at(timing, now);
+        }
         env.multicast(&to, Packet::Join(join).encode());
     }
 

@@ -182,7 +182,8 @@ fn random_faults_break_no_invariant() {
 #[test]
 #[ignore = "takes some seconds"]
 fn a_hundred_nodes_stay_together_behind_a_congested_switch() {
-    for seed in seeds() {
+    // With seed 7 the returning rack congests the switch for longest.
+    for seed in seeds().chain([7]) {
         let each = Duration::from_micros([30, 60, 45][seed as usize % 3]);
         println!("seed {seed}, {each:?} for each datagram");
         let mut world = World::switched_on(seed, 100, 1, FAST);
