@@ -167,11 +167,11 @@ mod tests {
         let pipe = Arc::new(Sink::open(&Destination::File(path)).unwrap());
         let writer = Writer::start().unwrap();
         let line = "x".repeat(1000) + "\n";
-        for _ in 0..2 * MAX_WAITING {
+        let first_dropped = (0..2 * MAX_WAITING).position(|_| {
             writer.write(&pipe, line.clone());
-        }
-        let dropped = writer.dropped.load(Ordering::Relaxed);
-        assert!(dropped > 0 && dropped <= MAX_WAITING as u64, "{dropped}");
+            writer.dropped.load(Ordering::Relaxed) > 0
+        });
+        assert!(first_dropped >= Some(MAX_WAITING), "{first_dropped:?}");
         let mut content = io::BufReader::new(reader);
         let mut told = String::new();
         let mut lines = 0;
