@@ -25,7 +25,7 @@ impl Controller {
             alerts::node(&mut self.cx, node, member);
             self.await_controller(node);
             if member {
-                self.as_leader(|_, cx| status::write_node_state(cx, node));
+                self.as_leader(|leader, cx| leader.member_came(cx, node));
             } else {
                 self.node_lost(node);
             }

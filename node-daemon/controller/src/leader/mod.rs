@@ -26,6 +26,7 @@ use crate::joiner::Joiner;
 use crate::state::State;
 
 use join::Join;
+use pending::Returned;
 use run::Run;
 use stage::{Planning, Stage};
 
@@ -71,6 +72,7 @@ pub(crate) struct Leader {
     pub joiner: Joiner,
     stage: Stage,
     join: Join,
+    returned: Returned,
     /// The last transition. What is under way of it ends in whatever phase follows.
     run: Option<Run>,
     timers: Timers<Timer>,
@@ -102,6 +104,7 @@ impl Leader {
             joiner: Joiner::default(),
             stage: Stage::Contested,
             join: Join::default(),
+            returned: Returned::default(),
             run: None,
             timers: Timers::default(),
             patience: None,

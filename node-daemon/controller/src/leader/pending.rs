@@ -1,13 +1,55 @@
-//! Members that have not joined, as while their controller begins anew. The plan cannot demote what is promoted there,
-//! and promotes another instance all the same.
+//! Members that have not joined, as while their controller begins anew. The plan trusts their history and does not wait
+//! for them.
+
+use std::collections::BTreeSet;
 
 use cib_model::{Document, Element};
+use cluster_mailbox::NodeId;
 use policy_engine::transition::{ActionKind, Synapse, Transition};
 
 use super::run::{base, task};
+use crate::context::{Context, Expected, Phase};
 use crate::task::Task;
 
-/// What may be promoted on such nodes: the id of the node, and the name that all instances share.
+/// Nodes that were lost, and are back in the ring without having been fenced. The CIB may lack what they started last.
+#[derive(Debug, Default)]
+pub(super) struct Returned(BTreeSet<NodeId>);
+
+impl Returned {
+    /// A node has come into the ring.
+    pub fn came(&mut self, cx: &Context, node: NodeId) {
+        if cx.peers.get(node).is_some_and(|peer| peer.expected == Some(Expected::Member)) {
+            self.0.insert(node);
+        }
+    }
+
+    /// Holds all starts and promotions back, unless the plan fences those that have not joined. A new plan follows when
+    /// such a node joins or is lost.
+    pub fn hold_back(&mut self, cx: &Context, transition: &mut Transition) {
+        self.0.retain(|node| {
+            cx.peers.get(*node).is_some_and(|peer| {
+                let is_expected =
+                    matches!(peer.expected, Some(Expected::Member | Expected::Leaving));
+                peer.member && peer.phase != Phase::Confirmed && is_expected
+            })
+        });
+        let Some(node) = self.0.iter().find(|node| !fences(transition, &node.to_string())) else {
+            return;
+        };
+        log::warn!("controller: nothing is started before {} has joined", cx.peers.name(*node));
+        for Synapse { action, inputs, .. } in transition.synapses_mut() {
+            if action.head.kind == ActionKind::Resource
+                && matches!(task(action), Task::Start | Task::Promote)
+            {
+                // What waits for itself never runs.
+                inputs.push(action.head.clone());
+            }
+        }
+    }
+}
+
+/// What may be promoted on such members, where the plan cannot demote it: the id of the node, and the name that all
+/// instances share.
 #[derive(Debug, Default)]
 pub(super) struct Promoted(Vec<(String, String)>);
 
@@ -32,11 +74,7 @@ impl Promoted {
     /// Holds promotions of the same resources back, unless the plan fences the node. A new plan follows when the node
     /// joins or is lost.
     pub fn hold_back(mut self, transition: &mut Transition) {
-        let is_fenced = |node: &String| {
-            let mut actions = transition.synapses().iter().map(|step| &step.action);
-            actions.any(|action| task(action) == Task::Fence && action.downed.contains(node))
-        };
-        self.0.retain(|(node, _)| !is_fenced(node));
+        self.0.retain(|(node, _)| !fences(transition, node));
         for Synapse { action, inputs, .. } in transition.synapses_mut() {
             if let Some((node, name)) = self.0.iter().find(|(_, name)| base(action) == Some(name))
                 && action.head.kind == ActionKind::Resource
@@ -50,6 +88,12 @@ impl Promoted {
             }
         }
     }
+}
+
+fn fences(transition: &Transition, node_id: &str) -> bool {
+    let mut actions = transition.synapses().iter().map(|step| &step.action);
+    actions
+        .any(|action| task(action) == Task::Fence && action.downed.iter().any(|id| id == node_id))
 }
 
 fn may_be_promoted(resource: &Element<'_>) -> bool {

@@ -151,6 +151,7 @@ impl Leader {
             Ok(mut transition) => {
                 self.enter(cx, Stage::Executing);
                 promoted.hold_back(&mut transition);
+                self.returned.hold_back(cx, &mut transition);
                 self.load(cx, transition, answer.input);
             }
             Err(error) => {

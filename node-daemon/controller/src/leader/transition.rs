@@ -233,6 +233,12 @@ impl Leader {
         self.restart_transition(cx, "Action lost");
     }
 
+    /// A node has come into the ring.
+    pub fn member_came(&mut self, cx: &mut Context, node: NodeId) {
+        self.returned.came(cx, node);
+        status::write_node_state(cx, node);
+    }
+
     /// A member is gone, in order or not.
     pub fn member_lost(&mut self, cx: &mut Context, node: NodeId) {
         let xml_id = node.to_string();

@@ -273,3 +273,12 @@ fn a_service_migrates_to_a_remote_node_whose_connection_is_restarted() {
           [6359,{"Kill":101}],[17669,{"Start":101}],[19951,{"Standby":[1,true]}]]}"#,
     );
 }
+
+/// Its controller hung, and the record of its last start had not got through the cut.
+#[test]
+fn nothing_is_started_before_a_node_that_is_back_unfenced_has_joined() {
+    play(
+        r#"{"seed":26072116,"nodes":3,"features":["Bundle","Utilization","Rules","Watchdog"],"faults":[
+          [2366,{"Shutdown":2}],[2414,{"OneWay":[1,3]}],[2718,{"Hang":[1,"Controller"]}]]}"#,
+    );
+}
