@@ -61,6 +61,11 @@ fn a_dc_that_hangs_but_for_messaging_is_replaced_and_fenced() {
     assert!(took < SECONDS, "{dc} led for {took:?}");
     cluster.wait("it is fenced", || cluster.fenced() == [dc.as_str()]);
     drop(node);
+    // Back before the result is told, it would hear that it was fenced, and stop.
+    cluster.wait("the others know it", || {
+        let status = cluster.status_at(&other);
+        status.is_some_and(|status| !status.online.contains(&dc) && status.unclean.is_empty())
+    });
     cluster.bring_back(&dc);
     cluster.until("all runs", |status| status.places("d") == ["node2"]);
     cluster.finish();
