@@ -1,4 +1,4 @@
-//! What the nodes log, with the virtual time and the node it is logged at.
+//! What the nodes log and plan for, with the virtual time and the node.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;

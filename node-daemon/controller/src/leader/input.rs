@@ -1,13 +1,13 @@
 //! What the DC corrects in its copy of the CIB before a plan is made for it.
 
-use cib_model::{Document, Element};
+use cib_model::{Document, Element, ElementId};
 use policy_engine::transition::TransitionKey;
 
 pub(super) fn correct(cib: &mut Document) {
     expect_the_interrupted(cib);
     forget_finished_migrations(cib);
     repeat_remote_stops(cib);
-    give_up_remote_arrivals(cib);
+    give_up_unseen_arrivals(cib);
 }
 
 /// A node that went during a stop or a probe has not left in order, even if it wanted to leave. The plan would take the
@@ -69,23 +69,44 @@ fn repeat_remote_stops(cib: &mut Document) {
         ("op-digest", "stopping"),
         ("op-restart-digest", "stopping"),
     ];
-    show_as_ended(cib, "stop", &started);
+    let stops = under_way(cib, "stop").filter(|stop| is_remote(*stop)).map(Element::id).collect();
+    show_as_ended(cib, stops, &started);
 }
 
-/// While a `migrate_from` is under way on a Pacemaker Remote node, the plan may not know yet that the node is online,
-/// and recovers the service on the source alone. Shown as failed, it is stopped on both.
-fn give_up_remote_arrivals(cib: &mut Document) {
-    show_as_ended(cib, "migrate_from", &[("rc-code", "1")]);
+/// A plan sees a `migrate_from` that is under way only through the `migrate_to` of its source, whose history may be gone,
+/// and only if it knows by then that the target is online, which a Pacemaker Remote node may not be. Shown as failed,
+/// the service is stopped on the target, too.
+fn give_up_unseen_arrivals(cib: &mut Document) {
+    let is_unseen = |arrival: &Element<'_>| {
+        let resource = arrival.parent().and_then(Element::xml_id);
+        let source = arrival.attribute("migrate_source");
+        let mut entries = states(cib)
+            .filter(|state| state.attribute("uname") == source)
+            .flat_map(Element::descendants);
+        is_remote(*arrival)
+            || !entries.any(|entry| {
+                has(entry, "operation", "migrate_to")
+                    && entry.parent().and_then(Element::xml_id) == resource
+            })
+    };
+    let arrivals = under_way(cib, "migrate_from").filter(is_unseen).map(Element::id).collect();
+    show_as_ended(cib, arrivals, &[("rc-code", "1")]);
 }
 
-/// Makes each such operation that is under way on a Pacemaker Remote node the latest one that has ended there.
-fn show_as_ended(cib: &mut Document, operation: &str, result: &[(&str, &str)]) {
-    let entries = states(cib)
-        .filter(|state| has(*state, "remote_node", "true"))
-        .flat_map(Element::descendants)
-        .filter(|entry| has(*entry, "operation", operation) && has(*entry, "op-status", "-1"));
+fn under_way<'d>(cib: &'d Document, operation: &'d str) -> impl Iterator<Item = Element<'d>> {
+    let entries = states(cib).flat_map(Element::descendants);
+    entries
+        .filter(move |entry| has(*entry, "operation", operation) && has(*entry, "op-status", "-1"))
+}
+
+fn is_remote(entry: Element<'_>) -> bool {
+    entry.ancestors().any(|state| has(state, "remote_node", "true"))
+}
+
+/// Makes each of these operations the latest one of its resource that has ended on its node.
+fn show_as_ended(cib: &mut Document, entries: Vec<ElementId>, result: &[(&str, &str)]) {
     let latest = i32::MAX.to_string();
-    for entry in entries.map(Element::id).collect::<Vec<_>>() {
+    for entry in entries {
         for (name, value) in [("call-id", &*latest), ("op-status", "0")].iter().chain(result) {
             cib.set_attribute(entry, name, value);
         }

@@ -1,6 +1,6 @@
 //! Other nodes' changes that wait on a node where nobody looks at the CIB.
 //!
-//! Every node of a large cluster makes every change. Made in a row they cost less than half, and share one write to the
+//! Every node of a large cluster makes every change. Made in a row they find the CIB in the cache, and share one write to the
 //! disk. Any other input has them made first, so no answer is older for it.
 
 use std::time::Duration;

@@ -282,3 +282,12 @@ fn nothing_is_started_before_a_node_that_is_back_unfenced_has_joined() {
           [2366,{"Shutdown":2}],[2414,{"OneWay":[1,3]}],[2718,{"Hang":[1,"Controller"]}]]}"#,
     );
 }
+
+/// With the history of the fenced source the plan lost sight of the arrival, and let the node go.
+#[test]
+fn a_service_that_is_arriving_from_a_fenced_node_is_stopped() {
+    play(
+        r#"{"seed":27015679,"nodes":2,"features":["Remote","Promotable","Migration","Utilization","SlowAgents"],"faults":[
+          [7684,{"Kill":101}],[7686,{"Kill":2}],[7909,{"Start":2}],[8154,{"Shutdown":2}],[9449,{"Cut":[1]}]]}"#,
+    );
+}
