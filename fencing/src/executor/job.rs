@@ -27,6 +27,8 @@ pub struct Job {
     pub request: FenceRequest,
     candidates: Vec<DeviceId>,
     position: usize,
+    /// The target may have been given work since the request came, so no other request takes over its success.
+    outdated: bool,
 }
 
 /// The end of a request to fence.
@@ -56,7 +58,7 @@ impl Executor {
             oldest.map(|oldest| self.handled.remove(&oldest));
         }
         let id = JobId(self.number());
-        let job = Job { owner, candidates: Vec::new(), position: 0, request };
+        let job = Job { owner, candidates: Vec::new(), position: 0, outdated: false, request };
         if job.request.incarnation != self.incarnation {
             self.jobs.insert(id, job);
             let reason = "The request was for an earlier fencer process of this node";
@@ -83,6 +85,12 @@ impl Executor {
                     Wanted { action, target: Some(target), timeout, allow_self: true, on_only };
                 self.search(now, wanted, SearchPurpose::Job(id));
             }
+        }
+    }
+
+    pub(crate) fn outdate(&mut self, is_meant: impl Fn(&NodeName) -> bool) {
+        for job in self.jobs.values_mut() {
+            job.outdated |= is_meant(&job.request.target);
         }
     }
 
@@ -148,12 +156,13 @@ impl Executor {
             (None, _) => String::new(),
         };
         let next = remaining.first().copied();
+        let is_shared = ok && !job.outdated;
         self.log_result(command, &report, tail);
         match next {
             Some(next) => self.run_candidate(now, id, next),
             None => {
                 let client = self.end_job(id, report.outcome.clone(), false);
-                if let (true, Some(client)) = (ok, client) {
+                if let (true, Some(client)) = (is_shared, client) {
                     self.answer_same(now, command, &client, &report.outcome);
                 }
             }

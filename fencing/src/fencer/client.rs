@@ -15,6 +15,9 @@ use crate::name::{DeviceId, NodeName, OperationId};
 use crate::operation::Task;
 use crate::outcome::{ExecutionStatus, Outcome, exit};
 
+/// The delegate of a manual confirmation.
+pub(super) const HUMAN: &str = "a human";
+
 impl Fencer {
     pub(super) fn request(
         &mut self,
@@ -260,7 +263,7 @@ impl Fencer {
         record.concluded = true;
         record.call = Some(call);
         self.history.insert(record);
-        let delegate = NodeName::new("a human").ok();
+        let delegate = NodeName::new(HUMAN).ok();
         self.broadcast(Message::Result(OperationResult {
             operation: query.operation,
             target,

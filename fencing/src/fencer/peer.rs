@@ -24,6 +24,10 @@ impl Fencer {
         let joined: BTreeSet<NodeName> = active.difference(&self.active).cloned().collect();
         let left: BTreeSet<NodeName> = self.active.difference(&active).cloned().collect();
         self.active = active;
+        if !joined.is_empty() {
+            // Not the target alone counts: whoever comes may be from a partition that has let it in.
+            self.outdate(|_| true);
+        }
         let owned: Vec<OperationId> = self.conducts.keys().copied().collect();
         for id in owned {
             self.conducted(now, id, |conduct, view| {
@@ -49,6 +53,17 @@ impl Fencer {
         for id in orphans {
             self.give_up(now, id);
         }
+    }
+
+    /// A node without a fencer, such as a Pacemaker Remote node, was connected to. Pending operations against it are
+    /// [outdated](Record::is_outdated).
+    pub fn target_arrived(&mut self, node: &NodeName) {
+        self.outdate(|target| target == node);
+    }
+
+    fn outdate(&mut self, is_meant: impl Fn(&NodeName) -> bool) {
+        self.history.outdate(&is_meant);
+        self.executor.outdate(&is_meant);
     }
 
     pub(super) fn peer_query(&mut self, now: Moment, from: &NodeName, query: Query) {

@@ -4,6 +4,7 @@
 use log::Level;
 
 use crate::clock::{Moment, Seconds};
+use crate::fencer::client::HUMAN;
 use crate::fencer::{Fencer, Notification, Response};
 use crate::history::Record;
 use crate::message::{Message, OperationResult, Query, State};
@@ -66,7 +67,10 @@ impl Fencer {
             base: Seconds::ZERO,
             allow_self: false,
         };
-        self.history.insert(Record::new(now, &query, result.originator.clone()));
+        let mut record = Record::new(now, &query, result.originator.clone());
+        // A confirmation has no beginning that could be missed.
+        record.outdated = result.delegate.as_ref().is_none_or(|name| name.as_str() != HUMAN);
+        self.history.insert(record);
     }
 
     /// Ends a record: state, log, answer, news, and then the same for those that waited for it.

@@ -57,6 +57,7 @@ pub struct Record {
     pub relayed_for: Option<(NodeName, OperationId)>,
     /// Its result is on its way to all.
     pub concluded: bool,
+    pub(crate) outdated: bool,
     number: u64,
 }
 
@@ -81,8 +82,15 @@ impl Record {
             stand_in: false,
             relayed_for: None,
             concluded: false,
+            outdated: false,
             number: 0,
         }
+    }
+
+    /// Whether the target may have been given work since the operation began: a node has arrived, or this fencer
+    /// did not see the beginning. Success then means that the target was off at some time, not that it runs nothing.
+    pub fn is_outdated(&self) -> bool {
+        self.outdated
     }
 
     /// As peers and clients see it.
@@ -112,6 +120,7 @@ impl Record {
     fn same_request(&self, other: &Record) -> bool {
         self.id != other.id
             && matches!(self.state, State::Query | State::Exec)
+            && !self.outdated
             && self.target == other.target
             && self.action == other.action
             && self.client != other.client
@@ -243,6 +252,13 @@ impl History {
         });
     }
 
+    /// Marks the pending operations against some targets as [outdated](Record::is_outdated).
+    pub(crate) fn outdate(&mut self, is_meant: impl Fn(&NodeName) -> bool) {
+        for record in self.records.values_mut() {
+            record.outdated |= record.state.is_pending() && is_meant(&record.target);
+        }
+    }
+
     /// Operations that a new one for the same may wait for.
     pub fn same_requests(&self, new: &Record) -> Vec<OperationId> {
         self.records.values().filter(|old| old.same_request(new)).map(|old| old.id).collect()
@@ -304,6 +320,7 @@ impl History {
         };
         let mut record = Record::new(now, &query, entry.originator.clone());
         record.take_end(entry);
+        record.outdated = true;
         if record.state == State::Duplicate {
             record.state = State::Query;
         }

@@ -434,7 +434,7 @@ scripts! {
     devices: 12,
     topology: 9,
     timeouts: 2,
-    merging: 5,
+    merging: 6,
     unfencing: 8,
     reboots: 7,
     cluster: 11,
