@@ -22,7 +22,8 @@ const NEWER: [&str; 9] = [
 ];
 
 /// Words of one version (in small letters), and what those of the other are.
-const WORDS: [(&str, &str); 8] = [
+const WORDS: [(&str, &str); 9] = [
+    ("... got reply (done)", "... got reply"),
     ("&apos;", "'"),
     ("status='complete'", "status='done'"),
     ("status=\"complete\"", "status=\"done\""),
@@ -64,9 +65,11 @@ pub fn same(own: &Ended, classic: &Ended, errors: bool) -> bool {
 fn comparable(lines: &[String]) -> Vec<String> {
     // 2.1.5 says of the supervisor how it is before all else.
     let supervisor = ["Status of pacemakerd: ", "<pacemakerd "];
-    let is_supervisor =
-        |line: &&String| supervisor.iter().any(|start| line.trim_start().starts_with(start));
-    lines.iter().filter(|line| !is_supervisor(line)).map(|line| plain(line)).collect()
+    let is_supervisor = |line: &str| supervisor.iter().any(|start| line.starts_with(start));
+    // It does not say that it waits for a reply that has come already.
+    let is_wait = |line: &str| line.starts_with("Waiting for ") && line.ends_with("the controller");
+    let kept = lines.iter().filter(|line| !is_supervisor(line.trim_start()) && !is_wait(line));
+    kept.map(|line| plain(line)).collect()
 }
 
 fn plain(line: &str) -> String {
