@@ -78,7 +78,7 @@ pub fn tell_feature_set(cx: &mut Context) {
 }
 
 fn expect_of_dc(cx: &mut Context, dc: NodeId, leaving: bool) {
-    cx.peers.entry(dc).expected = Some(if leaving { Expected::Down } else { Expected::Member });
+    cx.peers.entry(dc).expected = Some(if leaving { Expected::Leaving } else { Expected::Member });
 }
 
 pub fn send_join_request(cx: &mut Context, dc: NodeId, round: u32, root: &SharedDocument) {

@@ -43,6 +43,8 @@ pub fn told(cx: &mut Context, from: NodeId, node: &str, state: RemoteState) -> O
             remote.connected = since;
             remote.began = running_ms.map(|running| ago(running, cx.now));
             remote.told = true;
+            let news = ControllerPeer::RemoteState { node: node.to_owned(), state };
+            cx.out.here(Room::Fencer, Box::new(news));
             if !told {
                 alerts::member(cx, node, node, true);
             }

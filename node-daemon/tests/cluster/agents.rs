@@ -93,6 +93,8 @@ pub struct Reality {
     pub sluggish: bool,
     /// What fence devices do.
     pub fencing: FenceMode,
+    /// How long the next fence agent that cuts the power runs on afterwards.
+    pub fence_agent_lingers: Duration,
     /// Nodes without quorum, and since when.
     pub without_quorum: BTreeMap<NodeId, Duration>,
     /// Without quorum nothing may be started.
@@ -494,12 +496,13 @@ pub struct VirtualFence {
     node: NodeId,
     reality: Arc<Mutex<Reality>>,
     work: Vec<(Duration, AgentRun)>,
+    lingering: Vec<(Duration, Finished)>,
     done: Vec<Finished>,
 }
 
 impl VirtualFence {
     pub fn new(node: NodeId, reality: Arc<Mutex<Reality>>) -> VirtualFence {
-        VirtualFence { node, reality, work: Vec::new(), done: Vec::new() }
+        VirtualFence { node, reality, work: Vec::new(), lingering: Vec::new(), done: Vec::new() }
     }
 }
 
@@ -534,8 +537,15 @@ impl FenceAgents for VirtualFence {
                 FenceOutcome::ok()
             };
             let report = AgentReport { outcome, pid: Some(1), error_output: String::new() };
-            self.done.push(Finished::Run(run.run, report));
+            let rest = if cuts {
+                std::mem::take(&mut reality.fence_agent_lingers)
+            } else {
+                Duration::ZERO
+            };
+            self.lingering.push((now.elapsed + rest, Finished::Run(run.run, report)));
         }
+        let ended = self.lingering.extract_if(.., |(at, _)| *at <= now.elapsed);
+        self.done.extend(ended.map(|(_, end)| end));
     }
 
     fn take_finished(&mut self) -> Vec<Finished> {
@@ -546,6 +556,7 @@ impl FenceAgents for VirtualFence {
         if !self.done.is_empty() {
             return Some(Duration::ZERO);
         }
-        self.work.iter().map(|(at, _)| *at).min()
+        let ends = self.lingering.iter().map(|(at, _)| *at);
+        self.work.iter().map(|(at, _)| *at).chain(ends).min()
     }
 }

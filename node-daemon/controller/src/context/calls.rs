@@ -25,7 +25,7 @@ pub(crate) enum Call {
     Synchronised { round: u32, from: NodeId },
     /// The nodes whose states the cluster's CIB has.
     Known { round: u32 },
-    /// The nodes on which the last DC was still looking for services.
+    /// The nodes that the last DC had lost, or on which it was still looking for services.
     Unexplored,
     /// The histories of these nodes are in the CIB.
     Confirmed { nodes: Vec<NodeId>, round: u32 },

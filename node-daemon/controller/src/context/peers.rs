@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cib_model::Document;
-use cluster_mailbox::{Membership, NodeId, Services};
+use cluster_mailbox::{Membership, NodeId};
 
 /// What is expected of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,6 +67,8 @@ pub struct Peer {
     pub seen: bool,
     /// What is expected of it.
     pub expected: Option<Expected>,
+    /// It has said that it must be fenced if it goes now, whatever the CIB shows.
+    pub abandons: bool,
     /// How far it has come in joining.
     pub phase: Phase,
     /// What it last said: its DC, and whether it waits for one.
@@ -83,6 +85,7 @@ impl Peer {
             when_online: 0,
             seen: false,
             expected: None,
+            abandons: false,
             phase: Phase::None,
             hello: None,
         }
@@ -93,12 +96,16 @@ impl Peer {
         self.seen && !self.is_active() && self.expected.is_none()
     }
 
-    /// It says whether it runs services: then it is not gone until it was led out, or is fenced.
-    pub fn serves(&mut self, services: Services) {
-        let open = matches!(self.expected, None | Some(Expected::Back));
-        if services == Services::Abandoned || services == Services::Running && open {
+    /// It runs services: it is not gone until it was led out, or is fenced.
+    pub fn serves(&mut self) {
+        if matches!(self.expected, None | Some(Expected::Back)) {
             self.expected = Some(Expected::Member);
         }
+    }
+
+    /// It is fenced.
+    pub fn fenced(&mut self) {
+        (self.expected, self.abandons) = (Some(Expected::Down), false);
     }
 
     /// In ring and group.

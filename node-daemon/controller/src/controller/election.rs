@@ -118,9 +118,10 @@ impl Controller {
     pub(super) fn greet(&mut self) {
         let dc = if self.leads() { Some(self.cx.me) } else { self.cx.dc };
         let pending = matches!(self.role, Role::Pending(_) | Role::Candidate);
+        let is_unseen = self.resources.has_lost_sight() && !self.role.has_left();
         let services = match self.resources.may_serve() {
             false => Services::None,
-            true if self.gives_up => Services::Abandoned,
+            true if self.gives_up || is_unseen => Services::Abandoned,
             true => Services::Running,
         };
         self.cx.tell_all(ControllerPeer::Hello { dc, pending, services });

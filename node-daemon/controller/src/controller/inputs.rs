@@ -54,7 +54,11 @@ impl Controller {
     fn peer_message(&mut self, from: NodeId, message: ControllerPeer) {
         match message {
             ControllerPeer::Hello { dc, pending, services } => {
-                self.cx.peers.entry(from).serves(services);
+                let peer = self.cx.peers.entry(from);
+                peer.abandons = services == Services::Abandoned;
+                if services != Services::None {
+                    peer.serves();
+                }
                 if services == Services::None {
                     self.serving.remove(&from);
                 } else {

@@ -54,8 +54,6 @@ impl Controller {
         if self.role.has_left() {
             return;
         }
-        // Whoever is yet to be let in has only heard that this node wants to leave, and not how it does.
-        self.greet();
         if self.leads() {
             let abandons = self.gives_up && self.resources.may_serve();
             let expected = if abandons { Expected::Member } else { Expected::Down };
@@ -64,6 +62,8 @@ impl Controller {
             status::write_node_state(&mut self.cx, me);
         }
         self.take_role(Role::Stopping);
+        // The others have only heard that this node wants to leave, and not how it does.
+        self.greet();
         self.proceed();
     }
 }

@@ -25,7 +25,7 @@ impl Controller {
             alerts::node(&mut self.cx, node, member);
             self.await_controller(node);
             if member {
-                self.as_leader(|leader, cx| leader.member_came(cx, node));
+                self.as_leader(|_, cx| status::write_node_state(cx, node));
             } else {
                 self.node_lost(node);
             }
@@ -95,8 +95,10 @@ impl Controller {
         let peer = self.cx.peers.entry(node);
         peer.phase = Phase::None;
         let wished = matches!(peer.expected, Some(Expected::Leaving | Expected::Down));
-        if matches!(self.role, Role::Pending(_)) && wished && self.serving.contains(&node) {
-            // Not let in yet, this node has no CIB that tells whether the services there were stopped.
+        // Not let in yet, this node has no CIB that tells whether the services there were stopped.
+        let is_unsure =
+            matches!(self.role, Role::Pending(_)) && wished && self.serving.contains(&node);
+        if std::mem::take(&mut peer.abandons) || is_unsure {
             peer.expected = Some(Expected::Member);
         }
         self.cx.remotes.host_lost(node, self.cx.now.elapsed);
@@ -147,27 +149,17 @@ impl Controller {
                 Ending::Fatal
             });
         }
-        if notice.result.ok && target.is_some_and(|node| self.may_have_outlived(node, notice)) {
-            return log::warn!("controller: {} is back, and has to be fenced again", notice.target);
-        }
         if notice.result.ok {
             remote::drop_fenced(&mut self.cx, &notice.target);
+        }
+        if notice.is_outdated() {
+            // A DC that waits for this has not let the node in, and gets an answer of its own.
+            return log::info!("controller: {} may have come back since", notice.target);
         }
         match &mut self.role {
             Role::Leader(leader) => leader.fencing_notice(&mut self.cx, notice),
             _ => self.note_fencing(notice, target),
         }
-    }
-
-    /// A DC lets no node in that it is still fencing, but the next DC does not know of that, and may have started
-    /// services there before the result came.
-    fn may_have_outlived(&self, node: NodeId, notice: &FencerNotice) -> bool {
-        let Some(asker) = notice.client.strip_prefix("controller.") else { return false };
-        self.cx.peers.is_active(node)
-            && match &self.role {
-                Role::Leader(leader) => leader.relies_on(&self.cx, node),
-                _ => self.cx.dc.is_some_and(|dc| dc.to_string() != asker),
-            }
     }
 
     /// Whoever does not lead remembers, to know it if the lead falls to it.
@@ -178,7 +170,7 @@ impl Controller {
         }
         self.cx.fence_failures.remove(&notice.target);
         if let Some(node) = target {
-            self.cx.peers.entry(node).expected = Some(Expected::Down);
+            self.cx.peers.entry(node).fenced();
             if self.cx.dc.is_none() || self.cx.dc == Some(node) {
                 self.fenced_to_record.insert(notice.target.clone());
             }

@@ -281,6 +281,9 @@ impl Subsystem for Controller {
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         self.turn(now, out, |controller| {
             controller.input(envelope);
+            if controller.resources.take_untold() {
+                controller.greet();
+            }
             controller.proceed();
         });
     }

@@ -1,13 +1,13 @@
 //! Nodes that are away, and of which the CIB does not tell what they run.
 
-use cib_model::Document;
-use cluster_mailbox::{CibOperation, NodeId, Scope, Services};
+use cib_model::{Document, Element};
+use cluster_mailbox::{CibOperation, NodeId, Scope};
 
-use crate::context::{Call, Context, Expected};
+use crate::context::{Call, Context, Expected, Peer};
 
-/// Asks the CIB which nodes it has a state of, if any is missing or was never seen.
+/// Asks the CIB which nodes it has a state of, if any is in doubt or was never seen.
 pub(super) fn ask_who_is_known(cx: &mut Context) {
-    if cx.peers.iter().any(|(_, peer)| peer.is_missing() || !peer.seen) {
+    if cx.peers.iter().any(|(_, peer)| is_in_doubt(peer) || !peer.seen) {
         cx.await_cib(states("@crmd"), Call::Known { round: cx.round });
     }
 }
@@ -26,34 +26,52 @@ pub fn known(cx: &mut Context, round: u32, states: Option<&Document>) {
     };
     for (node, peer) in cx.peers.iter_mut() {
         if !peer.seen {
-            let since = state_of(node).and_then(|state| state.attribute("in_ccm"));
-            if since.is_some_and(|since| !["0", "false"].contains(&since)) {
+            if state_of(node).is_some_and(|state| is_there(state, "in_ccm")) {
                 log::warn!("controller: the CIB has {} as a member, which is away", peer.name);
                 (peer.seen, peer.expected) = (true, Some(Expected::Member));
             }
-        } else if peer.is_missing() && state_of(node).is_none() {
-            log::warn!("controller: the cluster has forgotten {}, which is away", peer.name);
+        } else if is_in_doubt(peer) && state_of(node).is_none_or(awaits_fencing) {
+            log::warn!("controller: nobody has seen {} leave in order", peer.name);
             peer.expected = Some(Expected::Member);
         }
     }
 }
 
-/// Asks the CIB which nodes the last DC has let in and was still looking for services on.
+/// It is away, and this controller has neither seen it led out nor heard that it was fenced.
+fn is_in_doubt(peer: &Peer) -> bool {
+    peer.is_missing() || !peer.is_active() && peer.expected == Some(Expected::Leaving)
+}
+
+/// An earlier DC has seen it go, and has expected it still.
+fn awaits_fencing(state: Element<'_>) -> bool {
+    state.attribute("expected") == Some("member") && !is_there(state, "crmd")
+}
+
+fn is_there(state: Element<'_>, since: &str) -> bool {
+    state.attribute(since).is_some_and(|since| !["0", "false"].contains(&since))
+}
+
+/// Asks the CIB which nodes the last DC had lost, or had let in and was still looking for services on.
 pub(super) fn ask_who_is_unexplored(cx: &mut Context) {
     let looking = "lrm//lrm_rsc_op[@op-status='-1' and @interval='0']";
     let unexplored = format!("@join='member' and (not(lrm//lrm_rsc_op) or {looking})");
-    cx.await_cib(states(&unexplored), Call::Unexplored);
+    let lost = "@expected='member' and @crmd='0'";
+    cx.await_cib(states(&format!("({unexplored}) or ({lost})")), Call::Unexplored);
 }
 
-/// What runs on these nodes the CIB does not know: an executor may have begun anew under running services. Should
+/// What runs on these nodes the CIB may not know: an executor may have begun anew under running services. Should
 /// such a node be gone, and nobody has said how it left, it has to be fenced.
 pub fn unexplored(cx: &mut Context, states: Option<&Document>) {
-    let states = states.iter().flat_map(|states| states.root().descendants());
-    let nodes = states.filter_map(|state| cx.peers.by_xml_id(state.attribute("id")?));
-    for node in nodes.collect::<Vec<_>>() {
+    for state in states.iter().flat_map(|states| states.root().descendants()) {
+        let Some(node) = state.attribute("id").and_then(|id| cx.peers.by_xml_id(id)) else {
+            continue;
+        };
         let peer = cx.peers.entry(node);
         peer.seen = true;
-        peer.serves(Services::Running);
+        peer.serves();
+        if is_in_doubt(peer) && awaits_fencing(state) {
+            peer.expected = Some(Expected::Member);
+        }
     }
 }
 

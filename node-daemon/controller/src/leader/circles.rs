@@ -2,14 +2,13 @@
 //! circle ever runs, and the next plan has it again.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::DiGraph;
 use policy_engine::transition::{ActionRef, GraphAction, Synapse, Transition};
 
-use super::precautions::with_followers;
-use super::run::{connection, task};
+use super::routes::route_through_next_host;
+use super::run::{connection, node, task};
 use crate::task::Task;
 
 /// Lets the stops in such circles go first, which starts nothing twice.
@@ -48,28 +47,6 @@ fn is_dispensable(stop: &GraphAction, input: &ActionRef, remotes: &BTreeSet<Stri
         Task::MigrateFrom => connection(stop).is_some_and(|name| node(input) == Some(name)),
         _ => false,
     }
-}
-
-/// What now follows the start of a connection may have been planned through the one before.
-fn route_through_next_host(transition: &mut Transition, remote: &str) {
-    let connects = |step: &Synapse| {
-        connection(&step.action) == Some(remote)
-            && matches!(task(&step.action), Task::Start | Task::MigrateFrom)
-    };
-    let start = transition.synapses().iter().find(|step| connects(step));
-    let Some(host) = start.and_then(|step| node(&step.action.head)).map(str::to_owned) else {
-        return;
-    };
-    let later = with_followers(transition, connects);
-    for Synapse { action: GraphAction { head, .. }, .. } in transition.synapses_mut() {
-        if node(head) == Some(remote) && head.router_node.is_some() && later.contains(&head.id) {
-            Arc::make_mut(head).router_node = Some(host.clone());
-        }
-    }
-}
-
-fn node(action: &ActionRef) -> Option<&str> {
-    action.node.as_deref().map(|(name, _)| name.as_str())
 }
 
 /// The numbers of the actions that wait for each other.

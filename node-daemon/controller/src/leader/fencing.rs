@@ -6,7 +6,7 @@ use policy_engine::transition::GraphAction;
 use policy_engine::transition::executor::{CompletionAction, INFINITY};
 
 use super::Leader;
-use crate::context::{Call, Context, Expected, Phase};
+use crate::context::{Call, Context, Phase};
 use crate::status::{delete_all, modify_status};
 use crate::{attributes, remote};
 
@@ -47,6 +47,12 @@ impl Leader {
         self.abort(cx, INFINITY, CompletionAction::Restart, "Stonith failed");
     }
 
+    /// Whether the end of fencing is awaited of a node that is here, as when it boots faster than the agent ends.
+    pub(super) fn fences_a_member(&self, cx: &Context) -> bool {
+        let targets = self.run.iter().flat_map(|run| run.fences.values());
+        targets.filter_map(|(_, name)| cx.peers.by_name(name)).any(|node| cx.peers.is_active(node))
+    }
+
     /// Takes news that a node was fenced, or could not be.
     pub fn fencing_notice(&mut self, cx: &mut Context, notice: &FencerNotice) {
         let own = notice.client.starts_with("controller.") && notice.origin == cx.name;
@@ -63,7 +69,8 @@ pub(super) fn record_fenced(cx: &mut Context, target: &str) {
         return remote::record_fenced(cx, target);
     };
     let peer = cx.peers.entry(node);
-    (peer.phase, peer.expected, peer.seen) = (Phase::None, Some(Expected::Down), true);
+    (peer.phase, peer.seen) = (Phase::None, true);
+    peer.fenced();
     let name = peer.name.clone();
     let mut updates: Vec<_> = cx.peers.node_state(node).map(modify_status).into_iter().collect();
     updates.push(delete_all(format!("/cib/status/node_state[@uname='{name}']/lrm")));

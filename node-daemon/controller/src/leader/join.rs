@@ -49,7 +49,10 @@ impl Leader {
 
     /// A node wants in: offer to it, and to this node, whose history is to be as fresh.
     pub fn announced(&mut self, cx: &mut Context, from: NodeId) {
-        let waiting = cx.peers.get(from).is_some_and(|peer| peer.phase <= Phase::None);
+        // A new offer keeps a node from calling an election, after which the fencing would count for nothing.
+        let waiting = cx.peers.get(from).is_some_and(|peer| {
+            peer.phase <= Phase::None || peer.phase == Phase::Integrated && self.fences_a_member(cx)
+        });
         // Whoever wins an election makes offers to all.
         if !cx.peers.is_active(from) || !waiting || matches!(self.stage, Stage::Contested) {
             return;

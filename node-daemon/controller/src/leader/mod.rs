@@ -10,6 +10,7 @@ mod join;
 mod pending;
 mod precautions;
 mod results;
+mod routes;
 mod run;
 mod schedule;
 mod stage;
@@ -19,14 +20,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ::fencing::clock::Timers;
-use cluster_mailbox::{CibOperation, Ending, Interest, NodeId};
+use cluster_mailbox::{CibOperation, Ending, Interest};
 
-use crate::context::{Context, Expected, Phase};
+use crate::context::{Context, Expected};
 use crate::joiner::Joiner;
 use crate::state::State;
 
 use join::Join;
-use pending::Returned;
 use run::Run;
 use stage::{Planning, Stage};
 
@@ -72,7 +72,6 @@ pub(crate) struct Leader {
     pub joiner: Joiner,
     stage: Stage,
     join: Join,
-    returned: Returned,
     /// The last transition. What is under way of it ends in whatever phase follows.
     run: Option<Run>,
     timers: Timers<Timer>,
@@ -104,7 +103,6 @@ impl Leader {
             joiner: Joiner::default(),
             stage: Stage::Contested,
             join: Join::default(),
-            returned: Returned::default(),
             run: None,
             timers: Timers::default(),
             patience: None,
@@ -133,12 +131,6 @@ impl Leader {
 
     pub fn is_settled(&self, cx: &Context) -> bool {
         matches!(self.stage, Stage::Idle) && !cx.calls.any_awaited() && !self.wanted
-    }
-
-    /// Whether a node is in, and is not being taken down.
-    pub fn relies_on(&self, cx: &Context, node: NodeId) -> bool {
-        cx.peers.get(node).is_some_and(|peer| peer.phase == Phase::Confirmed)
-            && self.run.as_ref().is_none_or(|run| run.takes_down(&node.to_string()).is_none())
     }
 
     /// This node has said again that it wants to leave: no plan is made before that can have been heard.

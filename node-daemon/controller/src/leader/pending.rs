@@ -1,49 +1,31 @@
 //! Members that have not joined, as while their controller begins anew. The plan trusts their history and does not wait
 //! for them.
 
-use std::collections::BTreeSet;
-
 use cib_model::{Document, Element};
 use cluster_mailbox::NodeId;
 use policy_engine::transition::{ActionKind, Synapse, Transition};
 
 use super::run::{base, task};
-use crate::context::{Context, Expected, Phase};
+use crate::context::{Context, Expected, Peer, Phase};
 use crate::task::Task;
 
-/// Nodes that were lost, and are back in the ring without having been fenced. The CIB may lack what they started last.
-#[derive(Debug, Default)]
-pub(super) struct Returned(BTreeSet<NodeId>);
-
-impl Returned {
-    /// A node has come into the ring.
-    pub fn came(&mut self, cx: &Context, node: NodeId) {
-        if cx.peers.get(node).is_some_and(|peer| peer.expected == Some(Expected::Member)) {
-            self.0.insert(node);
-        }
-    }
-
-    /// Holds all starts and promotions back, unless the plan fences those that have not joined. A new plan follows when
-    /// such a node joins or is lost.
-    pub fn hold_back(&mut self, cx: &Context, transition: &mut Transition) {
-        self.0.retain(|node| {
-            cx.peers.get(*node).is_some_and(|peer| {
-                let is_expected =
-                    matches!(peer.expected, Some(Expected::Member | Expected::Leaving));
-                peer.member && peer.phase != Phase::Confirmed && is_expected
-            })
-        });
-        let Some(node) = self.0.iter().find(|node| !fences(transition, &node.to_string())) else {
-            return;
-        };
-        log::warn!("controller: nothing is started before {} has joined", cx.peers.name(*node));
-        for Synapse { action, inputs, .. } in transition.synapses_mut() {
-            if action.head.kind == ActionKind::Resource
-                && matches!(task(action), Task::Start | Task::Promote)
-            {
-                // What waits for itself never runs.
-                inputs.push(action.head.clone());
-            }
+/// A node or its controller was lost, and is back without having been fenced. The CIB may lack what it started last, so
+/// all starts and promotions are held back, unless the plan fences it. A new plan follows when it joins or is lost.
+pub(super) fn hold_back_for_the_returned(cx: &Context, transition: &mut Transition) {
+    let is_awaited = |(node, peer): &(NodeId, &Peer)| {
+        peer.is_active()
+            && peer.phase != Phase::Confirmed
+            && matches!(peer.expected, Some(Expected::Member | Expected::Leaving))
+            && !fences(transition, &node.to_string())
+    };
+    let Some((_, peer)) = cx.peers.iter().find(is_awaited) else { return };
+    log::warn!("controller: nothing is started before {} has joined", peer.name);
+    for Synapse { action, inputs, .. } in transition.synapses_mut() {
+        if action.head.kind == ActionKind::Resource
+            && matches!(task(action), Task::Start | Task::Promote)
+        {
+            // What waits for itself never runs.
+            inputs.push(action.head.clone());
         }
     }
 }

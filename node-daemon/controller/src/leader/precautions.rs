@@ -1,4 +1,4 @@
-//! Waits and routes that the DC adds to a plan. The planner decides as the reference does, which has none of them.
+//! Waits that the DC adds to a plan. The planner decides as the reference does, which has none of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -156,36 +156,5 @@ pub(super) fn hold_back_arrivals(transition: &mut Transition, is_connected: impl
     }
     for Synapse { action, inputs, .. } in transition.synapses_mut() {
         inputs.retain(|input| held.get(&input.id).is_none_or(|node| base(action) != Some(node)));
-    }
-}
-
-/// When the migration of a connection is given up halfway, the plan may send actions through its target, which has no
-/// connection. Until a new one is made, they go through the node that has it.
-pub(super) fn route_through_hosts<'n>(
-    transition: &mut Transition,
-    host: impl Fn(&str) -> Option<&'n str>,
-) {
-    let other_host = |head: &ActionRef| {
-        let router = head.router_node.as_deref()?;
-        host(&head.node.as_deref()?.0).filter(|host| *host != router)
-    };
-    let heads = transition.synapses().iter().map(|step| &step.action.head);
-    let nodes: BTreeSet<_> = heads
-        .filter(|head| other_host(head).is_some())
-        .filter_map(|head| head.node.clone())
-        .collect();
-    for node in nodes {
-        let later = with_followers(transition, |step| {
-            base(&step.action) == Some(&node.0)
-                && matches!(task(&step.action), Task::Start | Task::MigrateFrom)
-        });
-        for Synapse { action: GraphAction { head, .. }, .. } in transition.synapses_mut() {
-            if head.node.as_ref() == Some(&node)
-                && !later.contains(&head.id)
-                && let Some(host) = other_host(head)
-            {
-                Arc::make_mut(head).router_node = Some(host.to_owned());
-            }
-        }
     }
 }

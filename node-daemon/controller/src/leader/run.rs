@@ -8,7 +8,7 @@ use cluster_mailbox::is_connection;
 use cluster_mailbox::mutation::Mistake;
 use fencing::clock::Timers;
 use policy_engine::transition::executor::{Driver, Outcome, TransitionExecutor};
-use policy_engine::transition::{ActionKind, GraphAction, Synapse, Transition};
+use policy_engine::transition::{ActionKind, ActionRef, GraphAction, Synapse, Transition};
 
 use crate::task::Task;
 
@@ -145,6 +145,11 @@ pub(super) fn task(action: &GraphAction) -> Task {
 /// The name that all instances of a resource share.
 pub(super) fn base(action: &GraphAction) -> Option<&str> {
     action.resource.as_ref().map(|resource| resource.id.split(':').next().unwrap_or_default())
+}
+
+/// The name of the node that an action is for.
+pub(super) fn node(action: &ActionRef) -> Option<&str> {
+    action.node.as_deref().map(|(name, _)| name.as_str())
 }
 
 pub(super) fn is_probe(action: &GraphAction) -> bool {

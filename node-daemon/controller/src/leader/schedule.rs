@@ -12,7 +12,7 @@ use cluster_mailbox::{
 use policy_engine::transition::Transition;
 use quorum::election::FeatureSet;
 
-use super::pending::Promoted;
+use super::pending::{Promoted, hold_back_for_the_returned};
 use super::run::{Run, task};
 use super::stage::{Planning, Stage};
 use super::{Leader, Timer, absent, input};
@@ -151,7 +151,7 @@ impl Leader {
             Ok(mut transition) => {
                 self.enter(cx, Stage::Executing);
                 promoted.hold_back(&mut transition);
-                self.returned.hold_back(cx, &mut transition);
+                hold_back_for_the_returned(cx, &mut transition);
                 self.load(cx, transition, answer.input);
             }
             Err(error) => {

@@ -9,9 +9,10 @@ use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 
 use super::precautions::{
     fence_first, find_guests_before_fencing, find_guests_before_starts, hold_back_arrivals,
-    route_through_hosts, wait_for_probes,
+    wait_for_probes,
 };
 use super::results::record_lost;
+use super::routes::route_through_hosts;
 use super::run::{Collector, Run};
 use super::stage::Stage;
 use super::{Leader, Next, Timer, circles};
@@ -231,12 +232,6 @@ impl Leader {
         self.confirm_action(number, true);
         record_lost(cx, &action, &key);
         self.restart_transition(cx, "Action lost");
-    }
-
-    /// A node has come into the ring.
-    pub fn member_came(&mut self, cx: &mut Context, node: NodeId) {
-        self.returned.came(cx, node);
-        status::write_node_state(cx, node);
     }
 
     /// A member is gone, in order or not.

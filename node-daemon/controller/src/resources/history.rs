@@ -82,6 +82,11 @@ impl Known {
             && self.last.as_ref().map_or(!self.recurring.is_empty(), |last| !is_stopped(last))
     }
 
+    /// Whether it is a service that was not last seen stopped, or with which something is under way.
+    pub fn may_be_active(&self) -> bool {
+        self.was_active() || self.is_service() && !self.pending.is_empty()
+    }
+
     fn is_changing(&self) -> bool {
         self.is_service() && self.pending.keys().any(|(action, _)| action != "monitor")
     }
@@ -199,6 +204,12 @@ impl Places {
         here.is_some_and(|here| {
             here.0.values().any(|known| known.was_active() || known.is_changing())
         })
+    }
+
+    /// Whether an operation of a resource on this node has ended since it was last forgotten.
+    pub fn has_result(&self, resource: &str) -> bool {
+        let known = self.0.get(&ExecutorPlace::Here).and_then(|here| here.0.get(resource));
+        known.is_some_and(|known| known.last.is_some())
     }
 
     /// Whether this is a service, and none is steadily active on this node.

@@ -7,6 +7,8 @@ pub(crate) mod history;
 mod orders;
 mod results;
 
+use std::collections::BTreeSet;
+
 use cluster_mailbox::SharedDocument;
 
 use crate::context::Context;
@@ -18,6 +20,10 @@ use history::Places;
 #[derive(Debug, Default)]
 pub(crate) struct Resources {
     places: Places,
+    /// Services on this node whose history was deleted while they may have been active.
+    forgotten: BTreeSet<String>,
+    /// The other nodes are yet to hear of one of those.
+    is_untold: bool,
 }
 
 /// What a node tells the DC that has let it in.
@@ -38,7 +44,17 @@ impl Resources {
 
     /// Whether services may run on this node. Connections and fence devices are none.
     pub fn may_serve(&self) -> bool {
-        self.places.may_serve()
+        self.places.may_serve() || self.has_lost_sight()
+    }
+
+    /// Whether a service may run on this node that the CIB does not show, as between a clean-up and its probe.
+    pub fn has_lost_sight(&self) -> bool {
+        self.forgotten.iter().any(|resource| !self.places.has_result(resource))
+    }
+
+    /// Whether the sight of a service was lost since the last call.
+    pub fn take_untold(&mut self) -> bool {
+        std::mem::take(&mut self.is_untold)
     }
 
     pub fn confirm(&mut self, cx: &Context) -> Confirmation {

@@ -176,9 +176,7 @@ impl Resources {
 
     /// Forgets a resource altogether.
     pub fn delete_resource(&mut self, cx: &mut Context, place: &ExecutorPlace, resource: &str) {
-        self.places.of(place).remove(resource);
-        let request = ExecutorRequest::Unregister { resource: resource.to_owned() };
-        cx.ask_executor(place, request);
+        self.forget(cx, place, resource.to_owned());
         let node = cx.name_at(place).to_owned();
         delete_record(cx, &node, resource);
     }
@@ -191,8 +189,7 @@ impl Resources {
             .map(|(resource, _)| resource.clone())
             .collect();
         for resource in all {
-            self.places.of(place).remove(&resource);
-            cx.ask_executor(place, ExecutorRequest::Unregister { resource });
+            self.forget(cx, place, resource);
         }
         let kept: Vec<String> =
             self.places.of(place).keys().map(|resource| format!("@id='{resource}'")).collect();
@@ -202,6 +199,19 @@ impl Resources {
             kept => format!("{state}//lrm_resource[not({})]", kept.join(" or ")),
         };
         cx.change_history(delete_all(expression));
+    }
+
+    fn forget(&mut self, cx: &mut Context, place: &ExecutorPlace, resource: String) {
+        let known = self.places.of(place).remove(&resource);
+        match known.filter(|_| *place == ExecutorPlace::Here) {
+            Some(known) if known.may_be_active() => {
+                self.forgotten.insert(resource.clone());
+                self.is_untold = true;
+            }
+            Some(known) if known.last.is_some() => _ = self.forgotten.remove(&resource),
+            _ => {}
+        }
+        cx.ask_executor(place, ExecutorRequest::Unregister { resource });
     }
 
     fn clear_failures(

@@ -130,7 +130,8 @@ pub enum Services {
     None,
     /// Some run: should the node vanish, nobody else may run them until it is fenced.
     Running,
-    /// Some run, and the node leaves them behind: it has to be fenced.
+    /// Some run that the node leaves behind, or that the CIB does not show. If it goes without another word, it has
+    /// to be fenced, even if it wanted to leave.
     Abandoned,
 }
 

@@ -286,3 +286,20 @@ pub struct FencerNotice {
     /// How it ended.
     pub result: FencingResult,
 }
+
+impl FencerNotice {
+    /// The reason of a success that says nothing of what the target runs now.
+    const OUTDATED: &str = "The target may have come back since the operation began";
+
+    /// Has a success marked as one from before the target may have come back.
+    pub fn outdate(&mut self) {
+        if self.result.ok {
+            self.result.reason = Some(Self::OUTDATED.to_owned());
+        }
+    }
+
+    /// Whether it is a success from before the target may have come back.
+    pub fn is_outdated(&self) -> bool {
+        self.result.reason.as_deref() == Some(Self::OUTDATED)
+    }
+}

@@ -18,6 +18,7 @@ use std::time::Duration;
 use cib_model::{DateTime, Document};
 use fencing::executor::CallId;
 use fencing::fencer::{Configuration, Fencer, Input, Notification, Output, Request, Response};
+use fencing::history::Record;
 use fencing::name::{DeviceId, NodeName};
 use fencing::outcome::Outcome;
 use fencing::process::Finished;
@@ -25,9 +26,9 @@ use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
 
 use self::request::{monitor, record, result_of, translate};
 use cluster_mailbox::{
-    Address, Body, CibOperation, CibRequest, Ending, Envelope, FenceAnswer, FenceDevice,
-    FenceRequest, FencerEvent, FencerNotice, Interest, Membership, NodeId, Now, Outputs, Room,
-    Scope, Subsystem,
+    Address, Body, CibOperation, CibRequest, ControllerPeer, Ending, Envelope, FenceAnswer,
+    FenceDevice, FenceRequest, FencerEvent, FencerNotice, Interest, Membership, NodeId, Now,
+    Outputs, RemoteState, Room, Scope, Subsystem,
 };
 
 /// Most requests that may wait for an answer.
@@ -326,7 +327,7 @@ impl<A: FenceAgents> FencerRoom<A> {
     fn notify(&self, notification: Notification, out: &mut Outputs) {
         let event = match notification {
             Notification::Fenced { result, .. } => {
-                let notice = FencerNotice {
+                let mut notice = FencerNotice {
                     operation: result.operation.to_string(),
                     target: result.target.as_str().to_owned(),
                     action: result.action.as_str().to_owned(),
@@ -335,8 +336,11 @@ impl<A: FenceAgents> FencerRoom<A> {
                     origin: result.originator.as_str().to_owned(),
                     result: result_of(&result.outcome),
                 };
-                out.here(Room::Controller, notice.clone());
-                return out.here(Room::Clients, notice);
+                out.here(Room::Clients, notice.clone());
+                if self.fencer.history().get(result.operation).is_none_or(Record::is_outdated) {
+                    notice.outdate();
+                }
+                return out.here(Room::Controller, notice);
             }
             Notification::DeviceRegistered(id) => {
                 FencerEvent::DeviceRegistered(id.as_str().to_owned())
@@ -451,6 +455,13 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
                 let name = self.names.get(&sender).map(|name| NodeName::new(name));
                 if let Some(Ok(name)) = name {
                     self.fencer.handle_bytes(now.into(), name, &bytes);
+                }
+            }
+            Body::ControllerPeer(news) => {
+                if let ControllerPeer::RemoteState { node, state: RemoteState::Up { .. } } = *news
+                    && let Ok(node) = NodeName::new(&node)
+                {
+                    self.fencer.target_arrived(&node);
                 }
             }
             Body::GroupView(view) => self.membership(now, view.members),

@@ -291,3 +291,42 @@ fn a_service_that_is_arriving_from_a_fenced_node_is_stopped() {
           [7684,{"Kill":101}],[7686,{"Kill":2}],[7909,{"Start":2}],[8154,{"Shutdown":2}],[9449,{"Cut":[1]}]]}"#,
     );
 }
+
+/// A clean-up had erased the stop that was under way, so the next DC took the node for gone in order.
+#[test]
+fn a_leaving_dc_that_is_lost_after_a_clean_up_is_fenced() {
+    play(
+        r#"{"seed":29018096,"nodes":3,"features":["MixedReleases"],"faults":[
+          [4980,{"Define":[3,"a",178]}],[5039,{"Crash":[3,"Executor"]}],[5168,{"Shutdown":3}],
+          [5192,{"CleanUp":[3,"b"]}],[5220,{"Kill":3}]]}"#,
+    );
+}
+
+/// Its CIB manager hung, so that nobody heard of the start, and its next controller could not join.
+#[test]
+fn what_a_node_has_started_unheard_is_not_started_while_its_controller_begins_anew() {
+    play(
+        r#"{"seed":30202058,"nodes":3,"features":[],"faults":[
+          [9048,{"Standby":[2,true]}],[9098,{"Hang":[3,"Cib"]}],[9184,{"Crash":[3,"Controller"]}]]}"#,
+    );
+}
+
+/// Its executor had crashed, the DC was lost before it could fence, and the next one took the node for idle.
+#[test]
+fn a_node_that_the_last_dc_has_expected_is_fenced_by_the_next() {
+    play(
+        r#"{"seed":30305051,"nodes":7,"features":["Promotable","Ticket"],"faults":[
+          [2029,{"Hang":[5,"Scheduler"]}],[2146,"Heal"],[2176,{"Crash":[2,"Executor"]}],[2188,{"Kill":2}]]}"#,
+    );
+}
+
+/// The CIB of a restarted node replaced the one that showed its stop as under way.
+#[test]
+fn a_node_that_wanted_to_leave_and_that_the_cib_has_forgotten_is_fenced() {
+    play(
+        r#"{"seed":30300278,"nodes":5,"features":["Group","Rules"],"faults":[
+          [5558,{"Shutdown":2}],[5609,{"Crash":[3,"Controller"]}],[5625,{"Shutdown":1}],
+          [5666,{"Hang":[2,"Executor"]}],[5711,{"Shutdown":4}],[5721,{"Cut":[1,4]}],[5772,{"Cut":[2,4,5]}],
+          [5806,{"Standby":[4,true]}],[5845,{"Kill":4}],[6416,{"Delete":[3,"x"]}]]}"#,
+    );
+}

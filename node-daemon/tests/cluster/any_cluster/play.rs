@@ -64,7 +64,11 @@ fn recovery_is_unhindered(story: &Story) -> bool {
     let hinders = |fault: &Fault| {
         matches!(
             fault,
-            Fault::Fencing(false) | Fault::Endless(..) | Fault::CutLine(..) | Fault::Break(..)
+            Fault::Fencing(false)
+                | Fault::FencingLingers(_)
+                | Fault::Endless(..)
+                | Fault::CutLine(..)
+                | Fault::Break(..)
         ) || fault.nodes().iter().any(|node| node.get() > story.shape.nodes)
     };
     !story.shape.has(Feature::SlowAgents) && !story.faults.iter().any(|(_, fault)| hinders(fault))
@@ -73,6 +77,11 @@ fn recovery_is_unhindered(story: &Story) -> bool {
 /// Mends everything as an administrator would, and waits for the cluster to come to rest.
 fn make_peace(story: &Story, world: &mut World) {
     world.mend();
+    for (_, fault) in &story.faults {
+        if let Fault::FencingLingers(seconds) = fault {
+            world.run_for(Duration::from_secs(*seconds));
+        }
+    }
     whole_and_quiet(world, Duration::from_secs(5));
     for node in world.everyone.clone() {
         world.fault(Fault::Standby(node, false));

@@ -114,7 +114,7 @@ fn fault(shape: &Shape, victims: &[NodeId], random: &mut Rng) -> Fault {
     let service = random.choice(shape.services()).unwrap().to_owned();
     let action = random.choice(["start", "stop", "monitor"]).unwrap().to_owned();
     let subsystem = random.choice(ROOMS).unwrap();
-    match random.u32(0..48) {
+    match random.u32(0..51) {
         0..=4 => Fault::Kill(node),
         5..=7 => Fault::Start(node),
         8..=10 => Fault::Cut(
@@ -150,6 +150,9 @@ fn fault(shape: &Shape, victims: &[NodeId], random: &mut Rng) -> Fault {
         42 if shape.has(Feature::Remote) => Fault::Kill(id(REMOTE)),
         43 if shape.has(Feature::Remote) => Fault::Start(id(REMOTE)),
         44 if shape.has(Feature::Remote) => Fault::CutLine(node, id(REMOTE)),
+        45 => Fault::FencingLingers(random.u64(1..40)),
+        46 => Fault::Reboot(other, node),
+        47 if shape.has(Feature::Remote) => Fault::Reboot(node, id(REMOTE)),
         _ => Fault::Write(node, format!("{:08x}", random.u32(..))),
     }
 }

@@ -1,17 +1,19 @@
 //! Nodes that crash or cannot be fenced.
 
+use std::time::Duration;
+
 use node_daemon::subsystem::{NodeId, Room};
 
 use crate::agents::FenceMode;
 use crate::scene::{Bed, Scene, each_seed};
-use crate::world::{Event, id, name};
+use crate::world::{Event, Fault, id};
 
 /// Has node 2 lead nothing, whoever leads.
 fn settled_with_another_dc(bed: &Bed, seed: u64) -> Scene {
     let mut scene = bed.settled(seed);
     while scene.dc() == id(2) {
         scene.world.take_down(id(2), Room::Controller);
-        let at = scene.world.now + std::time::Duration::from_millis(1);
+        let at = scene.world.now + Duration::from_millis(1);
         scene.world.schedule(at, Event::Respawn(id(2), Room::Controller));
         scene.settle();
         scene.until("whole", |world| world.nodes.len() == 3);
@@ -23,7 +25,7 @@ fn settled_with_another_dc(bed: &Bed, seed: u64) -> Scene {
     scene
 }
 
-fn first(scene: &Scene, resource: &str, action: &str) -> std::time::Duration {
+fn first(scene: &Scene, resource: &str, action: &str) -> Duration {
     let deeds = scene.deeds();
     let deed = deeds.iter().find(|deed| deed.resource == resource && deed.action == action);
     deed.unwrap_or_else(|| panic!("no {action} of {resource}: {:?}", scene.changes())).at
@@ -86,25 +88,64 @@ fn a_node_that_was_fenced_in_name_only_leaves_and_stays_away() {
         let mut scene = settled_with_another_dc(&Bed::three(), seed);
         scene.reality().fencing = FenceMode::Lies;
         let by = scene.dc();
-        let task = node_daemon::subsystem::FencingTask::Fence {
-            target: name(id(2)),
-            action: node_daemon::subsystem::FenceVerb::Reboot,
-            timeout_s: 20,
-            delay_s: 0,
-            tolerance_s: 0,
-            allow_self: false,
-            by_id: false,
-        };
-        let token = scene.ask_fencer(by, task);
+        scene.world.fault(Fault::Reboot(by, id(2)));
         scene.until("its end", |world| !world.nodes.contains_key(&id(2)));
         // The agent said so; nobody can know better.
-        assert!(scene.fencing_ended(token).is_some_and(|result| result.ok));
+        assert!(scene.fencing_ended(0).is_some_and(|result| result.ok));
         assert!(scene.world.log.iter().any(|line| line.contains("controller of 2 ended: Fatal")));
         scene.reality().is_clean(id(2));
         scene.settle();
         assert!(!scene.world.nodes.contains_key(&id(2)));
         assert_ne!(scene.place("d"), id(2));
         scene.finish();
+    });
+}
+
+#[test]
+fn a_node_that_is_rebooted_by_hand_is_fenced_once() {
+    for lingers in [0, 30] {
+        each_seed(|seed| {
+            let mut scene = settled_with_another_dc(&Bed::three(), seed);
+            scene.world.fault(Fault::FencingLingers(lingers));
+            scene.world.fault(Fault::Reboot(scene.dc(), id(2)));
+            scene.run(60.0);
+            scene.finish();
+            assert_eq!(scene.fenced(), ["node2"]);
+        });
+    }
+}
+
+/// Node 2 has left, is rebooted by hand, and serves again before the agent ends.
+fn back_before_the_result(seed: u64) -> Scene {
+    let mut scene = settled_with_another_dc(&Bed::three(), seed);
+    scene.world.fault(Fault::Shutdown(id(2)));
+    scene.until("its end", |world| !world.nodes.contains_key(&id(2)));
+    scene.settle();
+    scene.world.fault(Fault::FencingLingers(30));
+    scene.world.fault(Fault::Reboot(scene.dc(), id(2)));
+    scene.run(15.0);
+    assert_eq!(scene.places("d"), [id(2)]);
+    scene
+}
+
+#[test]
+fn the_late_result_of_a_reboot_by_hand_does_not_count_for_a_node_that_serves_again() {
+    each_seed(|seed| {
+        let mut scene = back_before_the_result(seed);
+        scene.run(30.0);
+        scene.finish();
+        assert_eq!(scene.fenced(), ["node2", "node2"]);
+    });
+}
+
+#[test]
+fn a_node_that_is_lost_again_is_not_fenced_by_the_reboot_before() {
+    each_seed(|seed| {
+        let mut scene = back_before_the_result(seed);
+        scene.world.kill(id(2));
+        scene.run(30.0);
+        scene.finish();
+        assert_eq!(scene.fenced(), ["node2", "node2"]);
     });
 }
 

@@ -272,7 +272,7 @@ fn a_start_under_way_on_a_remote_node_is_known_to_whoever_plans_anew() {
     let service = |role: &str| {
         format!(
             "<primitive id='r' class='ocf' provider='virtual' type='Dummy'><meta_attributes id='r-meta'>\
-             <nvpair id='r-role' name='target-role' value='{role}'/></meta_attributes></primitive>"
+             <nvpair id='role' name='target-role' value='{role}'/></meta_attributes></primitive>"
         )
     };
     let prefers =
@@ -342,7 +342,7 @@ fn what_a_lost_node_had_begun_on_a_remote_node_is_started_nowhere_else() {
     let service = |role: &str| {
         format!(
             "<primitive id='r' class='ocf' provider='virtual' type='Dummy'><meta_attributes id='r-meta'>\
-             <nvpair id='r-role' name='target-role' value='{role}'/></meta_attributes></primitive>"
+             <nvpair id='role' name='target-role' value='{role}'/></meta_attributes></primitive>"
         )
     };
     let prefers = |node: NodeId| {
@@ -374,5 +374,25 @@ fn what_a_lost_node_had_begun_on_a_remote_node_is_started_nowhere_else() {
             assert_eq!(scene.place("r"), other);
             scene.finish();
         }
+    });
+}
+
+#[test]
+fn the_late_result_of_a_reboot_by_hand_does_not_count_for_a_remote_node_that_serves_again() {
+    each_seed(|seed| {
+        let mut scene = bed().settled(seed);
+        let stopped = "<primitive id='node101'><meta_attributes id='meta'>\
+                       <nvpair id='role' name='target-role' value='Stopped'/></meta_attributes></primitive>";
+        scene.world.modify(id(1), 0, "resources", stopped);
+        scene.settle();
+        scene.world.fault(Fault::FencingLingers(30));
+        scene.world.fault(Fault::Reboot(scene.dc(), machine()));
+        scene.run(12.0);
+        scene.delete("//nvpair[@id='role']");
+        scene.run(10.0);
+        assert_eq!(scene.places("r"), [machine()]);
+        scene.run(40.0);
+        scene.finish();
+        assert_eq!(scene.fenced(), ["node101", "node101"]);
     });
 }

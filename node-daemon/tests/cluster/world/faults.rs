@@ -60,6 +60,10 @@ pub enum Fault {
     Ticket(NodeId, bool),
     /// Earlier results and answers of the fencer come to the DC once more.
     Latecomers,
+    /// The next fence agent ends so many seconds after it has cut the power.
+    FencingLingers(u64),
+    /// An administrator on the one node has the other rebooted.
+    Reboot(NodeId, NodeId),
 }
 
 impl Fault {
@@ -67,9 +71,12 @@ impl Fault {
     pub fn nodes(&self) -> Vec<NodeId> {
         use Fault::*;
         match self {
-            Heal | Fencing(_) | FencingLies | Latecomers => Vec::new(),
+            Heal | Fencing(_) | FencingLies | FencingLingers(_) | Latecomers => Vec::new(),
             Cut(side) => side.clone(),
-            CutLine(one, other) | OneWay(one, other) | SlowLink(one, other, _) => {
+            CutLine(one, other)
+            | OneWay(one, other)
+            | Reboot(one, other)
+            | SlowLink(one, other, _) => {
                 vec![*one, *other]
             }
             Kill(node)
@@ -203,6 +210,7 @@ impl World {
         reality.broken.clear();
         reality.endless.clear();
         reality.failing.clear();
+        reality.fence_agent_lingers = Duration::ZERO;
         drop(reality);
         self.fault(Fault::Heal);
         self.fault(Fault::Fencing(true));
@@ -253,6 +261,10 @@ impl World {
                 }
             }
             Fault::FencingLies => self.reality.lock().unwrap().fencing = FenceMode::Lies,
+            Fault::FencingLingers(seconds) => {
+                self.reality.lock().unwrap().fence_agent_lingers = Duration::from_secs(seconds);
+            }
+            Fault::Reboot(node, target) => self.reboot(node, target),
             Fault::Break(node, resource, action) => {
                 self.reality.lock().unwrap().broken.insert((node, resource, action), 1);
             }

@@ -3,8 +3,8 @@
 use cib_model::Document;
 use node_daemon::subsystem::{
     Address, AgentName, AttributesRequest, Body, CibOperation, CibPeer, CibRequest, CibUpdate,
-    ControllerPeer, ControllerRequest, Envelope, HistoryRecord, NodeId, Outputs, Room, Scope,
-    SharedDocument, Target, UpdateOrigin,
+    ControllerPeer, ControllerRequest, Envelope, FenceRequest, FenceVerb, FencingTask,
+    HistoryRecord, NodeId, Outputs, Room, Scope, SharedDocument, Target, UpdateOrigin,
 };
 
 use super::{World, name};
@@ -83,6 +83,20 @@ impl World {
         );
         let request = ControllerRequest::CleanUp { token: 0, node: host, resource, agent: None };
         self.deliver(node, Room::Controller, request.into());
+    }
+
+    pub(super) fn reboot(&mut self, node: NodeId, target: NodeId) {
+        let task = FencingTask::Fence {
+            target: name(target),
+            action: FenceVerb::Reboot,
+            timeout_s: 60,
+            delay_s: 0,
+            tolerance_s: 0,
+            allow_self: false,
+            by_id: false,
+        };
+        let request = FenceRequest { token: 0, client: "stonith_admin".to_owned(), task };
+        self.deliver(node, Room::Fencer, request.into());
     }
 
     pub(super) fn grant(&mut self, node: NodeId, granted: bool) {
