@@ -25,7 +25,7 @@ impl Fencer {
         let left: BTreeSet<NodeName> = self.active.difference(&active).cloned().collect();
         self.active = active;
         if !joined.is_empty() {
-            // Not the target alone counts: whoever comes may be from a partition that has let it in.
+            // Any arrival counts: the node may come from a partition in which the target was given work.
             self.outdate(|_| true);
         }
         let owned: Vec<OperationId> = self.conducts.keys().copied().collect();

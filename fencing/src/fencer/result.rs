@@ -68,7 +68,7 @@ impl Fencer {
             allow_self: false,
         };
         let mut record = Record::new(now, &query, result.originator.clone());
-        // A confirmation has no beginning that could be missed.
+        // A manual confirmation is never preceded by a query, so none was missed.
         record.outdated = result.delegate.as_ref().is_none_or(|name| name.as_str() != HUMAN);
         self.history.insert(record);
     }

@@ -42,7 +42,7 @@ fn is_in_doubt(peer: &Peer) -> bool {
     peer.is_missing() || !peer.is_active() && peer.expected == Some(Expected::Leaving)
 }
 
-/// An earlier DC has seen it go, and has expected it still.
+/// An earlier DC has recorded that its controller is gone, and has left it expected as a member.
 fn awaits_fencing(state: Element<'_>) -> bool {
     state.attribute("expected") == Some("member") && !is_there(state, "crmd")
 }

@@ -49,7 +49,7 @@ impl Leader {
 
     /// A node wants in: offer to it, and to this node, whose history is to be as fresh.
     pub fn announced(&mut self, cx: &mut Context, from: NodeId) {
-        // A new offer keeps a node from calling an election, after which the fencing would count for nothing.
+        // A new offer restarts the node's election timer. An election would drop the transition that awaits the fencing.
         let waiting = cx.peers.get(from).is_some_and(|peer| {
             peer.phase <= Phase::None || peer.phase == Phase::Integrated && self.fences_a_member(cx)
         });

@@ -52,7 +52,7 @@ impl Resources {
         self.forgotten.iter().any(|resource| !self.places.has_result(resource))
     }
 
-    /// Whether the sight of a service was lost since the last call.
+    /// Whether the history of a service that may be active was deleted since the last call.
     pub fn take_untold(&mut self) -> bool {
         std::mem::take(&mut self.is_untold)
     }

@@ -288,17 +288,17 @@ pub struct FencerNotice {
 }
 
 impl FencerNotice {
-    /// The reason of a success that says nothing of what the target runs now.
+    /// The mark is kept in `result.reason`, because a new field would break programs that build a notice.
     const OUTDATED: &str = "The target may have come back since the operation began";
 
-    /// Has a success marked as one from before the target may have come back.
+    /// Marks a success as outdated: the target may have come back since the operation began.
     pub fn outdate(&mut self) {
         if self.result.ok {
             self.result.reason = Some(Self::OUTDATED.to_owned());
         }
     }
 
-    /// Whether it is a success from before the target may have come back.
+    /// Whether it is a success that was marked by [`FencerNotice::outdate`].
     pub fn is_outdated(&self) -> bool {
         self.result.reason.as_deref() == Some(Self::OUTDATED)
     }
