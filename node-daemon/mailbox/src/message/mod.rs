@@ -4,6 +4,7 @@ mod attributes;
 mod cib;
 mod controller;
 mod executor;
+mod extension;
 mod fencer;
 mod hidden;
 mod membership;
@@ -27,6 +28,7 @@ pub use controller::{
     is_connection,
 };
 pub use executor::{Acceptance, AlertRun, ExecutorEvent, ExecutorRequest, Operation, OperationEnd};
+pub use extension::Extension;
 pub use fencer::{
     DeviceQuestion, FenceAnswer, FenceDevice, FenceRequest, FenceVerb, FencerEvent, FencerNotice,
     FencingRecord, FencingResult, FencingTask, LevelTarget,

@@ -1,0 +1,59 @@
+//! The envelope for all messages that are newer than [`Body`].
+//!
+//! `Body` is exhaustive and encoded by position, so it cannot grow. An extension travels in its only opaque variant,
+//! [`Body::FencerPeer`], as a marker, a format version and the encoded value. No fencer message has that marker.
+
+use serde::{Deserialize, Serialize};
+
+use super::Body;
+use crate::{decode, encode};
+
+const MARKER: &[u8] = b"\0EXT";
+/// Changes only if an existing variant changes. A new variant goes to the end, and older nodes ignore it.
+const VERSION: u8 = 1;
+
+/// A message between the daemon's own subsystems.
+#[doc(hidden)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Extension {
+    /// A message of a newer release. Receivers ignore it.
+    Unknown,
+}
+
+impl From<Extension> for Body {
+    fn from(extension: Extension) -> Body {
+        // A value that is too long arrives as `Unknown`.
+        Body::FencerPeer([MARKER, &[VERSION], &encode(&extension).unwrap_or_default()].concat())
+    }
+}
+
+impl Body {
+    /// The extension that this body carries, if it is one.
+    #[doc(hidden)]
+    pub fn extension(&self) -> Option<Extension> {
+        let Body::FencerPeer(bytes) = self else { return None };
+        Some(match bytes.strip_prefix(MARKER)? {
+            [VERSION, value @ ..] => decode(value).unwrap_or(Extension::Unknown),
+            _ => Extension::Unknown,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn newer_versions_and_variants_are_unknown() {
+        for rest in [&[VERSION + 1, 0][..], &[VERSION, 127], &[]] {
+            let body = Body::FencerPeer([MARKER, rest].concat());
+            assert!(matches!(body.extension(), Some(Extension::Unknown)), "{rest:?}");
+        }
+    }
+
+    #[test]
+    fn a_fencer_message_is_no_extension() {
+        assert!(Body::FencerPeer(b"a fencer message".to_vec()).extension().is_none());
+    }
+}
