@@ -1,0 +1,53 @@
+//! Decides whether a resource may start, so that it never runs on two nodes.
+//!
+//! A node runs resources only inside a *tenure*, which ends by the node's own confirmed close or by fencing of that
+//! tenure. A node whose tenure is unknown counts as open. A start, promotion or migration needs a [`Claim`], which is
+//! refused while an open tenure is absent or the resource has its limit of holders.
+//!
+//! | type | use it when |
+//! |---|---|
+//! | [`Table`] | you have a replicated log, and apply the same calls in the same order on all nodes |
+//! | [`Replica`] | you have group messaging with views: it keeps a table on each node, across partitions and restarts |
+//!
+//! ```
+//! use cluster_tenure::{Claim, Holder, NodeId, Refusal, Request, Table};
+//!
+//! let nodes = [1, 2].map(|id| NodeId::new(id).unwrap());
+//! let [anna, bert] = nodes;
+//! let start_on = |node| Request::new(Holder::Node(node), Claim::active("db"));
+//! let mut table = Table::default();
+//! table.open(anna);
+//! table.open(bert);
+//! table.request(&start_on(anna), &nodes, &nodes)?;
+//! assert!(matches!(table.request(&start_on(bert), &nodes, &nodes), Err(Refusal::Held { .. })));
+//!
+//! // Anna is lost. Bert takes over only when her tenure has been fenced.
+//! assert_eq!(table.request(&start_on(bert), &nodes, &[bert]), Err(Refusal::Unfenced(anna)));
+//! let ticket = table.ticket(Holder::Node(anna)); // before the fence agent runs
+//! table.fenced(&ticket);
+//! table.request(&start_on(bert), &nodes, &[bert])?;
+//! # Ok::<(), Refusal>(())
+//! ```
+//!
+//! # Assumptions
+//!
+//! - A fence agent that reports success has stopped everything that the target ran when the ticket was taken.
+//! - At most one partition has quorum at a time, or there are only two nodes.
+//! - Resources start only through a grant, and a claim is released only after a stop or a probe that found nothing.
+
+#![forbid(unsafe_code)]
+
+mod claim;
+mod message;
+mod replica;
+#[doc(hidden)]
+pub mod rule;
+mod summary;
+mod table;
+
+pub use claim::{Claim, Holder, Refusal, Request, Requires, Role};
+pub use cluster_types::NodeId;
+pub use message::Message;
+pub use replica::{Output, Replica};
+pub use summary::Summary;
+pub use table::{Stamp, State, StoredClaims, Table, Ticket};

@@ -1,0 +1,90 @@
+//! What replicas send to each other. Variants are encoded by position, so new ones go to the end.
+
+use cluster_types::NodeId;
+use serde::{Deserialize, Serialize};
+
+use crate::claim::{Claim, Holder, Request};
+use crate::table::{Entry, Stamp, Ticket};
+
+/// A message from one [`Replica`](crate::Replica) to all.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Message {
+    pub(crate) view: ViewId,
+    pub(crate) content: Content,
+}
+
+/// A message counts only in the view in which it was sent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct ViewId {
+    pub start: Stamp,
+    /// Tells apart views of equal size that merge within one ring.
+    pub lowest: NodeId,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) enum Content {
+    /// The first message in each view: the sender's own entry, and those of all non-members.
+    Hello {
+        is_current: bool,
+        entries: Vec<(Holder, Entry)>,
+    },
+    Change(Change),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) enum Change {
+    Open,
+    Close {
+        only_if_idle: bool,
+    },
+    Request {
+        id: u64,
+        request: Request,
+    },
+    /// The target of a migration has stored its claim.
+    Accept {
+        source: NodeId,
+        id: u64,
+    },
+    Observe {
+        holder: Holder,
+        claim: Claim,
+    },
+    Release {
+        holder: Holder,
+        claim: Claim,
+        began: Stamp,
+    },
+    Revoke {
+        holder: Holder,
+        claim: Claim,
+        until: Stamp,
+    },
+    FinishMigration {
+        target: Holder,
+        claim: Claim,
+        since: Stamp,
+    },
+    Fenced(Ticket),
+    Guest {
+        name: String,
+        machine: Option<String>,
+    },
+    Vouch {
+        node: NodeId,
+        is_open: bool,
+    },
+}
+
+impl Change {
+    /// Whether it may add or remove a claim on this resource.
+    pub fn may_affect(&self, resource: &str) -> bool {
+        match self {
+            Change::Request { request: Request { claim, .. }, .. }
+            | Change::Observe { claim, .. }
+            | Change::Release { claim, .. }
+            | Change::Revoke { claim, .. } => claim.resource == resource,
+            _ => false,
+        }
+    }
+}

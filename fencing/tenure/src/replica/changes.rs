@@ -1,0 +1,157 @@
+//! Applies delivered changes.
+//!
+//! All members record the same claims. Quorum, the list of nodes and forgotten tenures may differ between them, so
+//! only the requester checks those, and revokes its claims if the check fails.
+
+use cluster_types::NodeId;
+
+use super::{Grant, Output, Replica};
+use crate::claim::{Holder, Refusal, Request, Role};
+use crate::message::{Change, Content, Message};
+use crate::rule::Rule;
+use crate::table::State;
+
+impl Replica {
+    /// Takes a delivered message, also this node's own.
+    pub fn receive(&mut self, from: NodeId, message: Message) {
+        if self.view.as_ref().is_none_or(|view| view.id != message.view) {
+            return;
+        }
+        match message.content {
+            Content::Hello { is_current, entries } => self.hello(from, is_current, entries),
+            Content::Change(change) => {
+                if from == self.me && self.sent > 0 {
+                    self.pending.pop_front();
+                    self.sent -= 1;
+                }
+                self.apply(from, change);
+            }
+        }
+        self.check_current();
+    }
+
+    fn apply(&mut self, from: NodeId, change: Change) {
+        let sender = Holder::Node(from);
+        match change {
+            Change::Open if self.table.state(from) != State::Open => self.table.open(from),
+            Change::Open => {}
+            Change::Close { only_if_idle } => {
+                if !only_if_idle || self.table.claims().all(|(holder, _)| *holder != sender) {
+                    self.table.close(from);
+                }
+            }
+            Change::Request { id, request } => self.requested(from, id, request),
+            Change::Accept { source, id } => {
+                if source == self.me
+                    && let Some(grant) = self.unaccepted.remove(&id)
+                {
+                    self.decide(id, grant);
+                }
+            }
+            Change::Observe { holder, claim } => self.table.observe(&holder, claim),
+            Change::Release { holder, claim, began } => {
+                self.table.release(&holder, &claim, began);
+                if claim.role == Role::Migrating {
+                    self.finish_migrations();
+                }
+            }
+            Change::Revoke { holder, claim, until } => {
+                self.table.revoke(&holder, &claim, until);
+                self.finish_migrations();
+            }
+            Change::FinishMigration { target, claim, since } => {
+                self.table.finish_migration(&target, &claim, since);
+            }
+            Change::Fenced(ticket) => {
+                self.table.fenced(&ticket);
+                self.finish_migrations();
+            }
+            Change::Guest { name, machine } => {
+                self.table.change(&Holder::Remote(name)).machine = machine;
+            }
+            Change::Vouch { node, is_open } => self.vouched(node, is_open),
+        }
+    }
+
+    fn members(&self) -> &[NodeId] {
+        self.view.as_ref().map_or(&[], |view| &view.members)
+    }
+
+    fn requested(&mut self, from: NodeId, id: u64, request: Request) {
+        if let Err(refusal) = self.table.check_exclusion(&request, self.members()) {
+            if from == self.me {
+                let refusal = self.check_locally(&request).err().unwrap_or(refusal);
+                self.outputs.push_back(Output::Refused(id, refusal));
+            }
+            return;
+        }
+        let new_claims = self.table.grant(&request);
+        let target = match request.target() {
+            Some(Holder::Node(node)) if Rule::TargetAccepts.applies() => Some(*node),
+            _ => None,
+        };
+        if target == Some(self.me) {
+            self.submit(Change::Accept { source: from, id });
+        }
+        if from == self.me {
+            let grant = Grant { request, at: self.table.clock, new_claims };
+            match target {
+                Some(_) => _ = self.unaccepted.insert(id, grant),
+                None => self.decide(id, grant),
+            }
+        }
+    }
+
+    fn check_locally(&self, request: &Request) -> Result<(), Refusal> {
+        if !self.is_merged() {
+            return Err(Refusal::MembershipChanged);
+        }
+        if request.needs_quorum && !self.is_quorate && Rule::Quorum.applies() {
+            return Err(Refusal::NoQuorum);
+        }
+        self.table.check_barrier(request.requires, &self.nodes, self.members())
+    }
+
+    fn decide(&mut self, id: u64, grant: Grant) {
+        // A tenure may have ended while the target of a migration was accepting.
+        let checked = self.check_locally(&grant.request);
+        match checked.and_then(|()| self.table.check_exclusion(&grant.request, self.members())) {
+            Ok(()) => self.outputs.push_back(Output::Granted(id)),
+            Err(refusal) => self.withdraw(id, grant, refusal),
+        }
+    }
+
+    pub(super) fn withdraw(&mut self, id: u64, grant: Grant, refusal: Refusal) {
+        for (holder, claim) in grant.new_claims {
+            self.submit(Change::Revoke { holder, claim, until: grant.at });
+        }
+        self.outputs.push_back(Output::Refused(id, refusal));
+    }
+
+    pub(super) fn finish_migrations(&mut self) {
+        let finished = self.table.finished_migrations(self.members());
+        let changes: Vec<Change> = finished
+            .filter(|(target, ..)| self.acts_for(target))
+            .map(|(target, claim, since)| Change::FinishMigration {
+                target: target.clone(),
+                claim: claim.clone(),
+                since,
+            })
+            .filter(|change| !self.pending.contains(change))
+            .collect();
+        self.pending.extend(changes);
+    }
+
+    fn vouched(&mut self, node: NodeId, is_open: bool) {
+        if self.members().contains(&node) {
+            return;
+        }
+        if !is_open {
+            self.table.close(node);
+            self.table.change(&Holder::Node(node)).claims.clear();
+            self.finish_migrations();
+        } else if self.table.state(node) != State::Open {
+            self.table.open(node);
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! What a replica keeps, merges and forgets when the membership or quorum changes.
+
+use cluster_types::NodeId;
+
+use super::{Output, Replica};
+use crate::claim::{Holder, Refusal, Requires};
+use crate::message::{Change, Content, Message, ViewId};
+use crate::rule::Rule;
+use crate::table::{Entry, Stamp, State};
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct View {
+    pub id: ViewId,
+    pub members: Vec<NodeId>,
+    /// Members whose table has not arrived.
+    awaited: Vec<NodeId>,
+    /// A message that is delivered now has reached all members.
+    pub is_stable: bool,
+    /// A member was current when the view began, so the merged table misses no grant.
+    is_informed: bool,
+}
+
+impl View {
+    pub fn is_merged(&self) -> bool {
+        self.awaited.is_empty()
+    }
+}
+
+impl Replica {
+    /// Begins a view of these members, at its place in the order of messages. `ring` rises on each node, also across
+    /// restarts; within one ring, members may only be added. The view has no quorum until [`Replica::set_quorate`].
+    pub fn install(&mut self, ring: u64, members: &[NodeId]) {
+        let mut members = members.to_vec();
+        members.push(self.me);
+        members.sort_unstable();
+        members.dedup();
+        let start = Stamp { ring, members: members.len() as u32, change: 0 };
+        let id = ViewId { start, lowest: members[0] };
+        if self.view.as_ref().is_some_and(|view| view.id == id) {
+            return;
+        }
+        self.refuse_open_requests();
+        (self.table.clock, self.sent, self.is_quorate) = (start, 0, false);
+        if !self.is_current && Rule::ForgetInNewView.applies() {
+            self.forget(&[self.me]);
+        }
+        let is_sent = |holder: &Holder| match holder {
+            Holder::Node(node) if members.contains(node) => *node == self.me,
+            _ => Rule::Merge.applies(),
+        };
+        let entries = self.table.entries.iter().filter(|(holder, _)| is_sent(holder));
+        let entries = entries.map(|(holder, entry)| (holder.clone(), entry.clone())).collect();
+        let content = Content::Hello { is_current: self.is_current, entries };
+        self.outputs.push_back(Output::Send(Message { view: id, content }));
+        let awaited = members.clone();
+        self.view = Some(View { id, members, awaited, is_stable: true, is_informed: false });
+    }
+
+    /// The view is ending: messages that are delivered from now on may not have reached all members.
+    pub fn suspend(&mut self) {
+        if let Some(view) = self.view.as_mut().filter(|_| Rule::Stable.applies()) {
+            view.is_stable = false;
+        }
+    }
+
+    /// Reports whether the present view has quorum.
+    pub fn set_quorate(&mut self, is_quorate: bool) {
+        let is_gained = is_quorate && !self.is_quorate;
+        self.is_quorate = is_quorate;
+        let Some(view) = &self.view else { return };
+        // Another partition may have had quorum until now.
+        if is_gained && !self.is_current && !view.is_informed && Rule::ForgetWithQuorum.applies() {
+            self.forget(&view.members.clone());
+        }
+        self.check_current();
+    }
+
+    /// Changes the list of configured nodes.
+    pub fn set_nodes(&mut self, nodes: &[NodeId]) {
+        // A current replica has seen every grant, and none went to a node without an entry.
+        for node in nodes.iter().filter(|node| self.is_current && !self.nodes.contains(node)) {
+            let closed = Entry { state: State::Closed, ..Entry::default() };
+            self.table.entries.entry(Holder::Node(*node)).or_insert(closed);
+        }
+        self.nodes = nodes.to_vec();
+        self.check_current();
+    }
+
+    pub(super) fn hello(&mut self, from: NodeId, is_current: bool, entries: Vec<(Holder, Entry)>) {
+        let Some(view) = self.view.as_mut().filter(|view| view.awaited.contains(&from)) else {
+            return;
+        };
+        view.awaited.retain(|node| *node != from);
+        view.is_informed |= is_current;
+        for (holder, mut entry) in entries {
+            match holder {
+                // A member knows best what it runs.
+                Holder::Node(node) if node == from => {
+                    entry.version = view.id.start;
+                    if entry.tenure == Stamp::default() {
+                        entry.tenure = view.id.start;
+                    }
+                    self.table.entries.insert(holder, entry);
+                }
+                Holder::Node(node) if view.members.contains(&node) => {}
+                _ => self.table.merge(holder, entry),
+            }
+        }
+        if view.is_merged() {
+            self.table.release_stopped_guests();
+            self.finish_migrations();
+        }
+    }
+
+    pub(super) fn check_current(&mut self) {
+        let is_open = self.table.state(self.me) == State::Open;
+        if !is_open && Rule::CloseEndsCurrent.applies() {
+            self.is_current = false;
+        }
+        let Some(view) = self.view.as_ref().filter(|_| is_open && !self.is_current) else { return };
+        self.is_current = self.is_merged()
+            && (self.is_quorate || view.is_informed)
+            && self.table.check_barrier(Requires::Fencing, &self.nodes, &view.members).is_ok();
+    }
+
+    /// A node whose tenure had ended may have begun another, unseen.
+    fn forget(&mut self, except: &[NodeId]) {
+        for (holder, entry) in &mut self.table.entries {
+            if matches!(holder, Holder::Node(node) if !except.contains(node))
+                && entry.state.has_ended()
+            {
+                entry.state = State::Unknown;
+            }
+        }
+        self.epoch = Stamp { change: self.epoch.change + 1, ..self.table.clock };
+        if Rule::ForgetTickets.applies() {
+            let sent = self.sent;
+            let mut position = 0..;
+            self.pending.retain(|change| {
+                position.next() < Some(sent) || !matches!(change, Change::Fenced(_))
+            });
+        }
+    }
+
+    /// A request was decided on for the membership that has just ended.
+    fn refuse_open_requests(&mut self) {
+        for change in std::mem::take(&mut self.pending) {
+            match change {
+                Change::Request { id, .. } => {
+                    self.outputs.push_back(Output::Refused(id, Refusal::MembershipChanged));
+                }
+                Change::Accept { .. } => {}
+                fact => self.pending.push_back(fact),
+            }
+        }
+        for (id, grant) in std::mem::take(&mut self.unaccepted) {
+            self.withdraw(id, grant, Refusal::MembershipChanged);
+        }
+    }
+}

@@ -1,0 +1,355 @@
+//! The tenures and claims of all nodes, and the rules by which they change.
+
+use std::collections::BTreeMap;
+
+use cluster_types::NodeId;
+use serde::{Deserialize, Serialize};
+
+use crate::claim::{Claim, Holder, Refusal, Request, Requires, Role};
+use crate::rule::Rule;
+
+/// A position in the order of changes.
+#[derive(
+    Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+pub struct Stamp {
+    pub(crate) ring: u64,
+    /// Tells apart the views of one ring, which only grow.
+    pub(crate) members: u32,
+    pub(crate) change: u64,
+}
+
+/// The state of a cluster node's latest tenure.
+#[derive(
+    Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+#[non_exhaustive]
+pub enum State {
+    /// Nothing reliable is known: the node may run anything.
+    #[default]
+    Unknown,
+    /// The node may start resources.
+    Open,
+    /// The node starts nothing. It keeps the claims of resources that it left running.
+    Closed,
+    /// The node was fenced, and runs nothing.
+    Fenced,
+}
+
+impl State {
+    /// Whether the tenure is known to have ended.
+    pub fn has_ended(self) -> bool {
+        matches!(self, State::Closed | State::Fenced)
+    }
+}
+
+/// Names the tenure that a fence operation ends. Take it before the fence agent runs.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Ticket {
+    pub(crate) holder: Holder,
+    /// When the tenure of a cluster node began; for a remote node, when the ticket was taken.
+    pub(crate) tenure: Stamp,
+    /// See `Replica::epoch`.
+    pub(crate) epoch: Stamp,
+}
+
+/// A node's own claims, to be kept until it reboots.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct StoredClaims(Vec<(Claim, Option<Holder>)>);
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) struct Held {
+    pub since: Stamp,
+    /// The source of a migration that may still be in flight.
+    pub from: Option<Holder>,
+}
+
+/// The greatest entry of a cluster node is its latest.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) struct Entry {
+    pub version: Stamp,
+    pub state: State,
+    /// When the tenure began.
+    pub tenure: Stamp,
+    /// The resource in which a guest node runs.
+    pub machine: Option<String>,
+    pub claims: BTreeMap<Claim, Held>,
+}
+
+impl Entry {
+    pub fn restored(stored: StoredClaims) -> Entry {
+        let held = |(claim, from)| (claim, Held { since: Stamp::default(), from });
+        let claims = stored.0.into_iter().map(held).collect();
+        Entry { state: State::Closed, claims, ..Entry::default() }
+    }
+
+    pub fn stored(&self) -> StoredClaims {
+        StoredClaims(
+            self.claims.iter().map(|(claim, held)| (claim.clone(), held.from.clone())).collect(),
+        )
+    }
+
+    /// The claims that count against the same limit as `claim`.
+    fn rivals<'e>(&'e self, claim: &'e Claim) -> impl Iterator<Item = (&'e Claim, &'e Held)> {
+        let name = if claim.role == Role::Promoted { claim.base() } else { &claim.resource };
+        let similar = self.claims.range(Claim::new(name, claim.role)..);
+        similar
+            .take_while(move |(other, _)| {
+                other.role == claim.role && other.resource.starts_with(name)
+            })
+            .filter(move |(other, _)| {
+                other.resource == name || claim.role == Role::Promoted && other.base() == name
+            })
+    }
+}
+
+/// The tenures and claims of all nodes. Equal calls in equal order give equal tables.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Table {
+    pub(crate) clock: Stamp,
+    pub(crate) entries: BTreeMap<Holder, Entry>,
+}
+
+impl Table {
+    /// The state of a node's latest tenure.
+    pub fn state(&self, node: NodeId) -> State {
+        self.entries.get(&Holder::Node(node)).map_or(State::Unknown, |entry| entry.state)
+    }
+
+    /// All claims with their holders.
+    pub fn claims(&self) -> impl Iterator<Item = (&Holder, &Claim)> {
+        let entries = self.entries.iter();
+        entries.flat_map(|(holder, entry)| entry.claims.keys().map(move |claim| (holder, claim)))
+    }
+
+    /// The position of the latest change.
+    pub fn stamp(&self) -> Stamp {
+        self.clock
+    }
+
+    /// Begins a new tenure of a node. Its claims carry over until they are released.
+    pub fn open(&mut self, node: NodeId) {
+        let entry = self.change(&Holder::Node(node));
+        (entry.state, entry.tenure) = (State::Open, entry.version);
+    }
+
+    /// Ends a node's tenure at its own request.
+    pub fn close(&mut self, node: NodeId) {
+        let entry = self.change(&Holder::Node(node));
+        if entry.state != State::Fenced {
+            entry.state = State::Closed;
+        }
+    }
+
+    /// Names the present tenure of a node that is about to be fenced.
+    pub fn ticket(&self, holder: Holder) -> Ticket {
+        let tenure = match &holder {
+            Holder::Node(_) => self.entries.get(&holder).map(|entry| entry.tenure),
+            Holder::Remote(_) => Some(self.clock),
+        };
+        Ticket { holder, tenure: tenure.unwrap_or_default(), epoch: Stamp::default() }
+    }
+
+    /// Ends the tenure that a ticket names, with its claims. Returns false if the node has begun another since.
+    pub fn fenced(&mut self, ticket: &Ticket) -> bool {
+        let by_name = !Rule::FenceByTenure.applies();
+        if let Holder::Remote(_) = ticket.holder {
+            let entry = self.change(&ticket.holder);
+            entry.claims.retain(|_, held| held.since > ticket.tenure && !by_name);
+        } else if by_name || self.ticket(ticket.holder.clone()).tenure == ticket.tenure {
+            let entry = self.change(&ticket.holder);
+            entry.state = State::Fenced;
+            entry.claims.clear();
+        } else {
+            return false;
+        }
+        self.release_stopped_guests();
+        true
+    }
+
+    /// Grants a claim. `nodes` are all configured nodes, and `members` those in the partition, which the caller has
+    /// checked for quorum.
+    ///
+    /// # Errors
+    /// When the resource may be running elsewhere. Nothing changes then.
+    pub fn request(
+        &mut self,
+        request: &Request,
+        nodes: &[NodeId],
+        members: &[NodeId],
+    ) -> Result<(), Refusal> {
+        self.check_barrier(request.requires, nodes, members)?;
+        self.check_exclusion(request, members)?;
+        self.grant(request);
+        Ok(())
+    }
+
+    /// Records that a probe found a resource. That is a fact, so it is never refused, even beyond the limit.
+    pub fn observe(&mut self, holder: &Holder, claim: Claim) {
+        let entry = self.change(holder);
+        entry.claims.entry(claim).or_insert(Held { since: entry.version, from: None });
+    }
+
+    /// Releases a claim after a stop, a demotion, or a probe that found nothing. `began` is a [`Table::stamp`] from
+    /// before that operation began: a later grant stays, as does the claim of a migration's target while the migration
+    /// may be in flight.
+    pub fn release(&mut self, holder: &Holder, claim: &Claim, began: Stamp) {
+        let Some(held) = self.held(holder, claim) else { return };
+        if held.from.is_none() || !Rule::KeepInbound.applies() {
+            self.revoke(holder, claim, began);
+        }
+    }
+
+    /// Removes a claim that was granted no later than `until`, on the word of an administrator or because the grant
+    /// was never used.
+    pub fn revoke(&mut self, holder: &Holder, claim: &Claim, until: Stamp) {
+        let is_old = |held: &Held| held.since <= until || !Rule::ReleaseInOrder.applies();
+        if self.held(holder, claim).is_some_and(is_old) {
+            self.change(holder).claims.remove(claim);
+            self.release_stopped_guests();
+        }
+    }
+
+    pub(crate) fn held(&self, holder: &Holder, claim: &Claim) -> Option<&Held> {
+        self.entries.get(holder)?.claims.get(claim)
+    }
+
+    pub(crate) fn change(&mut self, holder: &Holder) -> &mut Entry {
+        self.clock.change += 1;
+        let entry = self.entries.entry(holder.clone()).or_default();
+        entry.version = self.clock;
+        entry
+    }
+
+    pub(crate) fn check_barrier(
+        &self,
+        requires: Requires,
+        nodes: &[NodeId],
+        members: &[NodeId],
+    ) -> Result<(), Refusal> {
+        let blocks = |node: &&NodeId| match self.state(**node) {
+            State::Open => requires != Requires::Nothing,
+            State::Unknown => requires == Requires::Fencing && Rule::UnknownIsOpen.applies(),
+            State::Closed | State::Fenced => false,
+        };
+        let mut absent = nodes.iter().filter(|node| !members.contains(node));
+        match absent.find(blocks) {
+            Some(node) if Rule::Barrier.applies() => Err(Refusal::Unfenced(*node)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Depends only on what all members of a view agree on, so that all reach the same decision.
+    pub(crate) fn check_exclusion(
+        &self,
+        request: &Request,
+        members: &[NodeId],
+    ) -> Result<(), Refusal> {
+        for holder in [Some(&request.holder), request.target()].into_iter().flatten() {
+            if let Holder::Node(node) = holder
+                && !(members.contains(node) && self.state(*node) == State::Open)
+                && Rule::OpenHolder.applies()
+            {
+                return Err(Refusal::NotOpen(*node));
+            }
+        }
+        let Some(limit) = request.limit.filter(|_| Rule::Exclusion.applies()) else {
+            return Ok(());
+        };
+        let counts = |holder: &Holder| match holder {
+            Holder::Node(node) => request.requires != Requires::Nothing || members.contains(node),
+            Holder::Remote(_) => true,
+        };
+        let entries = self.entries.iter().filter(|(holder, _)| counts(holder));
+        let mut rivals = entries
+            .flat_map(|(holder, entry)| entry.rivals(&request.claim).map(move |one| (holder, one)))
+            .filter(|(holder, (claim, _))| !(request.involves(holder) && **claim == request.claim));
+        match rivals.nth((limit as usize).saturating_sub(1)) {
+            Some((holder, (claim, held))) => Err(self.refusal(holder, claim, held)),
+            None => Ok(()),
+        }
+    }
+
+    /// A probe on the target of a migration releases nothing while the source may be migrating, so the source is named.
+    fn refusal(&self, holder: &Holder, claim: &Claim, held: &Held) -> Refusal {
+        let migrating = claim.with_role(Role::Migrating);
+        match held.from.as_ref().filter(|source| self.held(source, &migrating).is_some()) {
+            Some(source) => Refusal::Held { holder: source.clone(), claim: migrating },
+            None => Refusal::Held { holder: holder.clone(), claim: claim.clone() },
+        }
+    }
+
+    /// Records the claims of a request, and returns those that were not held before.
+    pub(crate) fn grant(&mut self, request: &Request) -> Vec<(Holder, Claim)> {
+        let Request { holder, claim, .. } = request;
+        let mut claims = vec![(holder.clone(), claim.clone(), None)];
+        if let Some(target) = request.target() {
+            claims.push((target.clone(), claim.clone(), Some(holder.clone())));
+            claims.push((holder.clone(), claim.with_role(Role::Migrating), None));
+        }
+        let mut new = Vec::new();
+        for (holder, claim, from) in claims {
+            let entry = self.change(&holder);
+            if entry.claims.insert(claim.clone(), Held { since: entry.version, from }).is_none() {
+                new.push((holder, claim));
+            }
+        }
+        new
+    }
+
+    /// The claims of migration targets whose source can no longer be migrating.
+    pub(crate) fn finished_migrations<'t>(
+        &'t self,
+        members: &'t [NodeId],
+    ) -> impl Iterator<Item = (&'t Holder, &'t Claim, Stamp)> {
+        let is_finished = move |claim: &Claim, source: &Holder| {
+            let is_known = match source {
+                Holder::Node(node) => members.contains(node) || self.state(*node).has_ended(),
+                Holder::Remote(_) => true,
+            };
+            is_known && self.held(source, &claim.with_role(Role::Migrating)).is_none()
+        };
+        self.entries.iter().flat_map(move |(holder, entry)| {
+            let inbound = entry.claims.iter().filter(move |(claim, held)| {
+                held.from.as_ref().is_some_and(|source| is_finished(claim, source))
+            });
+            inbound.map(move |(claim, held)| (holder, claim, held.since))
+        })
+    }
+
+    /// From now on a stop or a probe on the target releases the claim that a migration made at `since`.
+    pub(crate) fn finish_migration(&mut self, target: &Holder, claim: &Claim, since: Stamp) {
+        if self.held(target, claim).is_some_and(|held| held.since == since) {
+            let entry = self.change(target);
+            entry.claims.insert(claim.clone(), Held { since: entry.version, from: None });
+        }
+    }
+
+    /// The tenure of a guest node ends when nobody holds the resource in which it runs.
+    pub(crate) fn release_stopped_guests(&mut self) {
+        let is_stopped = |machine: &String| {
+            let claim = Claim::active(machine);
+            !self.entries.values().any(|entry| entry.claims.contains_key(&claim))
+        };
+        let guests = self.entries.iter().filter(|(_, entry)| !entry.claims.is_empty());
+        let stopped = guests.filter(|(_, entry)| entry.machine.as_ref().is_some_and(is_stopped));
+        for guest in stopped.map(|(guest, _)| guest.clone()).collect::<Vec<_>>() {
+            self.change(&guest).claims.clear();
+        }
+    }
+
+    /// Takes in another replica's entry. Any member may write that of a remote node, so none of its claims is dropped.
+    pub(crate) fn merge(&mut self, holder: Holder, mut theirs: Entry) {
+        let is_remote = matches!(holder, Holder::Remote(_));
+        let ours = self.entries.entry(holder).or_default();
+        if theirs > *ours {
+            std::mem::swap(ours, &mut theirs);
+        }
+        if is_remote {
+            for (claim, held) in theirs.claims {
+                let kept = ours.claims.entry(claim).or_insert_with(|| held.clone());
+                *kept = held.max(kept.clone());
+            }
+        }
+    }
+}
