@@ -83,7 +83,8 @@ impl Executor {
         }
     }
 
-    /// Frees a registration: waiting operations are cancelled, a single run under way goes on.
+    /// Frees a registration: waiting operations are cancelled, a single run in flight continues.
+    /// Until that run completes, no later registration of the same id starts anything.
     pub(super) fn release(&mut self, now: Now, key: usize) {
         let registration = &mut self.registrations[key];
         registration.gone = true;
@@ -95,18 +96,29 @@ impl Executor {
         if self.registrations.contains(key) {
             self.cancel_all_recurring(now, key, |_| true);
         }
-        self.bury(key);
+        if let Some(registration) = self.registrations.get(key)
+            && registration.active.is_some()
+        {
+            self.draining.insert(registration.resource.id.clone(), key);
+        }
+        self.bury(now, key);
     }
 
-    /// Forgets a registration that is gone and has nothing left.
-    pub(super) fn bury(&mut self, key: usize) {
+    /// Forgets a registration that is gone and has nothing left, and unblocks its successor.
+    pub(super) fn bury(&mut self, now: Now, key: usize) {
         if let Some(registration) = self.registrations.get(key)
             && registration.gone
             && registration.active.is_none()
             && registration.pending.is_empty()
             && registration.recurring.is_empty()
         {
-            self.registrations.remove(key);
+            let id = self.registrations.remove(key).resource.id;
+            if self.draining.get(&id) == Some(&key) {
+                self.draining.remove(&id);
+                if let Some(&successor) = self.by_id.get(&id) {
+                    self.examine(now, successor);
+                }
+            }
         }
     }
 

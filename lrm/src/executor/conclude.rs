@@ -100,7 +100,7 @@ impl Executor {
             self.timers.set(Owner::Operation(op), Some(at));
         } else {
             self.discard(op);
-            self.bury(key);
+            self.bury(now, key);
         }
     }
 

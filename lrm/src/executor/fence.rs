@@ -110,12 +110,14 @@ impl Executor {
 
     /// Ends everything that fence devices have in hand.
     pub(super) fn fencer_lost(&mut self, now: Now) {
-        let devices: Vec<usize> = self
+        let mut devices: Vec<usize> = self
             .registrations
             .iter()
             .filter(|(_, r)| *r.resource.agent.standard() == Standard::Stonith)
             .map(|(key, _)| key)
             .collect();
+        // Released registrations come last, or they would unblock operations that are about to fail.
+        devices.sort_by_key(|key| self.registrations[*key].gone);
         for key in devices {
             let registration = &mut self.registrations[key];
             if registration.device == DeviceMemory::Running {

@@ -157,6 +157,8 @@ pub struct Executor {
     config: Config,
     registrations: Slab<Registration>,
     by_id: BTreeMap<ResourceId, usize>,
+    /// Released registrations with a run in flight. They block their id, so each id has at most one.
+    draining: BTreeMap<ResourceId, usize>,
     operations: Slab<Operation>,
     detached: Slab<Detached>,
     runs: BTreeMap<RunId, Runner>,
@@ -175,6 +177,7 @@ impl Executor {
             config,
             registrations: Slab::new(),
             by_id: BTreeMap::new(),
+            draining: BTreeMap::new(),
             operations: Slab::new(),
             detached: Slab::new(),
             runs: BTreeMap::new(),
@@ -219,7 +222,8 @@ impl Executor {
     }
 
     /// Removes a registration. Its waiting operations are cancelled; one that runs goes on, and its
-    /// result says that the resource is gone. An unknown id is fine.
+    /// result is flagged as deleted. If the id is registered again, its operations wait for that
+    /// result. An unknown id is fine.
     pub fn unregister(&mut self, now: Now, id: &ResourceId) -> (CallId, Unregistered) {
         let call = self.next_call();
         let busy = match self.by_id.get(id).copied() {
@@ -230,6 +234,7 @@ impl Executor {
             }
             None => false,
         };
+        let busy = busy || self.draining.contains_key(id);
         self.tell(Recipients::All, EventKind::Unregistered { resource: id.clone(), call, busy });
         (call, if busy { Unregistered::Busy } else { Unregistered::Done })
     }

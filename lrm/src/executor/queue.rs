@@ -26,7 +26,7 @@ impl Executor {
     /// became ready first, so that neither starves the other.
     fn next_ready(&mut self, now: Now, key: usize) -> Option<usize> {
         let registration = self.registrations.get(key)?;
-        if registration.active.is_some() {
+        if registration.active.is_some() || self.draining.contains_key(&registration.resource.id) {
             return None;
         }
         let head = registration.pending.front().copied();

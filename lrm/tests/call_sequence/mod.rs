@@ -1,6 +1,6 @@
 //! Plays any bytes as a sequence of calls to the executor core and checks what must always hold:
 //!
-//! - one run of a registration at a time, and no run started twice;
+//! - one run of a resource at a time, across registrations, and no run started twice;
 //! - every accepted single operation has exactly one result, once the world has answered;
 //! - no timer is left in the past, and time alone always comes to rest;
 //! - what is registered, runs and repeats is what a plain model of the calls says.
@@ -39,10 +39,8 @@ impl Choices<'_> {
 struct World {
     core: Executor,
     now: Duration,
-    /// Runs under way, by what they keep busy: a resource and its registration's number.
-    running: BTreeMap<RunId, (String, u32)>,
-    /// How often each id was registered anew.
-    generation: BTreeMap<String, u32>,
+    /// Runs in flight, with their resources.
+    running: BTreeMap<RunId, String>,
     agents: BTreeMap<String, String>,
     /// Single operations without a result.
     owed: BTreeSet<CallId>,
@@ -61,7 +59,6 @@ pub fn play(bytes: &[u8]) {
         core: Executor::new(config),
         now: Duration::ZERO,
         running: BTreeMap::new(),
-        generation: BTreeMap::new(),
         agents: BTreeMap::new(),
         owed: BTreeSet::new(),
         started: BTreeSet::new(),
@@ -126,9 +123,7 @@ impl World {
         let agent_spec = Arc::new(agent.parse().unwrap());
         let id = ResourceId::new(name).unwrap();
         let resource = Resource { id, agent: agent_spec, drop_recurring: agent.starts_with("ocf") };
-        if self.agents.insert(name.into(), agent.into()).as_deref() != Some(agent) {
-            *self.generation.entry(name.into()).or_default() += 1;
-        }
+        self.agents.insert(name.into(), agent.into());
         self.core.register(self.now(), resource);
     }
 
@@ -204,8 +199,7 @@ impl World {
 
     fn begin(&mut self, run: RunId, resource: &str) {
         assert!(self.started.insert(run), "run {} was started twice", run.number());
-        let generation = self.generation.get(resource).copied().unwrap_or(0);
-        let busy = (resource.to_string(), generation);
+        let busy = resource.to_string();
         let other = self.running.iter().find(|(_, other)| **other == busy);
         assert!(other.is_none(), "two runs of {resource} at once");
         self.running.insert(run, busy);

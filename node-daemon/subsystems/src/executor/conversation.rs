@@ -152,7 +152,7 @@ impl Conversation {
             (Asked::Agent(resource), body) => {
                 let results = self.nameless.remove(&resource).unwrap_or_default();
                 let ReplyBody::Resource(_, agent) = body else {
-                    return log::info!("executor: a result of {resource}, which has no agent");
+                    return self.completed_unregistered(results);
                 };
                 self.agents.insert(resource, Arc::new(agent));
                 results.into_iter().for_each(|result| self.completed(result));
@@ -170,6 +170,16 @@ impl Conversation {
                 self.registered.remove(&resource);
             }
             Notification::Registered { .. } => {}
+        }
+    }
+
+    /// Delivers results of a resource that was unregistered before its agent could be looked up. A
+    /// transition may wait for them. Deleted results are not recorded, so the agent is immaterial.
+    fn completed_unregistered(&mut self, results: Vec<Completion>) {
+        let agent: Arc<AgentSpec> = Arc::new("unknown:unknown".parse().expect("a valid agent"));
+        for result in results {
+            let result = Completion { deleted: true, ..result }.of_agent(agent.clone());
+            self.events.push_back(LinkEvent::Completed(Box::new(result)));
         }
     }
 
@@ -312,5 +322,16 @@ mod tests {
         assert_eq!(world.carry(&mut there), ["Opened"]);
         there.order(cancel());
         assert_eq!(world.carry(&mut there), ["monitor of ocf:p:Dummy: 1"]);
+    }
+
+    #[test]
+    fn a_result_is_delivered_after_a_takeover_and_a_cleanup() {
+        let (mut world, mut here) = (World::new(), Conversation::new("node1"));
+        here.order(monitor());
+        world.carry(&mut here);
+        let mut there = Conversation::new("node2");
+        world.carry(&mut there);
+        there.order(LinkOrder::Unregister(id()));
+        assert_eq!(world.carry(&mut there), ["monitor of unknown:unknown: 1"]);
     }
 }

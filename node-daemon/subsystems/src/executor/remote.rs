@@ -39,7 +39,13 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
             RemoteOrder::LetGo => drop(self.connections.send(now, &node, LinkOrder::LetGo)),
             RemoteOrder::GiveUp => self.connections.give_up(now, &node),
             RemoteOrder::Executor(request) => {
-                self.asked(now, ExecutorPlace::Remote(node), request, out);
+                let place = ExecutorPlace::Remote(node);
+                // The controller must drop pending records of operations accepted before this point:
+                // their results are flagged as deleted and never replace them.
+                if let ExecutorRequest::Unregister { resource } = &request {
+                    tell(&place, ExecutorEvent::Unregistered { resource: resource.clone() }, out);
+                }
+                self.asked(now, place, request, out);
             }
         }
     }

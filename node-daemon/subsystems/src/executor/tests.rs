@@ -285,6 +285,18 @@ fn a_start_whose_resource_is_forgotten_while_it_waits_for_its_agent_has_an_end()
 }
 
 #[test]
+fn a_cleanup_on_a_remote_node_is_confirmed_like_a_local_one() {
+    use cluster_mailbox::{RemoteNews, RemoteOrder, RemoteRequest};
+    let mut executor = ExecutorRoom::new("n1", Notes::default());
+    let order = RemoteOrder::Executor(ExecutorRequest::Unregister { resource: "r".to_owned() });
+    let request = RemoteRequest { node: "far".to_owned(), order };
+    let out = hear(&mut executor, Room::Controller, request);
+    let news = RemoteNews::Executor(ExecutorEvent::Unregistered { resource: "r".to_owned() });
+    let confirms = |body: &Body| matches!(body, Body::RemoteEvent(event) if event.news == news);
+    assert!(out.envelopes.iter().any(|(_, body)| confirms(body)));
+}
+
+#[test]
 fn an_executor_that_ends_sends_no_more_alerts() {
     let alert = || {
         let (id, path) = ("a".to_owned(), "/x".to_owned());
