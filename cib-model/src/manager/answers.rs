@@ -66,6 +66,7 @@ impl<H: Host> Manager<H> {
         saves: u64,
         updates: Vec<CibUpdate>,
     ) {
+        let saves = if self.record_local_change() { self.saves } else { saves };
         let until = now.elapsed + self.settings.disk_timeout;
         self.held.push_back(Held { saves, number, updates, until });
     }
@@ -85,18 +86,26 @@ impl<H: Host> Manager<H> {
         let document = self.document.clone();
         let is_undone = |updates: &[CibUpdate]| !update::is_done(&document, updates);
         let open = self.open.extract_if(.., |(_, updates)| is_undone(updates));
-        let mut undone: Vec<u64> = open.map(|(number, _)| number).collect();
+        let mut undone: Vec<_> = open.collect();
         self.held.retain(|held| {
             let stays = !is_undone(&held.updates);
-            undone.extend((!stays).then_some(held.number));
+            undone.extend((!stays).then(|| (held.number, held.updates.clone())));
             stays
         });
-        undone.extend(self.unstable.iter().filter_map(|unstable| {
-            let (updates, _) = unstable.kept.as_ref()?;
-            let number = unstable.number;
-            (self.must_be_durable(number) && is_undone(updates)).then_some(number)
-        }));
-        for number in undone {
+        for unstable in std::mem::take(&mut self.unstable) {
+            match unstable.kept {
+                Some((updates, _))
+                    if self.must_be_durable(unstable.number) && is_undone(&updates) =>
+                {
+                    undone.push((unstable.number, updates));
+                }
+                _ => self.unstable.push_back(unstable),
+            }
+        }
+        if self.local.is_displaced() {
+            return self.local.unanswered.append(&mut undone);
+        }
+        for (number, _) in undone {
             self.conclude(number, Err(CibError::NotConnected));
         }
     }

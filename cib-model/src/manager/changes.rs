@@ -90,6 +90,9 @@ impl<H: Host> Manager<H> {
             return Ok(());
         }
         let Some(patch) = patch else { return Ok(()) };
+        if patch.touches_configuration() {
+            self.note_base();
+        }
         self.become_document(now, changed, patch, origin.clone());
         self.conforms = conforming;
         Ok(())

@@ -20,7 +20,8 @@
 //! that comes from another partition cannot replace a cluster's CIB. Whose CIB is sent is decided
 //! by [`Certificate`]s, which survive a crash together with the CIB: a replica that was the
 //! cluster's in a later ring with quorum has precedence over one whose version was raised meanwhile
-//! by a node that was cut off.
+//! by a node that was cut off. [`Manager::protect_local_changes`] keeps the changes of such a node
+//! from being lost.
 //!
 //! # Drain contract
 //! [`Manager`] does no I/O. After [`Manager::handle`], carry out what [`Manager::poll_output`] gives
@@ -73,6 +74,8 @@ mod changes;
 mod compressed;
 mod history;
 mod interface;
+mod local_changes;
+mod merge;
 mod message;
 mod requests;
 mod shared;
@@ -85,6 +88,7 @@ pub mod update;
 pub use certificate::{Certificate, NoCertificate};
 pub use cluster_types::{NodeId, Now};
 pub use interface::{Health, Host, Input, Mutation, Output, Ring, Settings};
+pub use local_changes::LocalChanges;
 pub use message::{
     CibAnswer, CibChanged, CibError, CibOperation, CibPeer, CibRequest, CibUpdate, Interest, Scope,
     UpdateOrigin,

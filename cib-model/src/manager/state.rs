@@ -10,6 +10,7 @@ use cluster_types::{NodeId, Now};
 use super::answers::{Held, Unstable};
 use super::certificate::Certificate;
 use super::interface::{Health, Host, Input, Output, Settings};
+use super::local_changes::Tracker;
 use super::message::{CibError, CibPeer, CibUpdate, Interest};
 use super::shared::SharedPatch;
 use super::synchronisation::Questions;
@@ -63,6 +64,7 @@ pub struct Manager<H: Host> {
     pub(super) certificate: Certificate,
     /// The replica is the cluster's: there was quorum ever since it was so.
     pub(super) certified: bool,
+    pub(super) local: Tracker,
     /// Questions for whole CIBs, and who is to send them.
     pub(super) awaited: BTreeMap<u64, NodeId>,
     pub(super) questions: Questions,
@@ -117,6 +119,7 @@ impl<H: Host> Manager<H> {
             unity: Unity::default(),
             certificate,
             certified: false,
+            local: Tracker::default(),
             awaited: BTreeMap::new(),
             questions: Questions::default(),
             perhaps_needless: BTreeMap::new(),
@@ -206,6 +209,7 @@ impl<H: Host> Manager<H> {
             }
             Input::Timeout => self.expire(now),
         }
+        self.reconcile_local_changes(now);
     }
 
     /// The next thing to be done.
@@ -272,6 +276,7 @@ impl<H: Host> Manager<H> {
                     log::debug!("cib: {} of {}: {error}", origin.client, origin.node_name);
                 }
                 if sender == me {
+                    self.own_change_applied(number, &result);
                     // What changes nothing rests on what is not durable yet, as the change itself does.
                     let status_only = if self.applied > applied {
                         self.saves == saves
@@ -281,6 +286,9 @@ impl<H: Host> Manager<H> {
                     if result.is_err() || dry_run {
                         self.conclude(number, result.map(|()| None));
                     } else {
+                        if !status_only && self.applied == applied {
+                            self.note_base();
+                        }
                         self.hold(now, number, (!status_only).then_some(updates));
                     }
                 }

@@ -197,6 +197,7 @@ impl<H: Host> Manager<H> {
             return Ok(());
         }
         let Some(patch) = versioned(&self.document, &document) else { return Ok(()) };
+        self.displace_local_changes();
         self.become_document(now, document.into_document(), patch, origin);
         Ok(())
     }

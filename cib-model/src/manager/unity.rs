@@ -105,6 +105,11 @@ impl Unity {
         self.settled && self.quorate
     }
 
+    /// Whether more than half of the nodes have quorum and this CIB. With half or fewer, others may have quorum too.
+    pub(super) fn is_majority(&self) -> bool {
+        self.is_quorate() && 2 * self.members.len() > self.configured && self.is_whole()
+    }
+
     /// Whether the ring is one without quorum.
     pub(super) fn is_minority(&self) -> bool {
         self.settled && !self.quorate

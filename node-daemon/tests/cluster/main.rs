@@ -369,6 +369,14 @@ fn assert_recorded(world: &World) {
     for key in &world.acknowledged {
         assert!(text.contains(&format!("written-{key}")), "the acknowledged write {key} is lost");
     }
+    for (key, node) in &world.acknowledged_locally {
+        let has_it = |text: &String| text.contains(&format!("\"written-{key}\""));
+        let is_safe = has_it(&text) || world.superseded(*node).iter().any(has_it);
+        assert!(
+            is_safe,
+            "the write {key}, acknowledged by node {node} alone, is neither kept nor saved"
+        );
+    }
 }
 
 /// The message with which some work panics; it is not printed.

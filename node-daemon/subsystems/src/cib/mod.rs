@@ -8,7 +8,7 @@ mod journal;
 mod store;
 mod writer;
 
-pub use cib_model::manager::{Certificate, MAX_UNDER_WAY, NoCertificate};
+pub use cib_model::manager::{Certificate, LocalChanges, MAX_UNDER_WAY, NoCertificate};
 pub use directory::{Directory, OpenFile, SystemDirectory};
 pub use host::{GroupsOf, concerns_one_node};
 pub use journal::Record;
@@ -55,7 +55,8 @@ impl CibManager {
         settings.disk_timeout = writer::PATIENCE;
         let host =
             host::Node { groups_of: |_| Vec::new(), watchdog: None, newest_schema: Schema::NEWEST };
-        let manager = Manager::new(settings, host, document, certificate);
+        let mut manager = Manager::new(settings, host, document, certificate);
+        manager.protect_local_changes(store.load_local_changes().as_ref());
         CibManager { me, manager, store, backlog: Backlog::default() }
     }
 
@@ -103,7 +104,11 @@ impl CibManager {
         let backlog = self.backlog.take().into_iter();
         for input in backlog.map(|(from, change)| Input::Delivered(from, change)).chain([input]) {
             self.manager.handle(now, input);
-            while let Some(output) = self.manager.poll_output() {
+            loop {
+                while let Some(operation) = self.manager.poll_local_changes() {
+                    self.store.store_local_changes(operation);
+                }
+                let Some(output) = self.manager.poll_output() else { break };
                 self.carry_out(now, output, out);
             }
         }

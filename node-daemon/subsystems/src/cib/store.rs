@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 pub use cib_model::manager::Health;
+use cib_model::manager::LocalChanges;
 use cib_model::{Document, digest};
 use cluster_mailbox::Certificate;
 use cluster_mailbox::SharedPatch;
@@ -15,6 +16,8 @@ use super::journal::{self, Journal, Record, Turn};
 
 /// How many former versions are kept.
 const BACKUPS: u32 = 100;
+/// The record of changes that were acknowledged without a majority.
+const LOCAL_CHANGES: &str = "cib.local-changes";
 
 /// Why a file is not used.
 #[derive(Debug, thiserror::Error)]
@@ -79,6 +82,20 @@ pub trait Store: Send {
 
     /// For now nothing more is given. One that writes in the background begins.
     fn begin(&mut self) {}
+
+    /// The record of changes that were acknowledged without a majority, if there is one.
+    fn load_local_changes(&mut self) -> Option<Document> {
+        None
+    }
+
+    /// Carries out an operation on that record, before the next save becomes durable.
+    fn store_local_changes(&mut self, operation: LocalChanges) {
+        if matches!(operation, LocalChanges::Superseded(_)) {
+            log::warn!(
+                "cib: changes made without quorum conflict with the cluster's configuration and are discarded"
+            );
+        }
+    }
 }
 
 /// A directory of CIB files: the whole CIB, former ones, and a journal of what changed since the last one.
@@ -295,6 +312,58 @@ impl<D: Directory> CibFiles<D> {
             self.journal = None;
         }
         appended.map_err(|error| self.named(&error))
+    }
+
+    /// The record of changes that were acknowledged without a majority, if there is one.
+    pub fn read_local_changes(&self) -> Option<Document> {
+        let error =
+            match self.directory.read(LOCAL_CHANGES).map(|text| Document::parse_bytes(&text)) {
+                Ok(Ok(record)) => return Some(record),
+                Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
+                Ok(Err(error)) => error.to_string(),
+                Err(error) => error.to_string(),
+            };
+        log::error!(
+            "cib: failed to read {}: {error}; changes made without quorum may be lost",
+            self.directory.path().join(LOCAL_CHANGES).display()
+        );
+        None
+    }
+
+    /// Carries out an operation on that record, durably. A superseded CIB goes to a new file that a warning names.
+    ///
+    /// # Errors
+    /// When the result is not certain to be durable. The operation can be repeated.
+    pub fn write_local_changes(&self, operation: &LocalChanges) -> io::Result<()> {
+        let replace = |name: &str, text: &str| {
+            self.write("cib.local.new", text)?;
+            self.directory.rename("cib.local.new", name)?;
+            self.directory.sync()
+        };
+        match operation {
+            LocalChanges::Record(record) => {
+                return replace(LOCAL_CHANGES, &record.root().to_xml_compact());
+            }
+            LocalChanges::Superseded(cib) => {
+                let number = |name: &String| {
+                    name.strip_prefix("cib.superseded.")?.strip_suffix(".xml")?.parse::<u32>().ok()
+                };
+                let last = self.directory.latest_first().iter().filter_map(number).max();
+                let name =
+                    format!("cib.superseded.{}.xml", last.map_or(1, |last| u64::from(last) + 1));
+                replace(&name, &cib.to_xml())?;
+                log::warn!(
+                    "cib: changes made on this node without quorum conflict with the cluster's configuration and \
+                     are not in effect; this node's version is saved in {}",
+                    self.directory.path().join(name).display()
+                );
+            }
+            _ => {}
+        }
+        match self.directory.remove(LOCAL_CHANGES) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+            _ => self.directory.sync(),
+        }
     }
 
     /// How many bytes of changes can be added before the whole CIB has to be written.

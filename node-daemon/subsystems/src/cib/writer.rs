@@ -1,11 +1,13 @@
 //! Writes the CIB in a thread of its own, so that the manager never waits for a disk.
 
+use std::collections::VecDeque;
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use cib_model::Document;
+use cib_model::manager::LocalChanges;
 use cib_model::patch::versioned;
 use cluster_mailbox::Certificate;
 use cluster_mailbox::SharedPatch;
@@ -35,6 +37,7 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(15);
 /// cluster goes on in memory, and what is missing is written as soon as it takes something again.
 pub struct BackgroundStore {
     found: Option<Loaded>,
+    local_changes: Option<Document>,
     /// The thread sleeps and has to be told of what is waiting.
     asleep: bool,
     shared: Arc<Shared>,
@@ -96,6 +99,8 @@ impl Work {
 #[derive(Default)]
 struct State {
     waiting: Vec<Step>,
+    /// To be carried out before the steps.
+    local_changes: Vec<LocalChanges>,
     /// When the first of them came.
     since: Option<Instant>,
     /// The CIB before all of them, if it is known.
@@ -136,12 +141,21 @@ impl BackgroundStore {
         told: impl Fn() + Send + 'static,
     ) -> io::Result<BackgroundStore> {
         let found = Some(files.load());
+        let local_changes = files.read_local_changes();
         let shared = Arc::new(Shared::default());
         let theirs = shared.clone();
-        let writer = Writer { files, shared: theirs, told, retry, whole_at: None, overdue: None };
+        let writer = Writer {
+            files,
+            shared: theirs,
+            told,
+            retry,
+            whole_at: None,
+            overdue: None,
+            local_changes: VecDeque::new(),
+        };
         let builder = thread::Builder::new().name("cib writer".to_owned());
         let thread = builder.spawn(move || writer.run())?;
-        Ok(BackgroundStore { found, asleep: false, shared, thread: Some(thread) })
+        Ok(BackgroundStore { found, local_changes, asleep: false, shared, thread: Some(thread) })
     }
 
     fn keep(&mut self, document: &Arc<Document>, step: Step, certificate: Certificate) {
@@ -179,11 +193,14 @@ struct Writer<T> {
     whole_at: Option<Instant>,
     /// The whole CIB could not be written, as was said last then.
     overdue: Option<Instant>,
+    /// Operations that have failed, and those behind them.
+    local_changes: VecDeque<LocalChanges>,
 }
 
 impl<T: Fn()> Writer<T> {
     fn run(mut self) {
         while let Some(mut work) = self.next() {
+            self.write_local_changes();
             let Written { kept, failure } = self.write(&mut work);
             let overdue = failure.is_some() || self.overdue.is_some();
             let health = match kept {
@@ -226,6 +243,31 @@ impl<T: Fn()> Writer<T> {
                 }
                 None => self.shared.changed.wait(state).unwrap_or_else(PoisonError::into_inner),
             };
+        }
+    }
+
+    /// A failure does not hold up the CIB, whose journal still works on a full disk. The operation stays queued for
+    /// the next write.
+    fn write_local_changes(&mut self) {
+        let has_failed = !self.local_changes.is_empty();
+        for operation in std::mem::take(&mut self.shared.lock().local_changes) {
+            let replaces = matches!(operation, LocalChanges::Record(_));
+            if replaces && matches!(self.local_changes.back(), Some(LocalChanges::Record(_))) {
+                self.local_changes.pop_back();
+            }
+            self.local_changes.push_back(operation);
+        }
+        while let Some(operation) = self.local_changes.front() {
+            if let Err(error) = self.files.write_local_changes(operation) {
+                if !has_failed {
+                    log::error!(
+                        "cib: failed to persist changes made without quorum: {error}; they may be lost if this \
+                         node restarts"
+                    );
+                }
+                return;
+            }
+            self.local_changes.pop_front();
         }
     }
 
@@ -316,6 +358,14 @@ impl Store for BackgroundStore {
 
     fn certify(&mut self, document: &Arc<Document>, certificate: Certificate) {
         self.keep(document, Step::Certified(certificate), certificate);
+    }
+
+    fn load_local_changes(&mut self) -> Option<Document> {
+        self.local_changes.take()
+    }
+
+    fn store_local_changes(&mut self, operation: LocalChanges) {
+        self.shared.lock().local_changes.push(operation);
     }
 
     fn kept(&self) -> u64 {

@@ -8,6 +8,7 @@ mod failure;
 mod fencing;
 mod large;
 mod leaving;
+mod local_changes;
 mod loss;
 mod maintenance;
 mod migration;

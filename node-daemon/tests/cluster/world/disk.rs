@@ -21,6 +21,9 @@ impl VotesStore for VirtualVotes {
 impl World {
     /// Lets the disk of a node become busy with what the CIB manager gave it.
     pub(super) fn disk_work(&mut self, node: NodeId) {
+        if std::mem::take(&mut self.disks[&node].lock().unwrap().confirmed) {
+            self.confirm_local_writes(node);
+        }
         let mut disk = self.disks[&node].lock().unwrap();
         if !disk.has_work() || std::mem::replace(&mut disk.syncing, true) {
             return;
@@ -29,6 +32,26 @@ impl World {
         drop(disk);
         let at = self.end_of_write();
         self.schedule(at, Event::Synced(node, store));
+    }
+
+    /// The texts of the CIBs that a node saved because they lost a join.
+    pub fn superseded(&self, node: NodeId) -> Vec<String> {
+        self.disks[&node].lock().unwrap().superseded()
+    }
+
+    /// From now on, the node's local writes are held to the promise for writes acknowledged with quorum.
+    fn confirm_local_writes(&mut self, node: NodeId) {
+        let Some(sim) = self.nodes.get(&node) else { return };
+        let text = sim.cib.document().to_xml();
+        let members = &sim.membership().members;
+        self.acknowledged_locally.retain(|key, by| {
+            let is_confirmed = *by == node && text.contains(&format!("\"written-{key}\""));
+            if is_confirmed {
+                self.holders.insert(key.clone(), members.iter().copied().collect());
+                self.acknowledged.insert(key.clone());
+            }
+            !is_confirmed
+        });
     }
 
     pub(super) fn end_of_write(&mut self) -> Duration {

@@ -159,6 +159,8 @@ pub struct World {
     pub acknowledged: BTreeSet<String>,
     /// The nodes that had each of those in memory when it was acknowledged, or have it by now.
     holders: BTreeMap<String, BTreeSet<NodeId>>,
+    /// Writes that were acknowledged without a majority, and by which node. They must be kept or saved.
+    pub acknowledged_locally: BTreeMap<String, NodeId>,
     next_write: u64,
     pub log: VecDeque<String>,
     /// Send every envelope through its bytes.
@@ -236,6 +238,7 @@ impl World {
             asked: BTreeMap::new(),
             acknowledged: BTreeSet::new(),
             holders: BTreeMap::new(),
+            acknowledged_locally: BTreeMap::new(),
             next_write: 1,
             log: VecDeque::new(),
             leaving: BTreeSet::new(),

@@ -3,7 +3,9 @@
 use std::sync::{Arc, Mutex};
 
 use cib_model::Document;
-use node_daemon::cib::{Certificate, CibFiles, Health, Loaded, Record, Store};
+use node_daemon::cib::{
+    Certificate, CibFiles, Directory, Health, Loaded, LocalChanges, Record, Store,
+};
 use node_daemon::subsystem::SharedPatch;
 use quorum::store::Persistent;
 
@@ -30,6 +32,9 @@ pub struct Disk {
     allowed: Vec<Version>,
     /// What the present store has not made durable yet, with the record for the journal if there can be one.
     pending: Vec<(Arc<Document>, Certificate, Option<Record>)>,
+    local_changes: Vec<LocalChanges>,
+    /// The manager has stopped protecting its local changes, because a majority has them.
+    pub(super) confirmed: bool,
     kept: u64,
     pub(super) votes: Persistent,
     pub(super) ring_sequence: u64,
@@ -51,6 +56,8 @@ impl Disk {
             random: fastrand::Rng::with_seed(seed),
             allowed: Vec::new(),
             pending: Vec::new(),
+            local_changes: Vec::new(),
+            confirmed: false,
             kept: 0,
             votes: Persistent::default(),
             ring_sequence: 0,
@@ -109,12 +116,25 @@ impl Disk {
         let records = records.filter(|_| self.files.room() > 0 && self.random.bool());
         let calls = if records.is_some() { 3 } else { CALLS };
         self.system.fail_after(may_fail.then(|| self.random.u32(0..calls)));
+        while let Some(operation) = self.local_changes.first() {
+            if self.files.write_local_changes(operation).is_err() {
+                return self.system.fail_after(None);
+            }
+            self.local_changes.remove(0);
+        }
         let appended = records.is_some_and(|records| self.files.append(&records).unwrap_or(false));
         if appended || self.files.write_whole(&document, certificate).is_ok() {
             self.kept += self.pending.drain(..).len() as u64;
             self.allowed.drain(..self.allowed.len() - 1);
         }
         self.system.fail_after(None);
+    }
+
+    /// The texts of the CIBs that were saved because they lost a join.
+    pub(super) fn superseded(&self) -> Vec<String> {
+        let names = self.system.latest_first().into_iter();
+        let saved = names.filter(|name| name.starts_with("cib.superseded."));
+        saved.map(|name| String::from_utf8(self.system.read(&name).unwrap()).unwrap()).collect()
     }
 
     /// Whether the configuration that was last called durable has this text.
@@ -132,6 +152,7 @@ impl VirtualStore {
         state.store += 1;
         state.kept = 0;
         state.pending.clear();
+        state.local_changes.clear();
         state.syncing = false;
         state.files = CibFiles::in_directory(state.system.clone());
         drop(state);
@@ -165,6 +186,16 @@ impl Store for VirtualStore {
 
     fn certify(&mut self, document: &Arc<Document>, certificate: Certificate) {
         self.keep(document, certificate, Some(Record::certified(certificate)));
+    }
+
+    fn load_local_changes(&mut self) -> Option<Document> {
+        self.0.lock().unwrap().files.read_local_changes()
+    }
+
+    fn store_local_changes(&mut self, operation: LocalChanges) {
+        let mut disk = self.0.lock().unwrap();
+        disk.confirmed |= matches!(operation, LocalChanges::Confirmed);
+        disk.local_changes.push(operation);
     }
 
     fn kept(&self) -> u64 {

@@ -38,13 +38,13 @@ impl World {
             if let Body::CibAnswer(answer) = envelope.body
                 && let Some((key, quorate)) = self.asked.remove(&answer.token)
                 && answer.result.is_ok()
-                && quorate
-                && is_majority
-                && self.is_quorate(node)
             {
+                if !(quorate && is_majority && self.is_quorate(node)) {
+                    self.acknowledged_locally.insert(key, node);
+                    return true;
+                }
                 let is_kept = self.disk_holds(node, &format!("written-{key}"));
                 assert!(is_kept, "acknowledged before the disk has it: {key} at node {node}");
-                // What a minority acknowledges may be lost when it joins the majority again.
                 self.holders.insert(key.clone(), members);
                 self.acknowledged.insert(key);
             }

@@ -1,0 +1,223 @@
+//! Configuration changes that this node acknowledged without a majority of the nodes.
+//!
+//! A join may replace the replica that has them. They are then applied again if the cluster's configuration is still
+//! the one they were made to, and handed out to be saved otherwise. They travel as an ordinary change, so the choice
+//! of the CIB at a join and the status section are unaffected, and other nodes need not know about any of this.
+
+use std::collections::VecDeque;
+
+use cluster_types::Now;
+
+use super::interface::{Host, Output};
+use super::merge::{self, Merge};
+use super::message::{CibError, CibPeer, CibUpdate};
+use super::shared::SharedDocument;
+use super::state::Manager;
+use super::update;
+use crate::Document;
+
+/// The client name under which local changes are applied again.
+const CLIENT: &str = "local-changes";
+
+/// A store operation for changes that were acknowledged without a majority; see [`Manager::protect_local_changes`].
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub enum LocalChanges {
+    /// Persist this record in place of the previous one.
+    Record(SharedDocument),
+    /// The cluster has the changes: remove the record.
+    Confirmed,
+    /// The cluster's configuration has changed too. Save this CIB for the administrator, then remove the record.
+    Superseded(SharedDocument),
+}
+
+#[derive(Default)]
+pub(super) struct Tracker {
+    enabled: bool,
+    /// The configuration before the first change that no majority is known to have.
+    base: Option<Document>,
+    pending: Option<Pending>,
+    operations: VecDeque<LocalChanges>,
+    /// Requests whose changes were displaced before they were answered. The answer depends on whether they return.
+    pub(super) unanswered: Vec<(u64, Vec<CibUpdate>)>,
+}
+
+impl Tracker {
+    pub(super) fn is_displaced(&self) -> bool {
+        matches!(self.pending, Some(Pending::Displaced(_) | Pending::Restoring { .. }))
+    }
+}
+
+/// Where the acknowledged changes are.
+enum Pending {
+    InReplica,
+    /// In a replica that a majority shares. The record stays until so many own messages are stable and so many saves
+    /// are durable.
+    Confirming {
+        own: u64,
+        saves: u64,
+    },
+    /// Only in this copy: a join has replaced the replica.
+    Displaced(Document),
+    /// The same, and the change with this number is in flight to apply them to this version.
+    Restoring {
+        local: Document,
+        number: u64,
+        guard: String,
+    },
+}
+
+impl<H: Host> Manager<H> {
+    /// Keeps configuration changes that were acknowledged without a majority from being lost in a join. Call it
+    /// before any input, with the last [`LocalChanges::Record`] if the store still has it. From then on, drain
+    /// [`Manager::poll_local_changes`] before each [`Manager::poll_output`].
+    pub fn protect_local_changes(&mut self, record: Option<&Document>) {
+        self.local.enabled = true;
+        let part = |name| Some(Document::from_subtree(record?.root().child(name)?.child("cib")?));
+        let Some(local) = part("local") else { return };
+        self.local.base = part("base");
+        let is_in_replica = merge::is_same(&local, &self.document);
+        self.local.pending =
+            Some(if is_in_replica { Pending::InReplica } else { Pending::Displaced(local) });
+    }
+
+    /// The next store operation. It must be durable no later than the [`Output::Save`] that follows it.
+    pub fn poll_local_changes(&mut self) -> Option<LocalChanges> {
+        self.local.operations.pop_front()
+    }
+
+    /// Called before the configuration changes.
+    pub(super) fn note_base(&mut self) {
+        let Tracker { enabled, base, pending, .. } = &mut self.local;
+        if *enabled && base.is_none() && pending.is_none() && !self.unity.is_majority() {
+            *base = Some(merge::configuration_of(&self.document));
+        }
+    }
+
+    /// Called before a change is acknowledged. True if the answer must wait for a new record.
+    pub(super) fn record_local_change(&mut self) -> bool {
+        if !self.local.enabled || self.unity.is_majority() {
+            return false;
+        }
+        if let Some(Pending::Displaced(local) | Pending::Restoring { local, .. }) =
+            self.local.pending.replace(Pending::InReplica)
+        {
+            // There is one record, and the new change was not made on top of the displaced ones.
+            self.local.base = None;
+            self.store_local(LocalChanges::Superseded(local.into()));
+        }
+        let mut record = Document::new("local_changes");
+        let local = merge::configuration_of(&self.document);
+        for (name, cib) in [("base", self.local.base.as_ref()), ("local", Some(&local))] {
+            let Some(cib) = cib else { continue };
+            let part = record.append_element(record.root_id(), name);
+            record.copy_subtree(part, cib.root());
+        }
+        self.store_local(LocalChanges::Record(record.into()));
+        true
+    }
+
+    /// Called before another node's CIB replaces the replica.
+    pub(super) fn displace_local_changes(&mut self) {
+        match self.local.pending {
+            None => self.local.base = None,
+            Some(Pending::InReplica | Pending::Confirming { .. }) => {
+                let local = merge::configuration_of(&self.document);
+                self.local.pending = Some(Pending::Displaced(local));
+            }
+            Some(Pending::Displaced(_) | Pending::Restoring { .. }) => {}
+        }
+    }
+
+    /// Called with the result of each change that this node sent.
+    pub(super) fn own_change_applied(&mut self, applied: u64, result: &Result<(), CibError>) {
+        let is_it = |pending: &mut Pending| matches!(pending, Pending::Restoring { number, .. } if *number == applied);
+        let Some(Pending::Restoring { local, guard, .. }) = self.local.pending.take_if(is_it)
+        else {
+            return;
+        };
+        match result {
+            Ok(()) => {
+                log::info!("cib: reapplied configuration changes that were made without quorum");
+                self.local.pending = Some(Pending::InReplica);
+            }
+            // Another change came first, so the comparison is out of date.
+            Err(_) if guard != merge::guard(&self.document) => {
+                self.local.pending = Some(Pending::Displaced(local));
+            }
+            Err(error) => {
+                log::warn!("cib: failed to reapply changes that were made without quorum: {error}");
+                self.supersede(local);
+            }
+        }
+    }
+
+    /// Called after every input.
+    pub(super) fn reconcile_local_changes(&mut self, now: Now) {
+        self.advance(now);
+        if self.local.unanswered.is_empty() || self.local.is_displaced() {
+            return;
+        }
+        for (number, updates) in std::mem::take(&mut self.local.unanswered) {
+            if update::is_done(&self.document, &updates) {
+                self.open.push((number, updates));
+            } else {
+                self.conclude(number, Err(CibError::NotConnected));
+            }
+        }
+        self.consider_unity(now);
+    }
+
+    fn advance(&mut self, now: Now) {
+        if self.local.base.is_none() && self.local.pending.is_none() {
+            return;
+        }
+        let is_majority = self.unity.is_majority();
+        match self.local.pending.take() {
+            None if is_majority => self.local.base = None,
+            Some(Pending::Displaced(local)) if self.unity.is_whole() => self.restore(now, local),
+            Some(Pending::InReplica) if is_majority => {
+                self.local.pending = Some(Pending::Confirming { own: self.own, saves: self.saves });
+                self.emit(Output::Flush);
+            }
+            Some(Pending::Confirming { .. }) if !is_majority => {
+                self.local.pending = Some(Pending::InReplica);
+            }
+            Some(Pending::Confirming { own, saves })
+                if own <= self.stable && saves <= self.kept =>
+            {
+                self.local.base = None;
+                self.store_local(LocalChanges::Confirmed);
+            }
+            unchanged => self.local.pending = unchanged,
+        }
+    }
+
+    fn restore(&mut self, now: Now, local: Document) {
+        match merge::merge(self.local.base.as_ref(), &local, &self.document) {
+            Merge::Contained => {
+                self.local.pending = Some(Pending::InReplica);
+                self.advance(now);
+            }
+            Merge::Conflict => self.supersede(local),
+            Merge::Apply(updates) => {
+                let (number, guard) = (self.next_number, merge::guard(&self.document));
+                self.next_number += 1;
+                self.local.pending = Some(Pending::Restoring { local, number, guard });
+                let origin = self.origin(now, CLIENT.to_owned(), None);
+                self.broadcast(CibPeer::Apply { number, origin, updates, dry_run: false });
+            }
+        }
+    }
+
+    fn supersede(&mut self, local: Document) {
+        self.local.base = None;
+        self.store_local(LocalChanges::Superseded(local.into()));
+    }
+
+    fn store_local(&mut self, operation: LocalChanges) {
+        self.local.operations.push_back(operation);
+        self.save(None);
+        self.emit(Output::Flush);
+    }
+}
