@@ -12,15 +12,16 @@ use crate::context::Context;
 use crate::resources::Resources;
 use crate::state::State;
 
-/// Requests passed on to other nodes, with whom to answer.
+/// Requests passed on to other nodes, with the client, its token and the node that was asked.
 #[derive(Debug, Default)]
 pub(super) struct Clients {
-    passed_on: BTreeMap<u64, (Address, u64)>,
+    passed_on: BTreeMap<u64, (Address, u64, NodeId)>,
     last: u64,
 }
 
 /// Most requests passed on and not answered; the oldest are forgotten.
 const MAX_PASSED_ON: usize = 10_000;
+const NO_CONTROLLER: &str = "the controller of that node is not running";
 
 impl Clients {
     pub fn request(
@@ -88,7 +89,7 @@ impl Clients {
         }
     }
 
-    /// Tells the state of a node's controller. One that is not there does not answer.
+    /// Tells the state of a node's controller. As in Pacemaker, there is no answer for a node outside the ring.
     fn ping(
         &mut self,
         cx: &mut Context,
@@ -111,16 +112,29 @@ impl Clients {
             }
             self.last += 1;
             let number = self.last;
-            self.passed_on.insert(number, (from, token));
+            self.passed_on.insert(number, (from, token, asked));
             let request = ControllerRequest::Ping { token: number, node };
             cx.tell_node(asked, ControllerPeer::Request(Box::new(request)));
+        } else if asked.and_then(|asked| cx.peers.get(asked)).is_some_and(|peer| peer.member) {
+            done(cx, from, token, Err(NO_CONTROLLER.to_owned()));
         }
+    }
+
+    /// Fails the requests that were passed on to controllers that have left.
+    pub fn controllers_left(&mut self, cx: &mut Context, left: &[NodeId]) {
+        self.passed_on.retain(|_, (from, token, asked)| {
+            let is_lost = left.contains(asked);
+            if is_lost {
+                done(cx, *from, *token, Err(NO_CONTROLLER.to_owned()));
+            }
+            !is_lost
+        });
     }
 
     /// Another controller has answered what was passed on to it.
     pub fn answered_elsewhere(&mut self, cx: &mut Context, answer: ControllerAnswer) {
         let ControllerAnswer::State { token, node, state, dc } = answer else { return };
-        if let Some((from, token)) = self.passed_on.remove(&token) {
+        if let Some((from, token, _)) = self.passed_on.remove(&token) {
             cx.out.reply(from, ControllerAnswer::State { token, node, state, dc });
         }
     }

@@ -55,6 +55,7 @@ mod device;
 mod fragments;
 mod names;
 mod orders;
+mod presence;
 mod receiving;
 mod report;
 pub mod report_socket;
@@ -250,6 +251,7 @@ impl Messaging {
     /// A subsystem has started on this node.
     pub fn attach(&mut self, room: Room) {
         self.attached.insert(room);
+        self.announce_presence(room);
         if room.has_group() {
             self.connections.insert(Speaker::Room(room), Connection::Wanted);
         }
@@ -261,6 +263,7 @@ impl Messaging {
     /// A subsystem of this node has ended.
     pub fn detach(&mut self, room: Room, node: &mut Node, time: cpg::Time) {
         self.attached.remove(&room);
+        self.announce_presence(room);
         self.waiting.forget(Speaker::Room(room));
         if let Some(Connection::Open(client)) = self.connections.remove(&Speaker::Room(room)) {
             node.close(client, time);

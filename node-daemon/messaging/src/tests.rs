@@ -135,3 +135,23 @@ fn the_order_to_reload_comes_back_in_the_order_of_messages() {
     }
     assert!(!alone.messaging.take_reload(), "once");
 }
+
+#[test]
+fn the_clients_subsystem_learns_which_subsystems_are_down() {
+    use cluster_mailbox::Extension;
+    let Alone { mut messaging, mut node, time } = Alone::new();
+    for room in [Room::Cib, Room::Fencer, Room::Executor, Room::Clients] {
+        messaging.attach(room);
+    }
+    messaging.detach(Room::Cib, &mut node, time);
+    messaging.attach(Room::Attributes);
+    let mut down = Vec::new();
+    while let Some(parcel) = messaging.poll_parcel() {
+        match parcel.open().unwrap().body.extension() {
+            Some(Extension::SubsystemDown(room)) => down.push((room, true)),
+            Some(Extension::SubsystemUp(Room::Attributes)) => down.push((Room::Attributes, false)),
+            _ => {}
+        }
+    }
+    assert_eq!(down, [(Room::Attributes, true), (Room::Cib, true), (Room::Attributes, false)]);
+}

@@ -37,7 +37,10 @@ impl Controller {
             }
             Body::FencerNotice(notice) => self.fencing_notice(&notice),
             Body::Membership(membership) => self.ring_changed(membership),
-            Body::GroupView(view) => self.group_changed(view),
+            Body::GroupView(view) => {
+                self.clients.controllers_left(&mut self.cx, &view.left);
+                self.group_changed(view);
+            }
             Body::ControllerRequest(request) => self.client_request(from, request),
             Body::ControllerAnswer(answer) => self.clients.answered_elsewhere(&mut self.cx, answer),
             Body::AttributesAnswer(AttributesAnswer::Written(values)) => {

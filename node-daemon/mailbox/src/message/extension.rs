@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Body;
-use crate::{decode, encode};
+use crate::{Room, decode, encode};
 
 const MARKER: &[u8] = b"\0EXT";
 /// Changes only if an existing variant changes. A new variant goes to the end, and older nodes ignore it.
@@ -19,6 +19,10 @@ const VERSION: u8 = 1;
 pub enum Extension {
     /// A message of a newer release. Receivers ignore it.
     Unknown,
+    /// From messaging: this subsystem of the local node is not running, and will answer nothing it was asked so far.
+    SubsystemDown(Room),
+    /// From messaging: this subsystem of the local node receives messages from now on.
+    SubsystemUp(Room),
 }
 
 impl From<Extension> for Body {

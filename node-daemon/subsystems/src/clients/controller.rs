@@ -207,6 +207,8 @@ impl Clients {
                     (task, from.system) = ("lrm_invoke", "lrmd");
                     invoked(subject, &call.request.task, result.as_ref().err())
                 }
+                // A ping has no error reply.
+                None if result.is_err() && task == "ping" => return self.close(pending.session),
                 None => String::new(),
             },
         };

@@ -12,6 +12,7 @@ mod controller;
 mod envelope;
 mod fencer;
 pub(crate) mod legacy;
+mod outage;
 mod proxied;
 mod relay;
 mod replies;
@@ -24,7 +25,7 @@ pub use cluster_ipc::{Access, Channel, Credentials};
 pub use server::{MAX_MEMORY, Server};
 pub use session::SessionId;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use cib_model::Document;
@@ -83,6 +84,8 @@ pub struct Clients {
     groups_of: GroupsOf,
     sessions: BTreeMap<SessionId, Session>,
     pending: BTreeMap<u64, Pending>,
+    /// Subsystems that messaging has reported as not running.
+    down: BTreeSet<Room>,
     next_token: u64,
     next_session: u64,
     subscribed: bool,
@@ -109,6 +112,7 @@ impl Clients {
             node: node.to_owned(),
             sessions: BTreeMap::new(),
             pending: BTreeMap::new(),
+            down: BTreeSet::new(),
             next_token: 1,
             next_session: 1,
             subscribed: false,
@@ -177,6 +181,11 @@ impl Clients {
 
     /// A client has sent a message.
     pub fn received(&mut self, now: Now, id: SessionId, message: Message, out: &mut Outputs) {
+        self.dispatch(now, id, message, out);
+        self.fail_unanswerable(now, out);
+    }
+
+    fn dispatch(&mut self, now: Now, id: SessionId, message: Message, out: &mut Outputs) {
         let Some(endpoint) = self.sessions.get(&id).map(|session| session.endpoint) else { return };
         let is_relayed = self.relays(endpoint);
         let Some(session) = self.sessions.get_mut(&id) else { return };
@@ -221,8 +230,12 @@ impl Clients {
             }
             Body::Stop => out.end(cluster_mailbox::Ending::Done),
             Body::Membership(_) | Body::GroupView(_) => {}
-            other => log::debug!("ipc: nothing to do about {other:?}"),
+            other => match other.extension() {
+                Some(notice) => self.presence_changed(&notice, out),
+                None => log::debug!("ipc: nothing to do about {other:?}"),
+            },
         }
+        self.fail_unanswerable(now, out);
     }
 
     /// When it wants to be called, whatever comes.

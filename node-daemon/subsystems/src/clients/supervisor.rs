@@ -41,7 +41,9 @@ impl Clients {
             "quit" => {
                 self.acknowledge(id, message, 112);
                 // A remote daemon is its service manager's to end.
-                let allowed = self.is_privileged(id) && !self.on_remote_node;
+                let allowed = self.is_privileged(id)
+                    && !self.on_remote_node
+                    && !self.down.contains(&Room::Controller);
                 if allowed {
                     out.here(Room::Controller, ControllerRequest::Shutdown);
                 }

@@ -10,6 +10,7 @@ mod large;
 mod leaving;
 mod local_changes;
 mod loss;
+mod lost_requests;
 mod maintenance;
 mod migration;
 mod on_fail;
