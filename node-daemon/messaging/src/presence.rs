@@ -1,6 +1,7 @@
 //! Notifies subsystems when others exit or start, so that nobody waits for a process that is gone.
 
 use cluster_mailbox::{Extension, Room};
+use cpg::group::{ChangeReason, View};
 
 use super::Messaging;
 
@@ -22,6 +23,15 @@ impl Messaging {
                 Extension::SubsystemDown(server)
             };
             self.tell(Room::Clients, notice);
+        }
+    }
+
+    /// Lets the attribute manager distinguish a peer's restart from the loss of its node.
+    pub(super) fn announce_exits(&mut self, room: Room, view: &View) {
+        let exited = view.left.iter().filter(|(_, reason)| *reason == ChangeReason::ProcessDown);
+        let nodes: Vec<_> = exited.map(|(member, _)| member.node.into()).collect();
+        if room == Room::Attributes && !nodes.is_empty() {
+            self.tell(room, Extension::PeersExited(nodes));
         }
     }
 }

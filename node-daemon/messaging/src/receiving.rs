@@ -106,6 +106,7 @@ impl Messaging {
         for node in &left {
             self.fragments.forget(room, *node);
         }
+        self.announce_exits(room, view);
         self.tell(room, GroupView { room, members, joined, left });
     }
 }

@@ -19,7 +19,9 @@ use super::{
 use crate::logging;
 use crate::wiring::event_loop::EventLoop;
 use crate::wiring::ring::{RingLoop, Wish};
-use crate::wiring::{Clock, Mailboxes, NodeSettings, Outbox, precedence, rooms};
+use crate::wiring::{
+    Clock, Mailboxes, NodeSettings, Outbox, attribute_snapshot, precedence, rooms,
+};
 
 /// Starts messaging and its socket in this process. What messaging cannot do itself it tells.
 pub(super) fn start_ring(
@@ -32,6 +34,7 @@ pub(super) fn start_ring(
     let ring = RingLoop::start(node, clock)
         .map_err(|error| io::Error::other(error.to_string()))?
         .telling(tell);
+    attribute_snapshot::discard(node);
     let mailboxes = Mailboxes::new(node.id);
     mailboxes.open_messaging(ring.mailbox());
     let (sender, own) = (news.clone(), mailboxes.clone());

@@ -5,6 +5,7 @@
 //! in the crate [`cluster_transport`].
 
 mod absence;
+pub(crate) mod attribute_snapshot;
 pub mod clock;
 mod disk;
 pub mod event_loop;

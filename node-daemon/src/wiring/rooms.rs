@@ -27,7 +27,7 @@ use mio::{Interest, Registry, Token};
 use quorum::options::Section;
 
 use super::event_loop::{EventLoop, FIRST_TOKEN, Resident};
-use super::{Clock, Mail, NodeSettings, Outbox, precedence};
+use super::{Clock, Mail, NodeSettings, Outbox, attribute_snapshot, precedence};
 
 impl Resident for CibManager {}
 impl Resident for Attributes {}
@@ -102,7 +102,7 @@ pub fn run(
             let check = WatchdogCheck { node: name.to_owned(), own: watchdog_time(node) };
             inside.run(me, clock, outbox, manager.with_groups(groups_of).with_watchdog(check))
         }
-        Room::Attributes => inside.run(me, clock, outbox, Attributes::new(me, name)),
+        Room::Attributes => inside.run(me, clock, outbox, attribute_snapshot::manager(node)),
         Room::Scheduler => {
             let inputs = InputFiles::new(&directories::directory(&node.state, "pengine"))?;
             inside.run(me, clock, outbox, Scheduler::new(utc_offset()).keeping(Box::new(inputs)))

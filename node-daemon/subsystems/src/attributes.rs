@@ -1,7 +1,9 @@
 //! The attribute manager: [`cib_model::attribute_table`] in the node. It takes part in the election
 //! of the one manager that writes attributes to the CIB.
 
-use std::collections::BTreeMap;
+mod restart;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cib_model::Document;
@@ -13,8 +15,8 @@ use cluster_mailbox::candidate;
 use cluster_mailbox::recent::{self, WRITTEN_WITHIN};
 use cluster_mailbox::{
     Address, AttributeValue, AttributesAnswer, AttributesPeer, AttributesRequest, Body, CibError,
-    CibOperation, CibRequest, CibUpdate, ElectionBallot, Ending, Envelope, GroupView, NodeId, Now,
-    Outputs, Room, SMALL_CLUSTER, Scope, SharedDocument, Subsystem, WrittenValue,
+    CibOperation, CibRequest, CibUpdate, ElectionBallot, Ending, Envelope, Extension, GroupView,
+    NodeId, Now, Outputs, Room, SMALL_CLUSTER, Scope, SharedDocument, Subsystem, WrittenValue,
 };
 use quorum::election::{self, Election};
 
@@ -35,6 +37,11 @@ pub struct Attributes {
     clients: BTreeMap<u64, (Address, u64)>,
     next_token: u64,
     writes: BTreeMap<u64, u64>,
+    snapshots: Option<restart::Snapshots>,
+    /// The table started from a snapshot, and this manager has not been the writer since.
+    is_restored: bool,
+    /// Ring members whose manager has exited, until the first message of its successor.
+    restarting: BTreeSet<NodeId>,
 }
 
 impl Attributes {
@@ -51,6 +58,9 @@ impl Attributes {
             clients: BTreeMap::new(),
             next_token: 1,
             writes: BTreeMap::new(),
+            snapshots: None,
+            is_restored: false,
+            restarting: BTreeSet::new(),
         }
         .large_above(SMALL_CLUSTER)
     }
@@ -116,6 +126,10 @@ impl Attributes {
         }
         if !self.begun {
             self.begun = true;
+            // Any other manager has more recent values of Pacemaker Remote nodes.
+            if view.members.len() == 1 {
+                self.restore(now, true);
+            }
             self.manager.handle(now.elapsed, Input::Start);
         }
         self.members.retain(|node| !gone(node));
@@ -127,6 +141,7 @@ impl Attributes {
         if was_alone && self.members.len() > 1 {
             self.sweep(out);
         }
+        self.mark_snapshot_stale();
         let _ = self.election.handle(now.elapsed, now.cpu, election::Input::Check);
     }
 
@@ -189,7 +204,7 @@ impl Attributes {
             } else if let Some(output) = self.manager.poll_output() {
                 self.carry_out(now, output, out);
             } else {
-                return;
+                return self.save_snapshot_if_due(now);
             }
         }
     }
@@ -226,6 +241,9 @@ impl Attributes {
         };
         let from = from.filter(|_| state == ElectionState::Lost).map(|node| self.name_of(node));
         self.manager.handle(now.elapsed, Input::Election { state, from });
+        if state == ElectionState::Won {
+            self.write_restored(now);
+        }
     }
 
     fn carry_out(&mut self, now: Now, output: Output, out: &mut Outputs) {
@@ -247,12 +265,16 @@ impl Attributes {
                 }
             }
             Output::Write(write) => self.write(write, out),
+            Output::Erase { node } if self.is_restarting(&node) => {}
+            Output::Erase { node } if self.is_restored && node == self.name => self.sweep(out),
             Output::Erase { node } => {
                 let expression =
                     format!("/cib/status/node_state[@uname='{node}']/transient_attributes");
                 let scope = Scope::XPath { expression, multiple: true };
                 cib(out, 0, vec![CibUpdate::Delete { scope, content: None }], None);
             }
+            // Restored values ask for a writer before the group is known.
+            Output::Elect { .. } if !self.begun => {}
             Output::Elect { .. } => {
                 let _ = self.election.handle(now.elapsed, now.cpu, election::Input::Start);
                 let state = ElectionState::InProgress;
@@ -357,7 +379,10 @@ impl Subsystem for Attributes {
         Room::Attributes
     }
 
-    fn start(&mut self, _: Now, _: &mut Outputs) {}
+    fn start(&mut self, now: Now, out: &mut Outputs) {
+        self.restore(now, false);
+        self.drain(now, None, out);
+    }
 
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         let sender = envelope.from.node;
@@ -373,18 +398,25 @@ impl Subsystem for Attributes {
                     Ok(message) => self.manager.handle(now.elapsed, Input::Peer { from, message }),
                     Err(error) => log::warn!("attributes: from {from}: {error}"),
                 }
+                self.restarting.remove(&sender);
+                self.mark_snapshot_stale();
             }
             Body::GroupView(view) => self.view(now, view, out),
             Body::Membership(membership) => {
                 let named = membership.configured.into_iter().map(|node| (node.id, node.name));
                 self.names.extend(named);
+                self.forget_departed(now, &membership.members);
             }
             Body::CibAnswer(answer) => self.written(now, answer.token, answer.result.err()),
             Body::Stop => {
                 self.manager.handle(now.elapsed, Input::Shutdown);
                 out.end(Ending::Done);
             }
-            other => log::warn!("attributes: unexpected {other:?}"),
+            other => match other.extension() {
+                Some(Extension::PeersExited(nodes)) => self.restarting.extend(nodes),
+                Some(_) => {}
+                None => log::warn!("attributes: unexpected {other:?}"),
+            },
         }
         self.drain(now, Some(sender), out);
     }
@@ -400,6 +432,9 @@ impl Subsystem for Attributes {
     }
 
     fn poll_timeout(&self) -> Option<Duration> {
-        [self.election.poll_timeout(), self.manager.poll_timeout()].into_iter().flatten().min()
+        [self.election.poll_timeout(), self.manager.poll_timeout(), self.snapshot_due()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 }

@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Body;
-use crate::{Room, decode, encode};
+use crate::{NodeId, Room, decode, encode};
 
 const MARKER: &[u8] = b"\0EXT";
 /// Changes only if an existing variant changes. A new variant goes to the end, and older nodes ignore it.
@@ -23,6 +23,8 @@ pub enum Extension {
     SubsystemDown(Room),
     /// From messaging: this subsystem of the local node receives messages from now on.
     SubsystemUp(Room),
+    /// From messaging, ahead of the group view: these nodes' processes have exited, but the nodes are still in the ring.
+    PeersExited(Vec<NodeId>),
 }
 
 impl From<Extension> for Body {

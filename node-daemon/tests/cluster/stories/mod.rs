@@ -20,3 +20,4 @@ mod remote;
 mod start;
 mod subsystem;
 mod tickets;
+mod transient_attributes;

@@ -21,14 +21,7 @@ const ROOMS: [Room; 6] =
 
 /// Whether anything that runs was touched.
 fn assert_untouched(scene: &Scene, room: Room) {
-    // Scores that agents set are gone with an attribute manager, until the next monitor, and it ends with
-    // the CIB manager.
-    let changes = scene.changes();
-    let touched = changes.iter().filter(|change| {
-        !matches!(room, Room::Attributes | Room::Cib)
-            || !(change.contains("promote") || change.contains("demote"))
-    });
-    assert_eq!(touched.count(), 0, "{room}: {changes:?}");
+    assert_eq!(scene.changes(), [] as [&str; 0], "{room}");
 }
 
 #[test]
@@ -132,25 +125,6 @@ fn a_node_lost_before_its_services_were_looked_for_again_is_fenced() {
                 assert!(ordered, "{} is not fenced", name(node));
             }
         }
-    });
-}
-
-#[test]
-fn values_of_a_crashed_attribute_manager_are_gone_and_permanent_ones_stay() {
-    each_seed(|seed| {
-        let mut scene = Bed::three().settled(seed);
-        let node = scene.other_than(&[]);
-        scene.world.set_attribute(node, "colour", Some("blue"));
-        scene.settle();
-        assert_eq!(scene.attribute(node, "colour").as_deref(), Some("blue"));
-        crash(&mut scene, node, Room::Attributes, 50);
-        scene.run(0.2);
-        scene.settle();
-        assert_eq!(scene.attribute(node, "colour"), None);
-        // Agents say again what they think.
-        scene.run(15.0);
-        assert!(scene.attribute(node, "master-s").is_some());
-        scene.finish();
     });
 }
 

@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use node_daemon::attributes::Attributes;
 use node_daemon::cib::CibManager;
 use node_daemon::executor::ExecutorRoom;
 use node_daemon::fencer::FencerRoom;
 use node_daemon::subsystem::{Body, NodeId, Outputs, Room};
 
 use super::remote::VirtualLinks;
-use super::{Event, VirtualStore, World, name, with};
+use super::{Event, VirtualStore, World, attributes, name, with};
 use crate::agents::{FenceMode, VirtualExecutor, VirtualFence};
 
 /// How long a subsystem may be silent before it is ended.
@@ -126,7 +125,8 @@ impl World {
                         .with_packing_above(self.large_above);
                 }
                 Room::Attributes => {
-                    sim.attributes = Attributes::new(node, &own).large_above(self.large_above)
+                    sim.attributes =
+                        attributes(node, &sim.attribute_snapshot).large_above(self.large_above)
                 }
                 Room::Fencer => {
                     let fence = VirtualFence::new(node, self.reality.clone());

@@ -56,6 +56,7 @@ pub struct SimNode {
     messaging: Messaging,
     pub cib: CibManager,
     pub attributes: Attributes,
+    attribute_snapshot: Arc<Mutex<Option<Document>>>,
     pub executor: ExecutorRoom<VirtualExecutor>,
     pub fencer: FencerRoom<VirtualFence>,
     scheduler: Scheduler,
@@ -356,13 +357,15 @@ impl World {
         let fence = VirtualFence::new(node, self.reality.clone());
         let local = VirtualExecutor::new(node, self.reality.clone());
         let links = Box::new(VirtualLinks::new(node, self.lines.clone()));
+        let attribute_snapshot = Arc::default();
         let sim = SimNode {
             ring,
             numbers,
             messaging,
             cib: CibManager::new(node, &own, Box::new(VirtualStore::new(disk)), "pacemaker-3.9")
                 .with_packing_above(self.large_above),
-            attributes: Attributes::new(node, &own).large_above(self.large_above),
+            attributes: attributes(node, &attribute_snapshot).large_above(self.large_above),
+            attribute_snapshot,
             executor: ExecutorRoom::new(&own, local).with_links(links),
             fencer: FencerRoom::new(node, &own, fence, seed)
                 .unwrap()
@@ -565,6 +568,13 @@ impl World {
         }
         text
     }
+}
+
+/// An attribute manager that starts from the node's snapshot and updates it.
+fn attributes(node: NodeId, snapshot: &Arc<Mutex<Option<Document>>>) -> Attributes {
+    let (previous, snapshot) = (snapshot.lock().unwrap().clone(), snapshot.clone());
+    let save = move |new: &Document| *snapshot.lock().unwrap() = Some(new.clone());
+    Attributes::new(node, &name(node)).with_snapshots(previous.as_ref(), save)
 }
 
 /// What ends with a subsystem.

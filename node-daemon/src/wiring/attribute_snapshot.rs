@@ -1,0 +1,61 @@
+//! The file from which a restarted attribute manager recovers its node's values.
+
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use cib_model::Document;
+use cluster_subsystems::attributes::Attributes;
+
+use super::{NodeSettings, rooms};
+
+fn path(node: &NodeSettings) -> PathBuf {
+    rooms::fleeting(&node.state, &node.ipc).join("attributes.snapshot")
+}
+
+/// A node that starts has no transient attributes.
+pub(crate) fn discard(node: &NodeSettings) {
+    remove(&path(node));
+}
+
+/// The node's attribute manager, with the values that its predecessor saved.
+pub(super) fn manager(node: &NodeSettings) -> Attributes {
+    let path = path(node);
+    let previous = fs::read(&path).ok().and_then(|bytes| Document::parse_bytes(&bytes).ok());
+    let mut has_failed = false;
+    Attributes::new(node.id, &node.name).with_snapshots(previous.as_ref(), move |snapshot| {
+        let result = write(&path, snapshot);
+        if let Err(error) = &result
+            && !has_failed
+        {
+            log::warn!(
+                "attributes: failed to write {}: {error}; a restart of this subsystem loses the node's attributes",
+                path.display()
+            );
+            // An outdated snapshot would bring back old values.
+            remove(&path);
+        }
+        has_failed = result.is_err();
+    })
+}
+
+/// Not synced: the file has to outlive a process, not the host.
+fn write(path: &Path, snapshot: &Document) -> io::Result<()> {
+    let new = path.with_extension("snapshot.new");
+    let mut file =
+        OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
+    file.write_all(snapshot.root().to_xml_compact().as_bytes())?;
+    fs::rename(new, path)
+}
+
+fn remove(path: &Path) {
+    if let Err(error) = fs::remove_file(path)
+        && error.kind() != io::ErrorKind::NotFound
+    {
+        log::error!(
+            "attributes: failed to remove {}: {error}; old values may come back",
+            path.display()
+        );
+    }
+}

@@ -1,0 +1,88 @@
+//! Transient attributes last as long as their node is in the ring.
+
+use std::time::Duration;
+
+use node_daemon::subsystem::{NodeId, Room};
+
+use crate::scene::{Bed, Scene, each_seed};
+use crate::world::{Event, Fault, ROOMS, id, name};
+
+/// `d` runs on the node because of a dampened attribute, as with `ocf:pacemaker:ping`.
+fn depending_on_an_attribute(
+    bed: Bed,
+    node: impl Fn(&Scene) -> NodeId,
+    seed: u64,
+) -> (Scene, NodeId) {
+    let rule = "<rsc_location id='needs' rsc='d'><rule id='r' score='-INFINITY'>\
+                <expression id='e' attribute='pingd' operation='not_defined'/></rule></rsc_location>";
+    let mut scene = Bed { constraints: rule.to_owned(), ..bed }.settled(seed);
+    let node = node(&scene);
+    let update = [
+        ("task", "update-both"),
+        ("attr_name", "pingd"),
+        ("attr_value", "1"),
+        ("attr_dampening", "5s"),
+    ];
+    scene.world.tell_attributes(node, &update);
+    scene.run(6.0);
+    scene.settle();
+    assert_eq!(scene.place("d"), node);
+    scene.mark();
+    (scene, node)
+}
+
+#[test]
+fn they_stay_in_the_cib_throughout_the_restart_of_any_subsystem() {
+    each_seed(|seed| {
+        for number in 1..=3 {
+            let (mut scene, node) = depending_on_an_attribute(Bed::three(), |_| id(number), seed);
+            let witness = id(number % 3 + 1);
+            for room in ROOMS {
+                scene.world.take_down(node, room);
+                let back = scene.world.now + Duration::from_millis(200);
+                scene.world.schedule(back, Event::Respawn(node, room));
+                let vanished = scene.world.run_until(back + Duration::from_secs(1), |world| {
+                    let mut elements = world.nodes[&witness].cib.document().root().descendants();
+                    !elements.any(|element| element.attribute("name") == Some("pingd"))
+                });
+                assert!(!vanished, "{room} of node {node}");
+                scene.finish();
+                assert_eq!(scene.changes(), [] as [&str; 0], "{room} of node {node}");
+            }
+        }
+    });
+}
+
+#[test]
+fn a_single_node_recovers_them_and_those_of_its_remote_nodes() {
+    each_seed(|seed| {
+        let (mut scene, node) = depending_on_an_attribute(Bed::of(1), |_| id(1), seed);
+        scene.world.fault(Fault::Crash(node, Room::Cib));
+        scene.finish();
+        assert_eq!(scene.changes(), [] as [&str; 0]);
+
+        let mut scene = Bed::of(1).remotes(1).settled(seed);
+        scene.world.set_attribute(id(101), "colour", Some("blue"));
+        scene.settle();
+        scene.world.fault(Fault::Crash(node, Room::Attributes));
+        scene.finish();
+        let pair = format!("//node_state[@id='{}']//nvpair[@name='colour']", name(id(101)));
+        assert_eq!(scene.select(&pair, "value"), ["blue"]);
+    });
+}
+
+#[test]
+fn they_are_removed_if_the_node_leaves_before_its_manager_is_back() {
+    each_seed(|seed| {
+        let bed = Bed::three().option("stonith-enabled", "false");
+        let (mut scene, node) = depending_on_an_attribute(bed, |scene| scene.other_than(&[]), seed);
+        scene.world.take_down(node, Room::Attributes);
+        scene.run(0.5);
+        scene.world.kill(node);
+        scene.run(5.0);
+        assert_eq!(scene.attribute(node, "pingd"), None);
+        scene.world.start(node);
+        scene.finish();
+        assert_eq!(scene.attribute(node, "pingd"), None);
+    });
+}
