@@ -34,6 +34,7 @@ mod placement;
 mod plan;
 pub mod report;
 pub mod simulate;
+mod start_rules;
 pub mod survey;
 pub mod transition;
 
@@ -42,6 +43,7 @@ pub use model::notes::{Level, Message};
 pub use model::score_line::{AssignStage, ScoreLine};
 pub use plan::{Options, Plan, plan};
 pub use simulate::simulate;
+pub use start_rules::{StartRule, StartRules, start_rules};
 pub use survey::survey;
 
 // Crates whose types appear in public signatures.

@@ -23,6 +23,17 @@ impl<'d> Cluster<'d> {
         cluster
     }
 
+    /// Reads options, nodes and resources: no status and no constraints.
+    pub fn read_configuration(
+        document: &'d Document,
+        generated: &'d Document,
+        now: DateTime,
+    ) -> Cluster<'d> {
+        let mut cluster = Cluster::new(document, generated, now, Switches::default());
+        input::configuration(&mut cluster);
+        cluster
+    }
+
     /// Reads no status, and of the constraints only locations: on which nodes a resource is allowed
     /// at all. The fencer uses it to find the devices of a node.
     pub fn read_locations(

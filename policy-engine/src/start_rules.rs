@@ -1,0 +1,187 @@
+//! What the configuration requires before a resource may start or be promoted, whatever a transition says.
+
+use crate::cluster::options::NoQuorumPolicy;
+use crate::cluster::resource::Resource;
+use crate::cluster::{Cluster, input};
+use cib_model::{DateTime, Document, schema};
+use std::collections::BTreeMap;
+
+/// The limits and requirements of one resource.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StartRule {
+    /// On how many nodes it may be active under one name; `None` for an anonymous clone.
+    pub max_active: Option<u32>,
+    /// How many of its instances may be promoted.
+    pub max_promoted: u32,
+    /// Whether the partition must have quorum.
+    pub needs_quorum: bool,
+    /// Whether lost nodes must have been fenced.
+    pub needs_fencing: bool,
+}
+
+/// The [`StartRule`] of every resource.
+#[derive(Debug, Clone)]
+pub struct StartRules {
+    by_resource: BTreeMap<String, StartRule>,
+    fencing_enabled: bool,
+    startup_fencing: bool,
+    no_quorum_policy: NoQuorumPolicy,
+}
+
+impl StartRules {
+    /// The rule for a resource or clone instance, in a partition that has quorum or not. A resource that is not
+    /// configured gets the strictest rule.
+    pub fn of(&self, resource: &str, is_quorate: bool) -> StartRule {
+        let base = resource.split(':').next().unwrap_or_default();
+        let strictest = StartRule {
+            max_active: Some(1),
+            max_promoted: 1,
+            needs_quorum: true,
+            needs_fencing: true,
+        };
+        let rule = self.by_resource.get(base).copied().unwrap_or(strictest);
+        // A frozen partition goes on managing what it runs, and cannot fence.
+        let is_frozen = !is_quorate && self.no_quorum_policy == NoQuorumPolicy::Freeze;
+        let ignores_quorum = is_frozen || self.no_quorum_policy == NoQuorumPolicy::Ignore;
+        StartRule {
+            needs_quorum: rule.needs_quorum && !ignores_quorum,
+            needs_fencing: rule.needs_fencing && self.fencing_enabled && !is_frozen,
+            ..rule
+        }
+    }
+
+    /// The option `fencing-enabled`.
+    pub fn fencing_enabled(&self) -> bool {
+        self.fencing_enabled
+    }
+
+    /// Whether a node that was never seen has to be fenced (`startup-fencing`, if fencing is enabled).
+    pub fn startup_fencing(&self) -> bool {
+        self.startup_fencing
+    }
+}
+
+/// Reads the rules from the configuration of a CIB of any schema. Pure, like [`plan`](crate::plan()).
+///
+/// ```
+/// use cib_model::{DateTime, Document};
+///
+/// let cib = Document::parse(r#"<cib validate-with="pacemaker-4.0"><configuration><crm_config/><nodes/>
+///   <resources>
+///     <primitive id="ip" class="ocf" provider="heartbeat" type="IPaddr2"/>
+///     <clone id="all"><primitive id="ping" class="ocf" provider="pacemaker" type="ping"/></clone>
+///   </resources><constraints/></configuration><status/></cib>"#)?;
+/// let rules = policy_engine::start_rules(&cib, DateTime::from_epoch(1_790_000_000, 0));
+/// assert_eq!(rules.of("ip", true).max_active, Some(1));
+/// assert_eq!(rules.of("ping", true).max_active, None);
+/// # Ok::<(), cib_model::ParseError>(())
+/// ```
+pub fn start_rules(cib: &Document, now: DateTime) -> StartRules {
+    let document = upgraded_configuration(cib);
+    let generated = input::generate(&document);
+    let cluster = Cluster::read_configuration(&document, &generated, now);
+    let mut by_resource = BTreeMap::new();
+    for resource in cluster.resources.iter().filter(|resource| resource.is_primitive()) {
+        if !by_resource.contains_key(&*resource.base_id) {
+            by_resource.insert(resource.base_id.to_string(), rule(&cluster, resource));
+        }
+    }
+    StartRules {
+        by_resource,
+        fencing_enabled: cluster.options.fencing_enabled,
+        startup_fencing: cluster.options.startup_fencing,
+        no_quorum_policy: cluster.options.no_quorum_policy,
+    }
+}
+
+/// A copy without the status, which is most of a large CIB.
+fn upgraded_configuration(cib: &Document) -> Document {
+    let mut copy = Document::new("cib");
+    let root = copy.root_id();
+    cib.root().attributes().for_each(|(name, value)| copy.set_attribute(root, name, value));
+    if let Some(configuration) = cib.root().child("configuration") {
+        copy.copy_subtree(root, configuration);
+    }
+    copy.append_element(root, "status");
+    // A CIB that cannot be upgraded gets no transition either.
+    let _ = schema::upgrade(&mut copy);
+    copy
+}
+
+fn rule(cluster: &Cluster<'_>, resource: &Resource<'_>) -> StartRule {
+    let mut ancestors = std::iter::successors(resource.parent, |id| cluster.resource(*id).parent);
+    let clone = ancestors.find_map(|id| cluster.resource(id).as_clone());
+    StartRule {
+        max_active: (clone.is_none() || resource.flags.unique).then_some(1),
+        max_promoted: clone.map_or(1, |clone| clone.promoted_max),
+        needs_quorum: resource.requires.quorum || resource.requires.fencing,
+        needs_fencing: resource.requires.fencing,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn pairs(kind: &str, pairs: &[(&str, &str)]) -> String {
+        let pair = |(name, value): &(&str, &str)| {
+            format!("<nvpair id='{kind}-{name}' name='{name}' value='{value}'/>")
+        };
+        format!("<{kind} id='{kind}'>{}</{kind}>", pairs.iter().map(pair).collect::<String>())
+    }
+
+    fn rules(options: &[(&str, &str)], resources: &str) -> StartRules {
+        let options = pairs("cluster_property_set", options);
+        let text = format!(
+            "<cib validate-with='pacemaker-3.9'><configuration><crm_config>{options}</crm_config>\
+             <nodes><node id='1' uname='a'/><node id='2' uname='b'/></nodes><resources>{resources}</resources>\
+             <constraints/></configuration><status/></cib>"
+        );
+        start_rules(&Document::parse(&text).unwrap(), DateTime::from_epoch(0, 0))
+    }
+
+    fn primitive(content: &str) -> String {
+        format!("<primitive id='r' class='ocf' provider='p' type='T'>{content}</primitive>")
+    }
+
+    #[test]
+    fn limits_follow_the_kind_of_resource() {
+        let r = primitive("");
+        let clone = |meta| format!("<clone id='c'>{}{r}</clone>", pairs("meta_attributes", meta));
+        for (resources, limits) in [
+            (format!("<group id='g'>{r}</group>"), (Some(1), 1)),
+            (clone(&[("globally-unique", "true")]), (Some(1), 0)),
+            (clone(&[("promotable", "true"), ("promoted-max", "2")]), (None, 2)),
+            (format!("<master id='m'><group id='g'>{r}</group></master>"), (None, 1)),
+            (
+                format!(
+                    "<bundle id='b'><podman image='i' replicas='2' promoted-max='2'/>\
+                     <network control-port='3121'/>{r}</bundle>"
+                ),
+                (None, 2),
+            ),
+        ] {
+            let rule = rules(&[], &resources).of("r:1", true);
+            assert_eq!((rule.max_active, rule.max_promoted), limits, "{resources}");
+        }
+    }
+
+    #[test]
+    fn requirements_follow_requires_and_the_cluster_options() {
+        let policy = |value| ("no-quorum-policy", value);
+        for (option, requires, is_quorate, needs) in [
+            (policy("stop"), "fencing", false, (true, true)),
+            (policy("stop"), "quorum", true, (true, false)),
+            (policy("stop"), "nothing", true, (false, false)),
+            (policy("ignore"), "fencing", false, (false, true)),
+            (policy("freeze"), "fencing", true, (true, true)),
+            (policy("freeze"), "fencing", false, (false, false)),
+            (("stonith-enabled", "false"), "fencing", true, (true, false)),
+        ] {
+            let resource = primitive(&pairs("meta_attributes", &[("requires", requires)]));
+            let rule = rules(&[option], &resource).of("r", is_quorate);
+            assert_eq!((rule.needs_quorum, rule.needs_fencing), needs, "{option:?} {requires}");
+        }
+    }
+}
