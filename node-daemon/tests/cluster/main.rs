@@ -12,8 +12,8 @@ mod agents;
 mod any_cluster;
 mod chronicle;
 mod circumstances;
-mod dependencies;
 mod histories;
+mod oracle;
 #[cfg(feature = "mutations")]
 mod planted;
 mod power_cuts;

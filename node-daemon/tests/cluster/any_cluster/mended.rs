@@ -43,7 +43,8 @@ fn a_node_that_starts_anew_at_once_does_not_split_the_others() {
 
 /// The history of a guest's machine is lost with the executor of its host.
 pub fn host_of_guests_begins_anew(seed: u64) {
-    let mut world = Shape { nodes: 3, features: [Feature::Guest].into() }.started(seed);
+    let shape = Shape { nodes: 3, features: [Feature::Guest].into(), settings: Default::default() };
+    let mut world = shape.started(seed);
     crate::settle(&mut world, Duration::from_secs(20));
     let host = world.reality.lock().unwrap().places("vm")[0];
     world.fault(Fault::Crash(host, Room::Executor));

@@ -1,8 +1,11 @@
 //! Histories of any cluster with any fault. One that reaches something new is varied further; one that fails is
-//! shortened, and printed with the command that replays it.
+//! shortened, and printed with the command that replays it. `CLUSTER_SHORTEN=0` turns shortening off, and
+//! `CLUSTER_SHORTEN=1` shortens the history in `CLUSTER_STORY`.
 
+mod draw;
 pub mod mended;
 mod play;
+mod settings;
 mod shape;
 mod story;
 
@@ -47,7 +50,12 @@ fn replay(story: &Story) {
 #[test]
 fn random_histories_of_any_cluster_end_in_order() {
     if let Ok(text) = std::env::var("CLUSTER_STORY") {
-        return replay(&serde_json::from_str(&text).expect("a story in CLUSTER_STORY"));
+        let story: Story = serde_json::from_str(&text).expect("a story in CLUSTER_STORY");
+        if variable("CLUSTER_SHORTEN") == Some(1) {
+            let failure = failure_of(|| play(&story)).expect("a story that fails");
+            return report(story, &failure);
+        }
+        return replay(&story);
     }
     if let Some(seed) = variable("CLUSTER_SEED") {
         return replay(&Story::drawn(seed));
@@ -62,7 +70,8 @@ fn random_histories_of_any_cluster_end_in_order() {
         let (failure, steps) = chronicle::steps_of(|| failure_of(|| play(&story)));
         if let Some(failure) = failure {
             // Shortening plays a story dozens of times.
-            if failures.iter().any(|known| kind(known) == kind(&failure)) {
+            let is_known = failures.iter().any(|known| kind(known) == kind(&failure));
+            if is_known || variable("CLUSTER_SHORTEN") == Some(0) {
                 eprintln!("{failure:.600}\nCLUSTER_STORY='{story}'\n");
             } else {
                 report(story, &failure);

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use node_daemon::subsystem::{ControllerRequest, NodeId, Room};
+use node_daemon::subsystem::NodeId;
 
+use super::settings::Setting;
 use super::shape::Feature;
 use super::story::Story;
-use crate::world::{Event, Fault, World, id, name};
+use crate::world::{Command, Event, Fault, World, id, name};
 use crate::{assert_agreement, assert_recorded, assert_sound, whole_and_quiet};
 
 /// How long after a fault the service `c` may still be away if a majority is well: fencing by watchdogs takes 10 s,
@@ -32,10 +33,10 @@ pub fn play(story: &Story, world: &mut World) {
         let is_back = world.run_until(world.now + OUTAGE, serves);
         assert!(is_back, "the outage is too long:\n{}", world.states());
     }
+    // A violation is more useful to report than a failure to settle that follows from it.
+    assert_sound(world);
     make_peace(story, world);
-    if !world.reality.lock().unwrap().deceived {
-        assert_sound(world);
-    }
+    assert_sound(world);
     assert_services(story, world);
     assert_agreement(world);
     assert_recorded(world);
@@ -53,6 +54,7 @@ fn majority_left_alone(story: &Story) -> Option<BTreeSet<NodeId>> {
             Fault::OneWay(..) | Fault::SlowLink(..) | Fault::FencingLies => return None,
             Fault::Write(..) | Fault::Define(..) | Fault::Delete(..) | Fault::Ticket(..) => {}
             Fault::Full(..) | Fault::DiskErrors(_) | Fault::Clock(..) | Fault::Start(_) => {}
+            Fault::Admin(..) => {}
             _ => well.retain(|node| !fault.nodes().contains(node)),
         }
     }
@@ -69,6 +71,9 @@ fn recovery_is_unhindered(story: &Story) -> bool {
                 | Fault::Endless(..)
                 | Fault::CutLine(..)
                 | Fault::Break(..)
+                | Fault::Slow(..)
+                | Fault::FencingSlow(_)
+                | Fault::Admin(_, Command::Maintenance(true) | Command::NodeMaintenance(true))
         ) || fault.nodes().iter().any(|node| node.get() > story.shape.nodes)
     };
     !story.shape.has(Feature::SlowAgents) && !story.faults.iter().any(|(_, fault)| hinders(fault))
@@ -78,31 +83,70 @@ fn recovery_is_unhindered(story: &Story) -> bool {
 fn make_peace(story: &Story, world: &mut World) {
     world.mend();
     for (_, fault) in &story.faults {
-        if let Fault::FencingLingers(seconds) = fault {
-            world.run_for(Duration::from_secs(*seconds));
+        match fault {
+            Fault::FencingLingers(seconds) => world.run_for(Duration::from_secs(*seconds)),
+            Fault::FencingSlow(millis) => world.run_for(Duration::from_millis(*millis)),
+            _ => {}
         }
     }
+    let slow_agents_exit = world.reality.lock().unwrap().delayed_until;
+    world.run_until(slow_agents_exit.max(world.now), |_| false);
     whole_and_quiet(world, Duration::from_secs(5));
+    end_maintenance(story, world);
     for node in world.everyone.clone() {
         world.fault(Fault::Standby(node, false));
     }
     if story.shape.has(Feature::Ticket) {
         world.fault(Fault::Ticket(id(1), true));
     }
-    // A failed start or stop bans a service until it is cleaned up, and nobody monitors what a lie has hidden.
-    let cib = world.nodes[&id(1)].cib.document().to_xml();
-    if cib.contains("#start_0") || cib.contains("#stop_0") || world.reality.lock().unwrap().deceived
-    {
-        world.tell_attributes(id(1), &[("task", "clear-failure")]);
-        world.deliver(
-            id(1),
-            Room::Controller,
-            ControllerRequest::Reprobe { token: 0, node: None }.into(),
-        );
+    if needs_refresh(story, world) {
+        if story.shape.settings.get(Setting::MultipleActive) == Some("block") {
+            let mut reality = world.reality.lock().unwrap();
+            for node in reality.places("b").into_iter().skip(1) {
+                reality.dies(node, "b");
+            }
+        }
+        world.fault(Fault::Admin(id(1), Command::RefreshAll));
     }
     // Longer than the interval of any monitor.
     let connections = story.shape.has(Feature::Guest) || story.shape.has(Feature::Bundle);
     whole_and_quiet(world, Duration::from_secs(if connections { 62 } else { 12 }));
+}
+
+fn end_maintenance(story: &Story, world: &mut World) {
+    let ends = story.faults.iter().filter_map(|(_, fault)| match fault {
+        Fault::Admin(node, Command::Maintenance(true)) => {
+            Some((*node, Command::Maintenance(false)))
+        }
+        Fault::Admin(node, Command::NodeMaintenance(true)) => {
+            Some((*node, Command::NodeMaintenance(false)))
+        }
+        _ => None,
+    });
+    let ends: Vec<_> = ends.collect();
+    for (node, command) in &ends {
+        world.fault(Fault::Admin(*node, command.clone()));
+    }
+    if !ends.is_empty() {
+        whole_and_quiet(world, Duration::from_secs(5));
+    }
+}
+
+/// Whether the configuration leaves a recovery to the administrator. A refresh in any other case would hide defects.
+fn needs_refresh(story: &Story, world: &World) -> bool {
+    let cib = world.nodes[&id(1)].cib.document().to_xml();
+    let is_banned = cib.contains("#start_0") || cib.contains("#stop_0");
+    let reality = world.reality.lock().unwrap();
+    let is = |setting, values: &[&str]| {
+        story.shape.settings.get(setting).is_some_and(|value| values.contains(&value))
+    };
+    let failed = |action: &str| reality.failed.contains(&("b".to_owned(), action.to_owned()));
+    let is_left_alone = failed("monitor")
+        && is(Setting::OnFail, &["ignore", "block", "stop", "standby"])
+        || failed("stop") && is(Setting::OnFailStop, &["ignore", "block"])
+        || is(Setting::MultipleActive, &["block"]) && reality.places("b").len() != 1;
+    // No monitor runs for a resource on a node that was wrongly reported as fenced.
+    is_banned || is_left_alone || !reality.exemptions.falsely_fenced.is_empty()
 }
 
 fn assert_services(story: &Story, world: &World) {

@@ -8,6 +8,7 @@ use quorum::device::{Algorithm, Arbiter};
 use quorum::options::TieBreaker;
 use serde::{Deserialize, Serialize};
 
+use super::settings::{Setting, Settings};
 use crate::scene::Bed;
 use crate::variable;
 use crate::world::{World, id, name};
@@ -49,10 +50,12 @@ pub enum Feature {
     AsIfLarge,
     /// The clone has two instances, so that nodes may have nothing to run.
     IdleNodes,
+    /// The VM of the guest node migrates live.
+    GuestMigration,
 }
 use Feature::*;
 
-const FEATURES: [Feature; 18] = [
+const FEATURES: [Feature; 19] = [
     Remote,
     Guest,
     Group,
@@ -71,12 +74,15 @@ const FEATURES: [Feature; 18] = [
     PacketLoss,
     AsIfLarge,
     IdleNodes,
+    GuestMigration,
 ];
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Shape {
     pub nodes: u32,
     pub features: BTreeSet<Feature>,
+    #[serde(default)]
+    pub settings: Settings,
 }
 
 impl Shape {
@@ -87,10 +93,12 @@ impl Shape {
             let nodes = random.choice([2, 2, 3, 3, 3, 3, 4, 4, 5, 6, 7]).unwrap();
             let nodes = variable("CLUSTER_NODES").map_or(nodes, |nodes| nodes as u32);
             let is_wanted = |feature: &Feature| wanted.contains(&format!("{feature:?}"));
-            let features =
-                FEATURES.into_iter().filter(|one| random.u8(0..4) == 0 || is_wanted(one)).collect();
-            let shape = Shape { nodes, features };
+            let rarity = |feature: &Feature| if *feature == Migration { 2 } else { 4 };
+            let is_drawn = |one: &Feature| random.u8(0..rarity(one)) == 0 || is_wanted(one);
+            let features = FEATURES.into_iter().filter(is_drawn).collect();
+            let mut shape = Shape { nodes, features, settings: Settings::default() };
             if shape.is_sensible() {
+                shape.settings = Settings::drawn(random, shape.is_pair());
                 return shape;
             }
         }
@@ -100,6 +108,7 @@ impl Shape {
     pub fn is_sensible(&self) -> bool {
         let needs_devices = self.has(Remote) || self.has(Topology) || self.is_pair();
         self.nodes >= 2
+            && (self.is_pair() || !self.settings.ignores_quorum())
             && !(self.has(Watchdog) && needs_devices)
             && (self.nodes.is_multiple_of(2) || !self.has(QuorumDevice))
     }
@@ -134,7 +143,7 @@ impl Shape {
         let mut world = World::new(self.nodes, seed);
         let shared = world.reality.clone();
         let mut reality = shared.lock().unwrap();
-        if self.is_pair() {
+        if self.is_pair() && !self.settings.ignores_quorum() {
             world.quorum_options = vec![("two_node", "1")];
         }
         for feature in &self.features {
@@ -160,7 +169,8 @@ impl Shape {
                 SlowAgents => reality.sluggish = true,
                 AsIfLarge => world.large_above = 0,
                 PacketLoss => world.loss = 0.01,
-                Promotable | Migration | Utilization | Ticket | Rules | Topology | IdleNodes => {}
+                Promotable | Migration | Utilization | Ticket | Rules | Topology | IdleNodes
+                | GuestMigration => {}
             }
         }
         drop(reality);
@@ -173,10 +183,38 @@ impl Shape {
         if self.has(feature) { text.into() } else { String::new() }
     }
 
+    fn pairs(&self, owner: &str, settings: &[Setting]) -> String {
+        let drawn =
+            |setting: &Setting| Some(pair(owner, &setting.name(), self.settings.get(*setting)?));
+        settings.iter().filter_map(drawn).collect()
+    }
+
+    /// The `on-fail` attribute of an operation, if the setting was drawn.
+    fn on_fail(&self, setting: Setting) -> String {
+        self.settings.get(setting).map(|value| format!(" on-fail='{value}'")).unwrap_or_default()
+    }
+
+    /// The resource `b`, to which the resource settings apply.
+    fn configurable(&self) -> String {
+        let meta = self.with(Migration, pair("b", "allow-migrate", "true"))
+            + &self.pairs("b", &[Setting::Requires, Setting::MultipleActive]);
+        let monitor = format!(" name='monitor'{}", self.on_fail(Setting::OnFail));
+        let text = primitive("b", &optional_set("b", &meta)).replace(" name='monitor'", &monitor);
+        match self.on_fail(Setting::OnFailStop).as_str() {
+            "" => text,
+            on_fail => {
+                let stop =
+                    format!("<op id='b-stop' name='stop' interval='0'{on_fail}/></operations>");
+                text.replace("</operations>", &stop)
+            }
+        }
+    }
+
     fn cib(&self) -> String {
         // Without a limit the number of this machine's processors would change the history.
         let options = pair("o", "node-action-limit", "4")
             + &pair("o", "stonith-enabled", "true")
+            + &self.pairs("o", &Setting::CLUSTER_OPTIONS)
             + &self.with(Watchdog, pair("o", "stonith-watchdog-timeout", "10s"))
             + &self.with(Utilization, pair("o", "placement-strategy", "balanced"));
         let node = |number| {
@@ -189,11 +227,17 @@ impl Shape {
             "<fencing-topology><fencing-level id='l1' target-pattern='node.*' index='1' devices='F,F2'/>\
              <fencing-level id='l2' target-pattern='node.*' index='2' devices='F3'/></fencing-topology>");
         let (resources, constraints) = (self.resources(), self.constraints());
+        let defaults = optional_set("op", &self.pairs("op", &[Setting::Timeout]));
+        let defaults = if defaults.is_empty() {
+            defaults
+        } else {
+            format!("<op_defaults>{defaults}</op_defaults>")
+        };
         format!(
             "<cib crm_feature_set='3.20.5' validate-with='pacemaker-3.9' admin_epoch='0' epoch='5' num_updates='0'>\
              <configuration><crm_config><cluster_property_set id='cib-bootstrap-options'>{options}\
              </cluster_property_set></crm_config><nodes>{nodes}</nodes><resources>{resources}</resources>\
-             <constraints>{constraints}</constraints>{topology}</configuration><status/></cib>"
+             <constraints>{constraints}</constraints>{topology}{defaults}</configuration><status/></cib>"
         )
     }
 
@@ -203,8 +247,13 @@ impl Shape {
         let plain = |id| primitive(id, "");
         let heavy = |id| primitive(id, &set("utilization", id, "cpu", "1"));
         let meta = |id, name, value| set("meta_attributes", id, name, value);
-        let promoted =
-            "<operations><op id='s-promoted' name='monitor' interval='11s' role='Promoted'/>";
+        let promoted = &format!(
+            "<operations><op id='s-promoted' name='monitor' interval='11s' role='Promoted'{}/>",
+            self.on_fail(Setting::OnFailPromoted)
+        );
+        let guest = pair("vm", "remote-node", "node102")
+            + &self.with(GuestMigration, pair("vm", "allow-migrate", "true"));
+        let timeout = self.settings.get(Setting::Timeout).unwrap_or("20s");
         let stateful =
             meta("s-clone", "promotable", "true") + &plain("s").replace("<operations>", promoted);
         let container =
@@ -213,7 +262,7 @@ impl Shape {
             if self.has(Watchdog) { String::new() } else { device("F") },
             self.with(Topology, device("F2") + &device("F3")),
             plain("a"),
-            primitive("b", &self.with(Migration, meta("b", "allow-migrate", "true"))),
+            self.configurable(),
             plain("c"),
             format!(
                 "<clone id='everywhere'>{}{}</clone>",
@@ -221,7 +270,7 @@ impl Shape {
                 plain("clone-member")
             ),
             self.with(Remote, Bed::connection(id(REMOTE))),
-            self.with(Guest, primitive("vm", &meta("vm", "remote-node", "node102"))),
+            self.with(Guest, primitive("vm", &optional_set("vm", &guest))),
             self.with(Group, format!("<group id='g'>{}{}</group>", plain("g1"), plain("g2"))),
             self.with(Promotable, format!("<clone id='s-clone'>{stateful}</clone>")),
             self.with(Bundle, format!("<bundle id='box'>{container}{}</bundle>", plain("boxed"))),
@@ -230,6 +279,7 @@ impl Shape {
             self.with(Rules, plain("r")),
         ]
         .concat()
+        .replace("interval='10s' timeout='20s'", &format!("interval='10s' timeout='{timeout}'"))
     }
 
     fn constraints(&self) -> String {
@@ -242,6 +292,11 @@ impl Shape {
         let no_cluster_node = "attribute='#kind' operation='ne' value='cluster'";
         [
             ban("c", no_cluster_node),
+            // The oracle knows the membership of cluster nodes only.
+            self.settings
+                .get(Setting::Requires)
+                .map(|_| ban("b", no_cluster_node))
+                .unwrap_or_default(),
             self.with(Bundle, ban("box", no_cluster_node)),
             self.with(Rules, ban("r", "attribute='#uname' operation='eq' value='node1'")),
             self.with(
@@ -264,6 +319,13 @@ fn primitive(id: &str, content: &str) -> String {
 
 fn set(kind: &str, owner: &str, name: &str, value: &str) -> String {
     format!("<{kind} id='{owner}-{kind}'>{}</{kind}>", pair(owner, name, value))
+}
+
+fn optional_set(owner: &str, pairs: &str) -> String {
+    if pairs.is_empty() {
+        return String::new();
+    }
+    format!("<meta_attributes id='{owner}-meta_attributes'>{pairs}</meta_attributes>")
 }
 
 fn pair(owner: &str, name: &str, value: &str) -> String {

@@ -1,14 +1,14 @@
 //! A history as data: drawn from a seed, varied, shortened, and written as text.
 
 use std::fmt;
-use std::time::Duration;
 
 use fastrand::Rng;
 use node_daemon::subsystem::NodeId;
 use serde::{Deserialize, Serialize};
 
+use super::draw::{self, Mix};
 use super::shape::{Feature, REMOTE, Shape};
-use crate::world::{Fault, ROOMS, id};
+use crate::world::{Fault, id};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Story {
@@ -30,11 +30,22 @@ impl Story {
         if random.bool() {
             victims.truncate(((victims.len() - 1) / 2).max(1));
         }
-        let longest = random.choice([60, 400, 2000, 9000]).unwrap();
+        let mix = if random.bool() { Mix::Burst } else { Mix::General };
+        let longest = match mix {
+            Mix::Burst => random.choice([30, 60, 150, 400, 2000]).unwrap(),
+            Mix::General => random.choice([60, 400, 2000, 9000]).unwrap(),
+        };
         let mut at = random.u64(1000..9000);
         let mut faults = Vec::new();
+        // Otherwise few faults would meet a long operation or a migration in flight.
+        if random.u8(0..3) > 0 {
+            at += 2000;
+            faults
+                .extend(draw::operation(&shape, &mut random).into_iter().map(|fault| (at, fault)));
+            at += random.u64(1..longest);
+        }
         for _ in 0..random.usize(1..12) {
-            faults.push((at, fault(&shape, &victims, &mut random)));
+            faults.push((at, draw::fault(mix, &shape, &victims, &mut random)));
             at += random.u64(1..longest);
         }
         Story { seed, shape, faults }
@@ -50,13 +61,13 @@ impl Story {
             *at = later;
         } else {
             let nodes: Vec<NodeId> = (1..=self.shape.nodes).map(id).collect();
-            story.faults.push((later, fault(&self.shape, &nodes, random)));
+            story.faults.push((later, draw::fault(Mix::General, &self.shape, &nodes, random)));
         }
         story.faults.sort_by_key(|(at, _)| *at);
         story
     }
 
-    /// Leaves out faults, features and nodes for as long as the rest still `fails`.
+    /// Leaves out faults, features, settings and nodes for as long as the rest still `fails`.
     pub fn shortened(mut self, mut fails: impl FnMut(&Story) -> bool) -> Story {
         let (mut next, mut in_vain) = (0, 0);
         loop {
@@ -86,6 +97,9 @@ impl Story {
         for feature in &self.shape.features {
             add(&|story| story.shape.features.retain(|other| other != feature));
         }
+        for setting in self.shape.settings.0.keys() {
+            add(&|story| story.shape.settings.0.retain(|other, _| other != setting));
+        }
         add(&|story| story.shape.nodes -= 1);
         all.retain(Story::is_sensible);
         all
@@ -95,7 +109,14 @@ impl Story {
         let exists = |node: NodeId| {
             node.get() <= self.shape.nodes || node == id(REMOTE) && self.shape.has(Feature::Remote)
         };
+        let is_in_time = |(_, fault): &(u64, Fault)| match fault {
+            Fault::Slow(resource, action, delay) => {
+                delay.before_ms + delay.after_ms <= draw::longest_ms(&self.shape, resource, action)
+            }
+            _ => true,
+        };
         self.shape.is_sensible()
+            && self.faults.iter().all(is_in_time)
             && self.faults.iter().flat_map(|(_, fault)| fault.nodes()).all(exists)
     }
 }
@@ -105,55 +126,6 @@ impl fmt::Display for Story {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = serde_json::to_string(self).unwrap();
         f.write_str(&text.replace(":[[", ":[\n  [").replace("],[", "],\n  ["))
-    }
-}
-
-fn fault(shape: &Shape, victims: &[NodeId], random: &mut Rng) -> Fault {
-    let node = *random.choice(victims).unwrap();
-    let other = id((node.get() + random.u32(0..shape.nodes - 1)) % shape.nodes + 1);
-    let service = random.choice(shape.services()).unwrap().to_owned();
-    let action = random.choice(["start", "stop", "monitor"]).unwrap().to_owned();
-    let subsystem = random.choice(ROOMS).unwrap();
-    match random.u32(0..51) {
-        0..=4 => Fault::Kill(node),
-        5..=7 => Fault::Start(node),
-        8..=10 => Fault::Cut(
-            victims
-                .iter()
-                .copied()
-                .filter(|one| *one == node || *one != other && random.bool())
-                .collect(),
-        ),
-        11..=13 => Fault::Heal,
-        14..=15 => Fault::Fail(node, service),
-        16..=17 => Fault::Shutdown(node),
-        18..=20 => Fault::Crash(node, subsystem),
-        21 => Fault::Hang(node, subsystem),
-        22..=23 => Fault::Standby(node, random.bool()),
-        24..=25 => Fault::Fencing(random.bool()),
-        26 if random.u8(0..4) == 0 => Fault::FencingLies,
-        27 => Fault::Full(node, random.bool()),
-        28 => Fault::DiskErrors(node),
-        29 => Fault::OneWay(node, other),
-        30 => Fault::SlowLink(node, other, random.u64(1..400)),
-        31..=32 => Fault::Pause(node, Duration::from_millis(random.u64(100..8000))),
-        33 => Fault::Clock(node, random.i64(-200_000..200_000)),
-        34 => Fault::Break(node, service, action),
-        35 => Fault::Endless(node, service, action),
-        36..=37 => {
-            Fault::Define(node, random.choice(["a", "x"]).unwrap().to_owned(), random.u8(..))
-        }
-        38 => Fault::Delete(node, "x".to_owned()),
-        39 => Fault::CleanUp(node, service),
-        40 => Fault::Latecomers,
-        41 if shape.has(Feature::Ticket) => Fault::Ticket(node, random.bool()),
-        42 if shape.has(Feature::Remote) => Fault::Kill(id(REMOTE)),
-        43 if shape.has(Feature::Remote) => Fault::Start(id(REMOTE)),
-        44 if shape.has(Feature::Remote) => Fault::CutLine(node, id(REMOTE)),
-        45 => Fault::FencingLingers(random.u64(1..40)),
-        46 => Fault::Reboot(other, node),
-        47 if shape.has(Feature::Remote) => Fault::Reboot(node, id(REMOTE)),
-        _ => Fault::Write(node, format!("{:08x}", random.u32(..))),
     }
 }
 

@@ -4,6 +4,7 @@
 mod change;
 mod clock;
 mod disk;
+mod double_start;
 mod failure;
 mod fencing;
 mod large;

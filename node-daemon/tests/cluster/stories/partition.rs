@@ -131,7 +131,6 @@ fn a_minority_may_have_to_take_its_machines_down() {
 fn frozen_a_minority_keeps_what_it_has() {
     each_seed(|seed| {
         let mut scene = Bed::three().option("no-quorum-policy", "freeze").settled(seed);
-        scene.reality().quorum_matters = false;
         scene.reality().fencing = FenceMode::Fails;
         cut(&mut scene, id(2));
         scene.run(20.0);
@@ -171,7 +170,6 @@ fn without_interest_in_quorum_all_goes_on() {
             .option("no-quorum-policy", "ignore")
             .option("stonith-enabled", "false")
             .settled(seed);
-        scene.reality().quorum_matters = false;
         cut(&mut scene, id(3));
         scene.run(15.0);
         assert!(scene.places("s").contains(&id(3)));

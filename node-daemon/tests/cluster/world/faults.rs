@@ -8,8 +8,8 @@ use node_daemon::fencer::FencerRoom;
 use node_daemon::subsystem::{Body, NodeId, Outputs, Room};
 
 use super::remote::VirtualLinks;
-use super::{Event, VirtualStore, World, attributes, name, with};
-use crate::agents::{FenceMode, VirtualExecutor, VirtualFence};
+use super::{Command, Event, VirtualStore, World, attributes, name, with};
+use crate::agents::{Delay, FenceMode, VirtualExecutor, VirtualFence};
 
 /// How long a subsystem may be silent before it is ended.
 const SILENCE: Duration = Duration::from_secs(4);
@@ -63,6 +63,12 @@ pub enum Fault {
     FencingLingers(u64),
     /// An administrator on the one node has the other rebooted.
     Reboot(NodeId, NodeId),
+    /// An administrator runs a command on a node.
+    Admin(NodeId, Command),
+    /// An action of a resource is slow on every node.
+    Slow(String, String, Delay),
+    /// Fence agents take so many more milliseconds to cut the power.
+    FencingSlow(u64),
 }
 
 impl Fault {
@@ -71,6 +77,9 @@ impl Fault {
         use Fault::*;
         match self {
             Heal | Fencing(_) | FencingLies | FencingLingers(_) | Latecomers => Vec::new(),
+            Slow(..) | FencingSlow(_) => Vec::new(),
+            Admin(node, Command::Move(_, target)) => vec![*node, *target],
+            Admin(node, _) => vec![*node],
             Cut(side) => side.clone(),
             CutLine(one, other)
             | OneWay(one, other)
@@ -147,7 +156,7 @@ impl World {
                     };
                 }
                 Room::Executor => {
-                    sim.executor.local_mut().orphan();
+                    sim.executor.local_mut().orphan(self.now);
                     let local = VirtualExecutor::new(node, self.reality.clone());
                     let links = VirtualLinks::new(node, self.lines.clone());
                     sim.executor = ExecutorRoom::new(&own, local).with_links(Box::new(links));
@@ -159,6 +168,12 @@ impl World {
                     sim.cpu = Duration::ZERO;
                     sim.fence_answers.clear();
                 }
+            }
+        }
+        if with(room).contains(&Room::Fencer) {
+            let cuts = self.reality.lock().unwrap().power_cuts.clone();
+            for cut in cuts.into_iter().filter(|cut| cut.node == node) {
+                self.schedule(cut.at, Event::OrphanedFenceAgent(cut));
             }
         }
         if with(room).contains(&Room::Cib) {
@@ -210,6 +225,8 @@ impl World {
         reality.broken.clear();
         reality.endless.clear();
         reality.failing.clear();
+        reality.delays.clear();
+        reality.fence_agent_delay = Duration::ZERO;
         reality.fence_agent_lingers = Duration::ZERO;
         drop(reality);
         self.fault(Fault::Heal);
@@ -265,6 +282,13 @@ impl World {
                 self.reality.lock().unwrap().fence_agent_lingers = Duration::from_secs(seconds);
             }
             Fault::Reboot(node, target) => self.reboot(node, target),
+            Fault::Admin(node, command) => self.administer(node, command),
+            Fault::Slow(resource, action, delay) => {
+                self.reality.lock().unwrap().delays.insert((resource, action), delay);
+            }
+            Fault::FencingSlow(millis) => {
+                self.reality.lock().unwrap().fence_agent_delay = Duration::from_millis(millis);
+            }
             Fault::Break(node, resource, action) => {
                 self.reality.lock().unwrap().broken.insert((node, resource, action), 1);
             }
@@ -292,6 +316,7 @@ impl World {
                 if !self.leaving.insert(node) {
                     self.escalated.insert(node);
                 }
+                self.reality.lock().unwrap().exemptions.leaving.entry(node).or_insert(self.now);
                 self.deliver(node, Room::Controller, Body::Stop);
             }
             Fault::Standby(node, on) => {

@@ -1,5 +1,6 @@
 //! The virtual world: nodes, network, disks and a clock, all from one seed.
 
+mod admin;
 mod disk;
 mod faults;
 mod file_system;
@@ -39,13 +40,15 @@ use quorum::Votes;
 use quorum::device::{Arbiter, LocalDevice};
 use quorum::options::{Entry, NodeVotes, Section, Settings};
 
+pub use admin::Command;
 use disk::VirtualVotes;
 pub use faults::Fault;
 use remote::{Lines, RemoteHost, VirtualLinks};
 pub use requests::result;
 pub use store::{Disk, VirtualStore};
 
-use crate::agents::{Reality, VirtualExecutor, VirtualFence};
+use crate::agents::{PowerCut, Reality, VirtualExecutor, VirtualFence};
+use crate::oracle::Policy;
 
 /// Seconds since 1970 at the origin of the virtual clock.
 const EPOCH: u64 = 1_700_000_000;
@@ -132,6 +135,8 @@ pub enum Event {
     Unhang(NodeId, Room),
     /// The watchdog of a machine is due, unless it was fed since.
     Watchdog(NodeId),
+    /// A fence agent that has outlived its fencer takes effect.
+    OrphanedFenceAgent(PowerCut),
 }
 
 pub struct World {
@@ -212,11 +217,8 @@ impl World {
     pub fn new(nodes: u32, seed: u64) -> World {
         let everyone: Vec<NodeId> = (1..=nodes).map(id).collect();
         let mut random = fastrand::Rng::with_seed(seed);
-        let reality = Reality {
-            random: fastrand::Rng::with_seed(random.u64(..)),
-            quorum_matters: true,
-            ..Reality::default()
-        };
+        let reality =
+            Reality { random: fastrand::Rng::with_seed(random.u64(..)), ..Reality::default() };
         let disk = |node: NodeId| Mutex::new(Disk::new(seed ^ u64::from(node.get()) << 32));
         World {
             now: Duration::from_secs(1),
@@ -280,6 +282,7 @@ impl World {
     /// Puts a configuration on every disk, as if the cluster had had it before.
     pub fn configure(&mut self, configuration: &str) {
         let document = Document::parse(configuration).unwrap();
+        self.reality.lock().unwrap().policy = Policy::of(&document);
         for disk in self.disks.values() {
             disk.lock().unwrap().configure(&document);
         }
@@ -319,7 +322,7 @@ impl World {
         self.leaving.remove(&node);
         self.escalated.remove(&node);
         self.boots += 1;
-        self.reality.lock().unwrap().is_clean(node);
+        self.reality.lock().unwrap().boot(node);
         let disk = self.disks[&node].clone();
         let (numbers, votes) = {
             let mut disk = disk.lock().unwrap();
@@ -449,6 +452,7 @@ impl World {
     fn note_quorum(&mut self, node: NodeId) {
         let quorate = self.is_quorate(node);
         let mut reality = self.reality.lock().unwrap();
+        reality.exemptions.note_ring(self.now, node, &self.nodes[&node].membership().members);
         if quorate {
             reality.without_quorum.remove(&node);
         } else {
@@ -468,11 +472,13 @@ impl World {
             room != Room::Controller || news || membership.quorate && membership.settled;
         let partition =
             if may_fence || !membership.settled { Vec::new() } else { membership.members.clone() };
+        let membership_settled = membership.settled;
         let mut is_for_ring = false;
         for (to, body) in out.envelopes {
             if let Body::FenceRequest(request) = &body
                 && let FencingTask::Fence { target, .. } = &request.task
                 && !may_fence
+                && !(membership_settled && self.reality.lock().unwrap().policy.ignores_quorum())
                 && !partition.iter().any(|member| name(*member) == *target)
             {
                 // Without quorum only members of the own partition are fenced, and before the verdict nobody.
@@ -506,7 +512,8 @@ impl World {
         if room == Room::Controller && ending == Ending::Done {
             let time = self.time();
             if let Some(sim) = self.nodes.get_mut(&node) {
-                let left = self.reality.lock().unwrap().left_behind(node, sim.cib.document());
+                let left =
+                    self.reality.lock().unwrap().left_behind(self.now, node, sim.cib.document());
                 if !left.is_empty() && !self.services_stay && !self.escalated.contains(&node) {
                     let text = format!("{:?}: node {node} left with {left:?} active", self.now);
                     self.reality.lock().unwrap().violations.push(text);

@@ -64,6 +64,7 @@ impl World {
                 | Fault::Define(node, ..)
                 | Fault::Delete(node, _)
                 | Fault::Ticket(node, _)
+                | Fault::Admin(node, _)
                 | Fault::Crash(node, _),
             ) => return Some(event.clone()).filter(|_| !self.paused.contains_key(node)),
             _ => return Some(event),

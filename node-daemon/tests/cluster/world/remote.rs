@@ -113,7 +113,7 @@ impl World {
             return;
         }
         self.note(format!("start {}", name(node)));
-        self.reality.lock().unwrap().is_clean(node);
+        self.reality.lock().unwrap().boot(node);
         let executor = VirtualExecutor::new(node, self.reality.clone());
         let (since, clients) = (self.now, BTreeSet::new());
         self.remotes.insert(node, RemoteHost { executor, since, clients, let_go: false });

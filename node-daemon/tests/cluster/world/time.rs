@@ -230,6 +230,7 @@ impl World {
                 }
             }
             Event::Watchdog(node) => self.watchdog_due(node),
+            Event::OrphanedFenceAgent(cut) => self.reality.lock().unwrap().complete_orphaned(&cut),
         }
     }
 }

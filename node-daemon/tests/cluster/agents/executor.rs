@@ -1,0 +1,241 @@
+//! The real executor core, running simulated resource agents.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use lrm::agent::{AgentSpec, Standard};
+use lrm::executor::{
+    Alert, CancelError, Config, Event, ExecuteError, Executor, FenceRequest, Input, Now as LrmNow,
+    Output, RunEnd, RunId, Started, Task,
+};
+use lrm::operation::{Action, CallId, ClientId, Interval, Request, Resource, ResourceId};
+use lrm::outcome::{Outcome, ProcessEnd};
+use node_daemon::executor::LocalExecutor;
+use node_daemon::subsystem::{NodeId, Now};
+
+use super::resource::Call;
+use super::{Delay, Reality, node_named};
+
+const RESOURCE_METADATA: &str = r#"<resource-agent name="Virtual" version="1.0"><version>1.1</version>
+<parameters><parameter name="state"><content type="string"/></parameter></parameters>
+<actions><action name="start" timeout="20s"/><action name="stop" timeout="20s"/>
+<action name="monitor" timeout="20s" interval="10s"/><action name="promote" timeout="20s"/>
+<action name="demote" timeout="20s"/><action name="migrate_to" timeout="20s"/>
+<action name="migrate_from" timeout="20s"/></actions></resource-agent>"#;
+
+/// A running agent process.
+struct Work {
+    /// When it takes effect or, once it has, when it exits.
+    at: Duration,
+    /// How long it runs on after it has taken effect.
+    lingers: Duration,
+    run: RunId,
+    /// None for metadata and alerts.
+    call: Option<Call>,
+    stdout: &'static str,
+    killed: bool,
+    /// The exit code, once the action has taken effect.
+    done: Option<i32>,
+}
+
+/// Lets the attributes that an agent sets reach the attribute manager before the agent exits.
+const EXITING: Duration = Duration::from_millis(1);
+
+/// How often an agent that waits for a condition checks it.
+const POLL: Duration = Duration::from_secs(1);
+
+/// The executor core with virtual agents.
+pub struct VirtualExecutor {
+    node: NodeId,
+    core: Executor,
+    reality: Arc<Mutex<Reality>>,
+    work: Vec<Work>,
+    events: VecDeque<Event>,
+    fences: VecDeque<FenceRequest>,
+}
+
+impl VirtualExecutor {
+    pub fn new(node: NodeId, reality: Arc<Mutex<Reality>>) -> VirtualExecutor {
+        VirtualExecutor {
+            node,
+            core: Executor::new(Config::default()),
+            reality,
+            work: Vec::new(),
+            events: VecDeque::new(),
+            fences: VecDeque::new(),
+        }
+    }
+
+    /// Nobody who gave it orders is there any more.
+    pub fn clients_gone(&mut self, now: Now) {
+        self.with(now, Executor::remote_clients_gone);
+    }
+
+    /// The executor has crashed. Its successor kills the agents that are still running.
+    pub fn orphan(&mut self, now: Duration) {
+        let mut reality = self.reality.lock().unwrap();
+        let unfinished = self.work.drain(..).filter(|work| work.done.is_none());
+        for call in unfinished.filter_map(|work| work.call) {
+            reality.interrupt(now, &call);
+        }
+        reality.history_erased(self.node);
+    }
+
+    fn spawn(&mut self, now: Duration, run: RunId, task: &Task) {
+        let mut reality = self.reality.lock().unwrap();
+        let mut delay = Delay { before_ms: reality.random.u64(1..60), after_ms: 0 };
+        if reality.sluggish && reality.random.u8(0..8) == 0 {
+            delay.before_ms *= 80;
+        }
+        let mut call = None;
+        if let Task::Resource { key, parameters, .. } = task {
+            let begun = call.insert(Call {
+                node: self.node,
+                resource: key.resource.as_str().to_owned(),
+                action: key.action.as_str().to_owned(),
+                interval: key.interval.as_millis(),
+                target: parameters.get("CRM_meta_migrate_target").and_then(node_named),
+            });
+            reality.begin(now, begun);
+            delay = reality.delay_of(now, begun, delay);
+        }
+        self.work.push(Work {
+            at: now + Duration::from_millis(delay.before_ms),
+            lingers: Duration::from_millis(delay.after_ms),
+            run,
+            call,
+            stdout: if matches!(task, Task::Metadata { .. }) { RESOURCE_METADATA } else { "" },
+            killed: false,
+            done: None,
+        });
+    }
+
+    fn with<R>(&mut self, now: Now, call: impl FnOnce(&mut Executor, LrmNow) -> R) -> R {
+        let lrm_now = LrmNow { monotonic: now.elapsed, epoch: now.epoch() };
+        let result = call(&mut self.core, lrm_now);
+        while let Some(output) = self.core.poll_output() {
+            match output {
+                Output::Event(event) => self.events.push_back(event),
+                Output::Fence(request) => self.fences.push_back(request),
+                Output::Start(invocation) => {
+                    let run = invocation.run;
+                    self.spawn(now.elapsed, run, &invocation.task);
+                    let what = Started::Process { pid: 1 };
+                    self.core.handle(lrm_now, Input::Started { run, what });
+                }
+                Output::Signal { run, .. } => {
+                    for work in self.work.iter_mut().filter(|work| work.run == run) {
+                        (work.at, work.killed) = (now.elapsed, true);
+                    }
+                }
+                Output::Abandon(_) => {}
+            }
+        }
+        result
+    }
+
+    fn advance(&mut self, now: Now, work: Work) {
+        if let (Some(call), None) = (&work.call, work.done) {
+            let mut reality = self.reality.lock().unwrap();
+            if !work.killed {
+                let done = reality.apply(now.elapsed, call);
+                let at = now.elapsed + if done.is_some() { work.lingers + EXITING } else { POLL };
+                return self.work.push(Work { at, done, ..work });
+            }
+            reality.interrupt(now.elapsed, call);
+        }
+        if let Some(call) = &work.call {
+            self.reality.lock().unwrap().exited(call, work.done.filter(|_| !work.killed));
+        }
+        let (standard, code, stdout) = (Standard::Ocf, work.done.unwrap_or(0), work.stdout.into());
+        let end = if work.killed { ProcessEnd::Signaled(9) } else { ProcessEnd::Exited(code) };
+        let end = RunEnd::Process { standard, end, stdout, stderr: Vec::new() };
+        self.with(now, |core, at| core.handle(at, Input::Ended { run: work.run, end }));
+    }
+}
+
+impl LocalExecutor for VirtualExecutor {
+    fn register(&mut self, now: Now, resource: Resource) -> CallId {
+        self.with(now, |core, at| core.register(at, resource))
+    }
+
+    fn unregister(&mut self, now: Now, id: &ResourceId) {
+        self.with(now, |core, at| core.unregister(at, id));
+    }
+
+    fn execute(
+        &mut self,
+        now: Now,
+        client: ClientId,
+        request: Request,
+    ) -> Result<(), ExecuteError> {
+        let key = (self.node, request.resource.as_str().to_owned(), request.user_data.to_string());
+        let mut reality = self.reality.lock().unwrap();
+        if !reality.keys.insert(key) {
+            let text = format!("{:?}: {request:?} is executed twice", now.elapsed);
+            reality.violations.push(text);
+        }
+        let operation = (self.node, request.resource.to_string(), request.action.to_string());
+        reality.exemptions.requested.insert(operation, now.elapsed);
+        drop(reality);
+        self.with(now, |core, at| core.execute(at, client, request)).map(drop)
+    }
+
+    fn cancel(
+        &mut self,
+        now: Now,
+        resource: &ResourceId,
+        action: &Action,
+        interval: Interval,
+    ) -> Result<(), CancelError> {
+        self.with(now, |core, at| core.cancel(at, resource, action, interval)).map(drop)
+    }
+
+    fn metadata(
+        &mut self,
+        now: Now,
+        client: ClientId,
+        agent: Arc<AgentSpec>,
+    ) -> Result<(), ExecuteError> {
+        self.with(now, |core, at| core.metadata(at, client, agent)).map(drop)
+    }
+
+    fn alert(&mut self, now: Now, alert: Alert) -> Result<(), ExecuteError> {
+        self.with(now, |core, at| core.alert(at, alert)).map(drop)
+    }
+
+    fn fence_answered(&mut self, now: Now, run: RunId, outcome: Outcome) {
+        let end = RunEnd::Answered(outcome);
+        self.with(now, |core, at| core.handle(at, Input::Ended { run, end }));
+    }
+
+    fn fencer_lost(&mut self, now: Now) {
+        self.with(now, |core, at| core.handle(at, Input::FencerLost));
+    }
+
+    fn turn(&mut self, now: Now) {
+        while let Some(index) = self.work.iter().position(|work| work.at <= now.elapsed) {
+            let work = self.work.remove(index);
+            self.advance(now, work);
+        }
+        self.with(now, Executor::handle_timeout);
+    }
+
+    fn poll_event(&mut self) -> Option<Event> {
+        self.events.pop_front()
+    }
+
+    fn poll_fence(&mut self) -> Option<FenceRequest> {
+        self.fences.pop_front()
+    }
+
+    fn poll_timeout(&self) -> Option<Duration> {
+        let work = self.work.iter().map(|work| work.at).min();
+        [work, self.core.poll_timeout()].into_iter().flatten().min()
+    }
+
+    fn alerts_running(&self) -> usize {
+        self.core.alerts_running()
+    }
+}
