@@ -88,6 +88,44 @@ esac
 exit 0
 "#;
 
+/// A VM as a file that all nodes see, so that it can move during `migrate_to` as with `VirtualDomain`. It survives a
+/// power loss, so it suits only scenarios without one. An action waits while its file in `hold` exists.
+const VM: &str = r#"#!/bin/sh
+name=$OCF_RESOURCE_INSTANCE
+vm="@FOLDER@/vms/$name"
+note() { echo "$(date +%s%N) ${2:-$BED_NODE} $name $1 0" >>@FOLDER@/events; }
+while [ -e "@FOLDER@/hold/$name.$1.$BED_NODE" ]; do
+    : >"@FOLDER@/held/$name.$1"
+    sleep 0.1
+done
+case "$1" in
+start)
+    : >"$vm.$BED_NODE"
+    note start
+    ;;
+stop)
+    rm -f "$vm.$BED_NODE"
+    note stop
+    ;;
+migrate_to)
+    target=$OCF_RESKEY_CRM_meta_migrate_target
+    mv "$vm.$BED_NODE" "$vm.$target" || exit 1
+    note stop
+    note start "$target"
+    ;;
+migrate_from) [ -e "$vm.$BED_NODE" ] || exit 1 ;;
+monitor) [ -e "$vm.$BED_NODE" ] || exit 7 ;;
+meta-data)
+    echo '<resource-agent name="Vm" version="1.0"><version>1.1</version><parameters/><actions>'
+    for action in start stop monitor migrate_to migrate_from meta-data; do
+        echo "<action name='$action' timeout='20s'/>"
+    done
+    echo '</actions></resource-agent>'
+    ;;
+*) exit 3 ;;
+esac
+"#;
+
 /// Asks for what the power switch does, and waits for it.
 const FENCE: &str = r#"#!/bin/sh
 action= target=
@@ -132,10 +170,11 @@ fn executable(path: &Path, text: &str) {
 
 /// Writes them below a folder.
 pub fn write(folder: &Path) {
-    for place in ["locks", "fail", "slow", "held", "power"] {
+    for place in ["locks", "fail", "slow", "hold", "held", "power", "vms"] {
         fs::create_dir_all(folder.join(place)).unwrap();
     }
     let at = folder.display().to_string();
     executable(&folder.join("ocf/resource.d/bed/Service"), &SERVICE.replace("@FOLDER@", &at));
+    executable(&folder.join("ocf/resource.d/bed/Vm"), &VM.replace("@FOLDER@", &at));
     executable(&folder.join("fence/fence_power"), &FENCE.replace("@FOLDER@", &at));
 }
