@@ -83,14 +83,36 @@ pub fn fault(mix: Mix, shape: &Shape, victims: &[NodeId], random: &mut Rng) -> F
     }
 }
 
-/// Faults that begin a move, usually with one slow operation.
-pub fn operation(shape: &Shape, random: &mut Rng) -> Vec<Fault> {
+/// Faults that begin an operation `at` a time. The node `spare` may join during it.
+pub fn operation(
+    shape: &Shape,
+    at: u64,
+    spare: NodeId,
+    longest: u64,
+    random: &mut Rng,
+) -> Vec<(u64, Fault)> {
+    let resource = movable(shape, random);
+    let mut faults: Vec<_> =
+        trigger(shape, resource, random).into_iter().map(|fault| (at, fault)).collect();
+    if random.u8(0..3) == 0 {
+        faults.push((at - 1500, Fault::Shutdown(spare)));
+        faults.push((at + random.u64(1..=longest), Fault::Start(spare)));
+    }
+    // While the constraint of the move stands, a cluster that loses track of the resource restarts it in the same
+    // place, which does no harm.
+    if random.u8(0..4) > 0 {
+        faults.push((at + random.u64(1..=longest), movement(shape, resource, random)));
+    }
+    faults
+}
+
+/// A move or a change of the promoted instance, usually with one slow action.
+fn trigger(shape: &Shape, resource: &str, random: &mut Rng) -> Vec<Fault> {
     if shape.has(Feature::Promotable) && random.u8(0..4) == 0 {
         let action = random.choice(["promote", "demote"]).unwrap();
         let node = id(random.u32(1..=shape.nodes));
         return vec![slow(shape, "s", action, random), Fault::Standby(node, true)];
     }
-    let resource = movable(shape, random);
     let actions: &[&str] = if migrates(shape, resource) {
         &["migrate_to", "migrate_to", "migrate_from", "stop"]
     } else {

@@ -39,15 +39,15 @@ impl Story {
         let mut faults = Vec::new();
         // Otherwise few faults would meet a long operation or a migration in flight.
         if random.u8(0..3) > 0 {
-            at += 2000;
-            faults
-                .extend(draw::operation(&shape, &mut random).into_iter().map(|fault| (at, fault)));
+            at += 3000;
+            faults = draw::operation(&shape, at, victims[0], longest, &mut random);
             at += random.u64(1..longest);
         }
         for _ in 0..random.usize(1..12) {
             faults.push((at, draw::fault(mix, &shape, &victims, &mut random)));
             at += random.u64(1..longest);
         }
+        faults.sort_by_key(|(at, _)| *at);
         Story { seed, shape, faults }
     }
 
