@@ -398,7 +398,9 @@ impl Election {
         self.last_loss = Some(now);
         self.reset();
         self.state = State::Lost;
-        if self.active.len() <= FEW || !self.withheld.holds(now, from, ballot) {
+        // An ineligible node that answered an answer would exchange them with itself for ever.
+        let is_vote = ballot.kind != Kind::NoVote;
+        if is_vote && (self.active.len() <= FEW || !self.withheld.holds(now, from, ballot)) {
             self.agree(from, ballot);
         }
         self.outputs.push_back(Output::Lost);

@@ -63,6 +63,14 @@ fn version_then_age_then_name_decide() {
 }
 
 #[test]
+fn an_ineligible_node_answers_votes_but_not_answers() {
+    let mut election = election();
+    feed(&mut election, NOW, Input::Eligible(false));
+    assert!(feed(&mut election, NOW, vote(2, "3.2", 5, "a")).len() > 1);
+    assert_eq!(feed(&mut election, NOW, no_vote(1, 1)), [Output::Lost]);
+}
+
+#[test]
 fn of_two_whose_ages_differ_by_less_than_ballots_tell_one_loses() {
     let mut members: Vec<Election> = [("a", 1), ("b", 2)]
         .map(|(name, n)| {
