@@ -85,6 +85,8 @@ pub enum Requires {
     Fencing,
     /// The same, but a node whose tenure is unknown counts as closed (`startup-fencing=false`).
     FencingOfKnownNodes,
+    /// Absent nodes need no fencing, but the claims that they are known to hold count (`no-quorum-policy=freeze`).
+    NoKnownClaim,
     /// Nothing: absent nodes and their claims are ignored.
     Nothing,
 }

@@ -34,6 +34,9 @@
 //! - A fence agent that reports success has stopped everything that the target ran when the ticket was taken.
 //! - At most one partition has quorum at a time, or there are only two nodes.
 //! - Resources start only through a grant, and a claim is released only after a stop or a probe that found nothing.
+//! - A migration whose target loses power after the request either fails or is [reported](Replica::arrived).
+//! - A start on a remote node fails if that node loses power or changes its host after the request.
+//! - The claims of remote nodes are known only while some replica [is current](Replica::is_current).
 
 #![forbid(unsafe_code)]
 

@@ -45,9 +45,15 @@ pub(crate) enum Change {
     Accept {
         source: NodeId,
         id: u64,
+        request: Request,
     },
     Observe {
         holder: Holder,
+        claim: Claim,
+    },
+    /// A migration to the target has succeeded.
+    Arrived {
+        target: Holder,
         claim: Claim,
     },
     Release {
@@ -74,6 +80,8 @@ pub(crate) enum Change {
         node: NodeId,
         is_open: bool,
     },
+    /// The sender, which is not current, has gained quorum.
+    Quorate,
 }
 
 impl Change {

@@ -12,8 +12,10 @@ pub enum Rule {
     Exclusion,
     /// No grant without quorum.
     Quorum,
-    /// No grant to a node whose tenure is closed.
-    OpenHolder,
+    /// Quorum counts once a message sent with it is agreed, which shows that all members were still alive.
+    ConfirmQuorum,
+    /// A replica becomes current only with quorum.
+    CurrentNeedsQuorum,
     /// A message counts as agreed only if all members are known to have it.
     Stable,
     /// A fence result closes only the tenure that was current when it was requested.
@@ -24,18 +26,24 @@ pub enum Rule {
     Restore,
     /// A replica that is not current forgets closed tenures in each new view.
     ForgetInNewView,
-    /// A replica that is not current forgets closed tenures when it gains quorum.
+    /// A replica that is not current forgets closed tenures when its view gains quorum.
     ForgetWithQuorum,
     /// Forgetting also voids the tickets of pending fence operations.
     ForgetTickets,
     /// A replica whose own tenure ends is no longer current.
     CloseEndsCurrent,
+    /// A replica is no longer current when a view ends before its close is agreed.
+    PendingCloseEndsCurrent,
+    /// A result from before the present view releases no claim of a remote node.
+    RemoteResultsInView,
     /// A result releases no claim that was granted after its operation began.
     ReleaseInOrder,
     /// The target of a migration keeps its claim while the migration may be in flight.
     KeepInbound,
     /// A migration begins only when its target has stored the claim.
     TargetAccepts,
+    /// The claims of a migration are granted again when its target accepts.
+    GrantOnAccept,
 }
 
 #[cfg(feature = "mutations")]
@@ -44,6 +52,30 @@ thread_local! {
 }
 
 impl Rule {
+    /// All rules.
+    pub const ALL: [Rule; 20] = [
+        Rule::Barrier,
+        Rule::UnknownIsOpen,
+        Rule::Exclusion,
+        Rule::Quorum,
+        Rule::ConfirmQuorum,
+        Rule::CurrentNeedsQuorum,
+        Rule::Stable,
+        Rule::FenceByTenure,
+        Rule::Merge,
+        Rule::Restore,
+        Rule::ForgetInNewView,
+        Rule::ForgetWithQuorum,
+        Rule::ForgetTickets,
+        Rule::CloseEndsCurrent,
+        Rule::PendingCloseEndsCurrent,
+        Rule::RemoteResultsInView,
+        Rule::ReleaseInOrder,
+        Rule::KeepInbound,
+        Rule::TargetAccepts,
+        Rule::GrantOnAccept,
+    ];
+
     /// Removes one rule for this thread, or none.
     #[cfg(feature = "mutations")]
     pub fn remove(rule: Option<Rule>) {

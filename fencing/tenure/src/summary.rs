@@ -24,6 +24,12 @@ impl Summary {
         self.tenures.get(&node).map_or(State::Unknown, |(state, _)| *state)
     }
 
+    /// Whether both show the same tenure of a node, in whatever state.
+    pub fn has_same_tenure(&self, other: &Summary, node: NodeId) -> bool {
+        let began = |summary: &Summary| summary.tenures.get(&node).map(|(_, since)| *since);
+        began(self) == began(other)
+    }
+
     /// The nodes whose replicas are in the view, ascending.
     pub fn members(&self) -> &[NodeId] {
         &self.members

@@ -64,13 +64,14 @@ pub(crate) struct Held {
     pub from: Option<Holder>,
 }
 
-/// The greatest entry of a cluster node is its latest.
+/// The greatest entry of a cluster node is its latest. The tenure comes first because a view without the node assigns
+/// only open ones, while any partition may raise the version.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct Entry {
-    pub version: Stamp,
-    pub state: State,
     /// When the tenure began.
     pub tenure: Stamp,
+    pub version: Stamp,
+    pub state: State,
     /// The resource in which a guest node runs.
     pub machine: Option<String>,
     pub claims: BTreeMap<Claim, Held>,
@@ -190,6 +191,13 @@ impl Table {
         entry.claims.entry(claim).or_insert(Held { since: entry.version, from: None });
     }
 
+    /// Records a claim that no earlier result or ticket releases.
+    pub(crate) fn renew(&mut self, holder: &Holder, claim: Claim) {
+        let from = self.held(holder, &claim).and_then(|held| held.from.clone());
+        let entry = self.change(holder);
+        entry.claims.insert(claim, Held { since: entry.version, from });
+    }
+
     /// Releases a claim after a stop, a demotion, or a probe that found nothing. `began` is a [`Table::stamp`] from
     /// before that operation began: a later grant stays, as does the claim of a migration's target while the migration
     /// may be in flight.
@@ -207,6 +215,17 @@ impl Table {
         if self.held(holder, claim).is_some_and(is_old) {
             self.change(holder).claims.remove(claim);
             self.release_stopped_guests();
+        }
+    }
+
+    /// Lets later results release the claims of migration targets whose source, one of `nodes`, no longer holds
+    /// [`Role::Migrating`]. Call it after releasing that role and after fencing.
+    pub fn finish_migrations(&mut self, nodes: &[NodeId]) {
+        let owned =
+            |(target, claim, since): (&Holder, &Claim, _)| (target.clone(), claim.clone(), since);
+        for (target, claim, since) in self.finished_migrations(nodes).map(owned).collect::<Vec<_>>()
+        {
+            self.finish_migration(&target, &claim, since);
         }
     }
 
@@ -228,7 +247,7 @@ impl Table {
         members: &[NodeId],
     ) -> Result<(), Refusal> {
         let blocks = |node: &&NodeId| match self.state(**node) {
-            State::Open => requires != Requires::Nothing,
+            State::Open => matches!(requires, Requires::Fencing | Requires::FencingOfKnownNodes),
             State::Unknown => requires == Requires::Fencing && Rule::UnknownIsOpen.applies(),
             State::Closed | State::Fenced => false,
         };
@@ -248,7 +267,6 @@ impl Table {
         for holder in [Some(&request.holder), request.target()].into_iter().flatten() {
             if let Holder::Node(node) = holder
                 && !(members.contains(node) && self.state(*node) == State::Open)
-                && Rule::OpenHolder.applies()
             {
                 return Err(Refusal::NotOpen(*node));
             }
@@ -289,6 +307,8 @@ impl Table {
         }
         let mut new = Vec::new();
         for (holder, claim, from) in claims {
+            // A request of the target must not make its claim releasable while the migration is in flight.
+            let from = from.or_else(|| self.held(&holder, &claim)?.from.clone());
             let entry = self.change(&holder);
             if entry.claims.insert(claim.clone(), Held { since: entry.version, from }).is_none() {
                 new.push((holder, claim));
@@ -325,6 +345,11 @@ impl Table {
         }
     }
 
+    /// Whether a guest node runs in this resource.
+    pub(crate) fn is_machine(&self, resource: &str) -> bool {
+        self.entries.values().any(|entry| entry.machine.as_deref() == Some(resource))
+    }
+
     /// The tenure of a guest node ends when nobody holds the resource in which it runs.
     pub(crate) fn release_stopped_guests(&mut self) {
         let is_stopped = |machine: &String| {
@@ -335,6 +360,16 @@ impl Table {
         let stopped = guests.filter(|(_, entry)| entry.machine.as_ref().is_some_and(is_stopped));
         for guest in stopped.map(|(guest, _)| guest.clone()).collect::<Vec<_>>() {
             self.change(&guest).claims.clear();
+        }
+    }
+
+    /// Stamps of different partitions say nothing about the order of events, so a result or a ticket from before a
+    /// merge must not release a remote node's claim.
+    pub(crate) fn renew_remote_claims(&mut self) {
+        self.clock.change += 1;
+        for (_, entry) in self.entries.range_mut(Holder::Remote(String::new())..) {
+            entry.version = self.clock;
+            entry.claims.values_mut().for_each(|held| held.since = self.clock);
         }
     }
 

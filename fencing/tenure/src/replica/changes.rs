@@ -6,7 +6,7 @@
 use cluster_types::NodeId;
 
 use super::{Grant, Output, Replica};
-use crate::claim::{Holder, Refusal, Request, Role};
+use crate::claim::{Claim, Holder, Refusal, Request, Role};
 use crate::message::{Change, Content, Message};
 use crate::rule::Rule;
 use crate::table::State;
@@ -41,17 +41,13 @@ impl Replica {
                 }
             }
             Change::Request { id, request } => self.requested(from, id, request),
-            Change::Accept { source, id } => {
-                if source == self.me
-                    && let Some(grant) = self.unaccepted.remove(&id)
-                {
-                    self.decide(id, grant);
-                }
-            }
+            Change::Accept { source, id, request } => self.accepted(source, id, &request),
             Change::Observe { holder, claim } => self.table.observe(&holder, claim),
+            Change::Arrived { target, claim } => self.apply_arrived(from, &target, claim),
             Change::Release { holder, claim, began } => {
                 self.table.release(&holder, &claim, began);
-                if claim.role == Role::Migrating {
+                // A guest that has stopped may have been the source of a migration.
+                if claim.role == Role::Migrating || self.table.is_machine(&claim.resource) {
                     self.finish_migrations();
                 }
             }
@@ -61,19 +57,22 @@ impl Replica {
             }
             Change::FinishMigration { target, claim, since } => {
                 self.table.finish_migration(&target, &claim, since);
+                // The claim may have been granted again meanwhile.
+                self.finish_migrations();
             }
             Change::Fenced(ticket) => {
-                self.table.fenced(&ticket);
+                self.apply_fenced(&ticket);
                 self.finish_migrations();
             }
             Change::Guest { name, machine } => {
                 self.table.change(&Holder::Remote(name)).machine = machine;
             }
             Change::Vouch { node, is_open } => self.vouched(node, is_open),
+            Change::Quorate => self.begin_epoch(),
         }
     }
 
-    fn members(&self) -> &[NodeId] {
+    pub(super) fn members(&self) -> &[NodeId] {
         self.view.as_ref().map_or(&[], |view| &view.members)
     }
 
@@ -91,7 +90,7 @@ impl Replica {
             _ => None,
         };
         if target == Some(self.me) {
-            self.submit(Change::Accept { source: from, id });
+            self.submit(Change::Accept { source: from, id, request: request.clone() });
         }
         if from == self.me {
             let grant = Grant { request, at: self.table.clock, new_claims };
@@ -102,11 +101,25 @@ impl Replica {
         }
     }
 
+    fn accepted(&mut self, source: NodeId, id: u64, request: &Request) {
+        // The agent runs only now, so a probe that began since the request must release nothing.
+        if self.table.check_exclusion(request, self.members()).is_ok()
+            && Rule::GrantOnAccept.applies()
+        {
+            self.table.grant(request);
+        }
+        if source == self.me
+            && let Some(grant) = self.unaccepted.remove(&id)
+        {
+            self.decide(id, Grant { at: self.table.clock, ..grant });
+        }
+    }
+
     fn check_locally(&self, request: &Request) -> Result<(), Refusal> {
         if !self.is_merged() {
             return Err(Refusal::MembershipChanged);
         }
-        if request.needs_quorum && !self.is_quorate && Rule::Quorum.applies() {
+        if request.needs_quorum && !self.has_quorum() && Rule::Quorum.applies() {
             return Err(Refusal::NoQuorum);
         }
         self.table.check_barrier(request.requires, &self.nodes, self.members())
@@ -140,6 +153,40 @@ impl Replica {
             .filter(|change| !self.pending.contains(change))
             .collect();
         self.pending.extend(changes);
+    }
+
+    fn apply_arrived(&mut self, from: NodeId, target: &Holder, claim: Claim) {
+        let is_present = |node: &NodeId| self.members().contains(node) && self.is_merged();
+        let absent = match target {
+            Holder::Node(node) if !is_present(node) => Some(*node),
+            _ => None,
+        };
+        if let Some(node) = absent.filter(|_| from == self.me) {
+            self.unstored.push((node, claim.clone()));
+        }
+        // Only the node itself opens a member's closed tenure.
+        let may_open = |node: &NodeId| {
+            !self.members().contains(node) || self.table.state(*node) == State::Open
+        };
+        if let Some(node) = absent.filter(may_open) {
+            self.table.open(node);
+        }
+        self.table.renew(target, claim);
+    }
+
+    /// A node's own entry replaces ours when it joins, and lacks what arrived while it was absent.
+    pub(super) fn restate_arrivals(&mut self, members: &[NodeId]) {
+        for (node, claim) in std::mem::take(&mut self.unstored) {
+            let target = Holder::Node(node);
+            if self.table.held(&target, &claim).is_none() {
+                continue;
+            }
+            if members.contains(&node) {
+                self.pending.push_back(Change::Arrived { target, claim });
+            } else {
+                self.unstored.push((node, claim));
+            }
+        }
     }
 
     fn vouched(&mut self, node: NodeId, is_open: bool) {

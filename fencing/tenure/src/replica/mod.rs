@@ -70,16 +70,18 @@ pub struct Replica {
     table: Table,
     view: Option<View>,
     is_quorate: bool,
-    /// This node's tenure is open in a view that has passed the barrier. No view without this node can pass it
+    /// This node's tenure was open in a quorate view that passed the barrier. No view without this node can pass it
     /// before that tenure ends, so the table misses no grant. Any other replica may have missed a whole tenure.
     is_current: bool,
-    /// When this replica last forgot closed tenures. Older tickets are void.
+    /// When the view began or last gained quorum. The target of an older ticket may have begun a tenure unseen.
     epoch: Stamp,
     /// This node's undelivered changes, of which the first `sent` were sent in this view.
     pending: VecDeque<Change>,
     sent: usize,
     /// Migrations that wait for their target to accept.
     unaccepted: BTreeMap<u64, Grant>,
+    /// Claims of absent nodes to which this node has migrated a resource.
+    unstored: Vec<(NodeId, Claim)>,
     stored: StoredClaims,
     /// The version of this node's entry that `stored` was compared with.
     stored_version: Stamp,
@@ -104,6 +106,7 @@ impl Replica {
             pending: VecDeque::new(),
             sent: 0,
             unaccepted: BTreeMap::new(),
+            unstored: Vec::new(),
             stored,
             stored_version: Stamp::default(),
             outputs: VecDeque::new(),
@@ -142,6 +145,12 @@ impl Replica {
         self.view.as_ref().is_some_and(|view| view.is_merged() && view.is_stable)
     }
 
+    /// Whether this replica has seen every grant since it last passed the barrier with quorum. The claims of remote
+    /// nodes are known only as long as some replica is current; otherwise probe or fence those nodes first.
+    pub fn is_current(&self) -> bool {
+        self.is_current
+    }
+
     /// Whether the tables are merged, and all of this node's changes are applied.
     pub fn is_idle(&self) -> bool {
         self.is_merged() && self.pending.is_empty()
@@ -160,6 +169,13 @@ impl Replica {
     /// Closes this node's tenure if it holds no claim.
     pub fn close_if_idle(&mut self) {
         self.submit(Change::Close { only_if_idle: true });
+    }
+
+    /// Reports that a migration has succeeded; call it before releasing [`Role::Migrating`](crate::Role::Migrating).
+    /// The target may have been fenced and have rebooted before the resource arrived, so it gets the claim again, and
+    /// an absent one a new tenure that no earlier fence operation ends.
+    pub fn arrived(&mut self, target: Holder, claim: Claim) {
+        self.submit(Change::Arrived { target, claim });
     }
 
     /// Requests a claim for this node or a remote node. Exactly one [`Output::Granted`] or [`Output::Refused`] with
@@ -195,9 +211,7 @@ impl Replica {
 
     /// Reports that a fence operation succeeded.
     pub fn fenced(&mut self, ticket: Ticket) {
-        if ticket.epoch == self.epoch || !Rule::ForgetTickets.applies() {
-            self.submit(Change::Fenced(ticket));
-        }
+        self.submit(Change::Fenced(ticket));
     }
 
     /// Declares that a remote node is a guest in the resource `machine`, or is none. A guest's claims end when

@@ -6,7 +6,7 @@ use super::{Output, Replica};
 use crate::claim::{Holder, Refusal, Requires};
 use crate::message::{Change, Content, Message, ViewId};
 use crate::rule::Rule;
-use crate::table::{Entry, Stamp, State};
+use crate::table::{Entry, Stamp, State, Ticket};
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct View {
@@ -16,7 +16,7 @@ pub(super) struct View {
     awaited: Vec<NodeId>,
     /// A message that is delivered now has reached all members.
     pub is_stable: bool,
-    /// A member was current when the view began, so the merged table misses no grant.
+    /// A member has been current in this view, so the merged table misses no grant.
     is_informed: bool,
 }
 
@@ -39,8 +39,10 @@ impl Replica {
         if self.view.as_ref().is_some_and(|view| view.id == id) {
             return;
         }
+        self.suspend();
         self.refuse_open_requests();
-        (self.table.clock, self.sent, self.is_quorate) = (start, 0, false);
+        self.restate_arrivals(&members);
+        (self.table.clock, self.epoch, self.sent, self.is_quorate) = (start, start, 0, false);
         if !self.is_current && Rule::ForgetInNewView.applies() {
             self.forget(&[self.me]);
         }
@@ -61,18 +63,50 @@ impl Replica {
         if let Some(view) = self.view.as_mut().filter(|_| Rule::Stable.applies()) {
             view.is_stable = false;
         }
+        // The other members may deliver the close although this one does not.
+        let is_closing = self.pending.iter().any(|change| matches!(change, Change::Close { .. }));
+        if is_closing && Rule::PendingCloseEndsCurrent.applies() {
+            self.is_current = false;
+        }
     }
 
-    /// Reports whether the present view has quorum.
+    /// Reports whether the present view has quorum. Until a replica in the view [is current](Replica::is_current),
+    /// each member that gains quorum voids the tickets taken before its message about that is delivered.
     pub fn set_quorate(&mut self, is_quorate: bool) {
-        let is_gained = is_quorate && !self.is_quorate;
-        self.is_quorate = is_quorate;
-        let Some(view) = &self.view else { return };
-        // Another partition may have had quorum until now.
-        if is_gained && !self.is_current && !view.is_informed && Rule::ForgetWithQuorum.applies() {
-            self.forget(&view.members.clone());
+        if is_quorate && !self.is_quorate && !self.is_current {
+            self.pending.push_back(Change::Quorate);
         }
+        self.is_quorate = is_quorate;
         self.check_current();
+    }
+
+    pub(super) fn has_quorum(&self) -> bool {
+        self.is_quorate
+            && !(self.pending.contains(&Change::Quorate) && Rule::ConfirmQuorum.applies())
+    }
+
+    /// Another partition may have had quorum until now.
+    pub(super) fn begin_epoch(&mut self) {
+        self.table.clock.change += 1;
+        self.epoch = self.table.clock;
+        if !self.is_informed() && Rule::ForgetWithQuorum.applies() {
+            let members = self.members().to_vec();
+            self.forget(&members);
+        }
+    }
+
+    /// An old ticket still clears the claims, as it does on members that are informed.
+    pub(super) fn apply_fenced(&mut self, ticket: &Ticket) {
+        let is_old = ticket.epoch < self.epoch && !self.is_informed();
+        let is_void = matches!(ticket.holder, Holder::Node(node)
+            if is_old && !self.members().contains(&node) && !self.table.state(node).has_ended());
+        if self.table.fenced(ticket) && is_void && Rule::ForgetTickets.applies() {
+            self.table.entries.entry(ticket.holder.clone()).or_default().state = State::Unknown;
+        }
+    }
+
+    fn is_informed(&self) -> bool {
+        self.view.as_ref().is_some_and(|view| view.is_informed)
     }
 
     /// Changes the list of configured nodes.
@@ -107,6 +141,9 @@ impl Replica {
             }
         }
         if view.is_merged() {
+            if Rule::RemoteResultsInView.applies() {
+                self.table.renew_remote_claims();
+            }
             self.table.release_stopped_guests();
             self.finish_migrations();
         }
@@ -117,10 +154,15 @@ impl Replica {
         if !is_open && Rule::CloseEndsCurrent.applies() {
             self.is_current = false;
         }
-        let Some(view) = self.view.as_ref().filter(|_| is_open && !self.is_current) else { return };
-        self.is_current = self.is_merged()
-            && (self.is_quorate || view.is_informed)
-            && self.table.check_barrier(Requires::Fencing, &self.nodes, &view.members).is_ok();
+        if is_open
+            && !self.is_current
+            && self.is_merged()
+            && (self.has_quorum() || self.is_informed() && !Rule::CurrentNeedsQuorum.applies())
+            && self.table.check_barrier(Requires::Fencing, &self.nodes, self.members()).is_ok()
+            && let Some(view) = &mut self.view
+        {
+            (self.is_current, view.is_informed) = (true, true);
+        }
     }
 
     /// A node whose tenure had ended may have begun another, unseen.
@@ -132,14 +174,6 @@ impl Replica {
                 entry.state = State::Unknown;
             }
         }
-        self.epoch = Stamp { change: self.epoch.change + 1, ..self.table.clock };
-        if Rule::ForgetTickets.applies() {
-            let sent = self.sent;
-            let mut position = 0..;
-            self.pending.retain(|change| {
-                position.next() < Some(sent) || !matches!(change, Change::Fenced(_))
-            });
-        }
     }
 
     /// A request was decided on for the membership that has just ended.
@@ -149,7 +183,7 @@ impl Replica {
                 Change::Request { id, .. } => {
                     self.outputs.push_back(Output::Refused(id, Refusal::MembershipChanged));
                 }
-                Change::Accept { .. } => {}
+                Change::Accept { .. } | Change::Quorate => {}
                 fact => self.pending.push_back(fact),
             }
         }

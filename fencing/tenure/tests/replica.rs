@@ -1,0 +1,178 @@
+//! What the model check leaves out: guests, nodes without a replica, changes of the node list, and revocation.
+
+use cluster_tenure::{
+    Claim, Holder, NodeId, Output, Refusal, Replica, Request, Role, State, StoredClaims,
+};
+
+fn id(node: u32) -> NodeId {
+    NodeId::new(node).unwrap()
+}
+
+/// The replicas of nodes 1, 2 and so on, in one quorate view.
+struct Group(Vec<Replica>);
+
+impl Group {
+    fn new(members: u32, configured: u32) -> Group {
+        let nodes: Vec<NodeId> = (1..=configured).map(id).collect();
+        let replica = |me| Replica::new(id(me), &nodes, StoredClaims::default());
+        let mut group = Group((1..=members).map(replica).collect());
+        group.0.iter_mut().for_each(Replica::open);
+        group.install(1);
+        group
+    }
+
+    fn install(&mut self, ring: u64) {
+        let members: Vec<NodeId> = (1..=self.0.len() as u32).map(id).collect();
+        for replica in &mut self.0 {
+            replica.install(ring, &members);
+            replica.set_quorate(true);
+        }
+        self.deliver();
+    }
+
+    /// Returns the last answer to a request.
+    fn deliver(&mut self) -> Option<Result<(), Refusal>> {
+        let mut answer = None;
+        let next = |group: &mut Group| {
+            (1..).zip(&mut group.0).find_map(|(node, replica)| Some((node, replica.poll_output()?)))
+        };
+        while let Some((from, output)) = next(self) {
+            match output {
+                Output::Send(message) => {
+                    self.0
+                        .iter_mut()
+                        .for_each(|replica| replica.receive(id(from), message.clone()));
+                }
+                Output::Granted(_) => answer = Some(Ok(())),
+                Output::Refused(_, refusal) => answer = Some(Err(refusal)),
+                _ => {}
+            }
+        }
+        answer
+    }
+
+    /// Node 1 requests a start.
+    fn start(&mut self, resource: &str, holder: Holder) -> Result<(), Refusal> {
+        self.0[0].request(0, Request::new(holder, Claim::active(resource)));
+        self.deliver().unwrap()
+    }
+
+    fn start_here(&mut self, resource: &str) -> Result<(), Refusal> {
+        self.start(resource, Holder::Node(id(1)))
+    }
+}
+
+#[test]
+fn the_claims_of_a_guest_end_with_its_machine() {
+    let guest = || Holder::Remote("guest".into());
+    let held = || Err(Refusal::Held { holder: guest(), claim: Claim::active("db") });
+    let host = || Holder::Node(id(2));
+    for (machine, is_host_fenced, answer) in [
+        (Some("vm"), false, Ok(())),
+        (Some("vm"), true, Ok(())),
+        (None, false, held()),
+        (None, true, held()),
+    ] {
+        let mut group = Group::new(2, 2);
+        group.0[1].observe(host(), Claim::active("vm"));
+        group.0[1].set_machine("guest".into(), machine.map(String::from));
+        group.deliver();
+        assert_eq!(group.start("db", guest()), Ok(()));
+        assert_eq!(group.start_here("db"), held());
+        if is_host_fenced {
+            let ticket = group.0[0].summary().ticket(host());
+            group.0.pop();
+            group.install(2);
+            group.0[0].fenced(ticket);
+        } else {
+            let began = group.0[1].local_stamp();
+            group.0[1].release(host(), Claim::active("vm"), began);
+        }
+        group.deliver();
+        assert_eq!(group.start_here("db"), answer, "{machine:?}, fenced: {is_host_fenced}");
+    }
+}
+
+#[test]
+fn vouching_changes_only_absent_nodes() {
+    let mut group = Group::new(2, 3);
+    let unfenced = || Err(Refusal::Unfenced(id(3)));
+    for (node, is_open, state, answer) in [
+        (2, false, State::Open, unfenced()),
+        (3, false, State::Closed, Ok(())),
+        (3, true, State::Open, unfenced()),
+    ] {
+        group.0[0].vouch(id(node), is_open);
+        group.deliver();
+        assert_eq!(group.0[1].summary().state(id(node)), state);
+        assert_eq!(group.start_here("db"), answer);
+    }
+}
+
+#[test]
+fn an_added_node_blocks_unless_the_replica_is_current() {
+    for (configured, nodes, answer) in
+        [(1, &[1, 3][..], Ok(())), (2, &[1, 3], Err(Refusal::Unfenced(id(3)))), (2, &[1], Ok(()))]
+    {
+        let mut group = Group::new(1, configured);
+        assert_eq!(group.0[0].is_current(), configured == 1);
+        group.0[0].set_nodes(&nodes.iter().copied().map(id).collect::<Vec<_>>());
+        assert_eq!(group.start_here("db"), answer, "{configured} nodes, then {nodes:?}");
+    }
+}
+
+#[test]
+fn a_member_added_within_a_ring_learns_the_claims() {
+    let mut group = Group::new(1, 1);
+    assert_eq!(group.start_here("db"), Ok(()));
+    group.0.push(Replica::new(id(2), &[id(1), id(2)], StoredClaims::default()));
+    group.install(1);
+    let claims: Vec<_> = group.0[1].table().claims().collect();
+    assert_eq!(claims, [(&Holder::Node(id(1)), &Claim::active("db"))]);
+}
+
+#[test]
+fn an_administrator_revokes_the_claim_of_another_node() {
+    let mut group = Group::new(2, 2);
+    group.0[1].observe(Holder::Node(id(2)), Claim::active("db"));
+    group.deliver();
+    assert!(group.start_here("db").is_err());
+    group.0[0].revoke(Holder::Node(id(2)), Claim::active("db"));
+    assert_eq!(group.start_here("db"), Ok(()));
+}
+
+#[test]
+fn a_resource_that_arrives_on_a_fenced_and_rebooted_target_is_claimed_there() {
+    let (vm, target) = (|| Claim::active("vm"), || Holder::Node(id(3)));
+    for (is_result_late, rejoins) in [(false, false), (true, false), (false, true), (true, true)] {
+        let mut group = Group::new(3, 3);
+        group.start_here("vm").unwrap();
+        group.0[0].request(1, Request::new(Holder::Node(id(1)), vm()).migrating_to(target()));
+        assert_eq!(group.deliver(), Some(Ok(())));
+        group.0.pop();
+        group.install(2);
+        let ticket = group.0[1].summary().ticket(target());
+        if !is_result_late {
+            group.0[1].fenced(ticket.clone());
+            group.deliver();
+        }
+
+        group.0[0].arrived(target(), vm());
+        let began = group.0[0].table().stamp();
+        for role in [Role::Migrating, Role::Active] {
+            group.0[0].release(Holder::Node(id(1)), Claim::new("vm", role), began);
+        }
+        group.deliver();
+        if is_result_late {
+            group.0[1].fenced(ticket);
+        }
+        let mut refusal = Refusal::Unfenced(id(3));
+        if rejoins {
+            group.0.push(Replica::new(id(3), &[1, 2, 3].map(id), StoredClaims::default()));
+            group.install(3);
+            refusal = Refusal::Held { holder: target(), claim: vm() };
+        }
+        group.deliver();
+        assert_eq!(group.start_here("vm"), Err(refusal), "{is_result_late} {rejoins}");
+    }
+}
