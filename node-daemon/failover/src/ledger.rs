@@ -1,10 +1,11 @@
-//! The state that all members share: the CIB, who is up, and the orders under way. No I/O.
+//! The state that all members share: the CIB, tenures and claims, and the pending orders. No I/O.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::status::{self, Failure, Recorded};
 use cib_model::{Document, Score};
 use cluster_member::{NodeId, State};
+use cluster_tenure::{Holder, Refusal, Request, Requires, Stamp, Table, Ticket};
 use lrm::agent::AgentSpec;
 use lrm::executor::OperationResult;
 use lrm::history::{self, HistoryContext, HistoryEntry};
@@ -12,7 +13,12 @@ use lrm::operation::ResourceId;
 use policy_engine::transition::FEATURE_SET;
 use serde::{Deserialize, Serialize};
 
-use crate::order::{Ending, Order, Work, is_failure};
+use crate::claims::{self, holder, node_id};
+use crate::order::{Ending, Order, Work, is_failure, is_ignored};
+
+/// Begins each snapshot. Members of different formats would apply changes differently, so one that cannot read the
+/// snapshot exits. Format 1 has the CIB's XML in this place, and fails to parse this text.
+const FORMAT: &str = "cluster-failover state, format 2";
 
 /// Names a transition by who planned it, and from which version of the ledger.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,14 +36,18 @@ pub(crate) enum Change {
     Lose {
         node: u32,
     },
-    Order(Basis, Box<Order>),
+    /// The leader derives the request from the configuration, since rules in that depend on its clock.
+    Order(Basis, Box<Order>, Option<Request>),
     Report(Ending),
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Presence {
-    pub start: u64,
-    pub is_up: bool,
+/// An order without a result.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Pending {
+    pub order: Order,
+    began: Stamp,
+    /// The tenure that a fence order ends.
+    ticket: Option<Ticket>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -47,10 +57,15 @@ pub(crate) struct Ledger {
     pub names: BTreeMap<u32, String>,
     /// Grows with each change that takes effect.
     pub version: u64,
-    /// Nodes that have joined and were not fenced since.
-    pub nodes: BTreeMap<u32, Presence>,
-    /// Orders without a result, by the version that they made.
-    pub orders: BTreeMap<u64, Order>,
+    tenures: Table,
+    /// Nodes that have joined, and were neither lost nor fenced since.
+    up: BTreeSet<u32>,
+    /// The process of each node whose operations the CIB's history describes.
+    processes: BTreeMap<u32, u64>,
+    /// By the version that they made.
+    pub orders: BTreeMap<u64, Pending>,
+    /// The keys of the latest transition's refused orders.
+    pub refused: BTreeSet<String>,
     /// Failures of fencing since a node last joined or was fenced.
     pub failed_fencings: usize,
     /// The transition under way, until something happens that it has not planned.
@@ -59,8 +74,18 @@ pub(crate) struct Ledger {
 
 impl Ledger {
     pub fn new(cib: Document, names: BTreeMap<u32, String>) -> Ledger {
-        let (nodes, orders) = Default::default();
-        Ledger { cib, names, version: 0, nodes, orders, failed_fencings: 0, transition: None }
+        Ledger {
+            cib,
+            names,
+            version: 0,
+            tenures: Table::default(),
+            up: BTreeSet::new(),
+            processes: BTreeMap::new(),
+            orders: BTreeMap::new(),
+            refused: BTreeSet::new(),
+            failed_fencings: 0,
+            transition: None,
+        }
     }
 
     /// Whether orders of a transition are accepted.
@@ -70,12 +95,21 @@ impl Ledger {
 
     /// The nodes that are up, ascending.
     pub fn up(&self) -> impl Iterator<Item = u32> {
-        self.nodes.iter().filter(|(_, node)| node.is_up).map(|(id, _)| *id)
+        self.up.iter().copied()
+    }
+
+    /// Whether this process of the node is up.
+    pub fn has_joined(&self, node: u32, start: u64) -> bool {
+        self.up.contains(&node) && self.processes.get(&node) == Some(&start)
     }
 
     /// Whether a node that is up has yet to finish an order.
     pub fn is_busy(&self) -> bool {
-        self.orders.values().any(|order| self.up().any(|node| node == order.node))
+        self.orders.values().any(|pending| self.up.contains(&pending.order.node))
+    }
+
+    fn configured(&self) -> Vec<cluster_tenure::NodeId> {
+        self.names.keys().copied().map(node_id).collect()
     }
 
     /// Id and name of a node, as the status section has them.
@@ -88,60 +122,96 @@ impl Ledger {
         match change {
             Change::Join { start } => self.join(from, start, at),
             Change::Lose { node } => self.lose(node),
-            Change::Order(basis, order) if self.accepts(basis) => self.order(basis, *order, at),
-            Change::Report(ending) if self.nodes.contains_key(&from) => self.end(from, ending, at),
+            Change::Order(basis, order, request) if self.accepts(basis) => {
+                self.order(basis, *order, request, at);
+            }
+            Change::Report(ending) if self.processes.contains_key(&from) => {
+                self.end(from, ending, at);
+                self.tenures.finish_migrations(&self.configured());
+            }
             Change::Order(..) | Change::Report(_) => return,
         }
         self.version += 1;
     }
 
     fn join(&mut self, node: u32, start: u64, at: i64) {
-        if self.nodes.get(&node).is_none_or(|known| known.start != start) {
+        if self.processes.get(&node) != Some(&start) {
             // A new process runs no monitors. Without history everything is probed there again.
-            self.erase(node);
+            self.forget_process(node);
         }
         let (id, name) = self.named(node);
         status::node_is_up(&mut self.cib, &id, &name, at);
-        self.nodes.insert(node, Presence { start, is_up: true });
+        self.tenures.open(node_id(node));
+        self.processes.insert(node, start);
+        self.up.insert(node);
         self.failed_fencings = 0;
         self.transition = None;
     }
 
     fn lose(&mut self, node: u32) {
         self.transition = None;
-        let Some(presence) = self.nodes.get_mut(&node) else { return };
-        presence.is_up = false;
+        if !self.up.remove(&node) {
+            return;
+        }
         let (id, name) = self.named(node);
         status::node_is_gone(&mut self.cib, &id, &name);
-        // Its late word that a node is fenced could come when that node runs services again.
-        self.orders
-            .retain(|_, order| order.node != node || !matches!(order.work, Work::Fence { .. }));
+        // Another node takes over; this one would fence the target again on its return.
+        self.orders.retain(|_, pending| pending.order.node != node || pending.ticket.is_none());
     }
 
-    fn erase(&mut self, node: u32) {
+    /// Drops a node's history and orders. Its claims are not affected.
+    fn forget_process(&mut self, node: u32) {
         let (id, name) = self.named(node);
         status::node_was_fenced(&mut self.cib, &id, &name);
-        if self.nodes.remove(&node).is_some_and(|known| known.is_up) {
+        self.processes.remove(&node);
+        if self.up.remove(&node) {
             // The transition must not take the orders that are dropped here for done.
             self.transition = None;
         }
-        self.orders.retain(|_, order| order.node != node);
+        self.orders.retain(|_, pending| pending.order.node != node);
     }
 
-    fn order(&mut self, basis: Basis, order: Order, at: i64) {
+    fn order(&mut self, basis: Basis, order: Order, request: Option<Request>, at: i64) {
+        if self.transition.replace(basis) != Some(basis) {
+            self.refused.clear();
+        }
+        if let Some(request) = request {
+            let members: Vec<_> = self.up().map(node_id).collect();
+            if let Err(refusal) = self.tenures.request(&request, &self.configured(), &members) {
+                log::warn!("failover: refused to {order} on node {}: {refusal}", order.node);
+                self.refused.insert(order.key);
+                return self.resolve(refusal, request.requires);
+            }
+        }
         if let Work::Run { resource, request, .. } = &order.work
             && !request.interval.recurs()
         {
             let pending = history::pending_entry(request, at, &self.context(order.node));
             self.record(order.node, &resource.id, &resource.agent, pending.as_slice());
         }
-        self.transition = Some(basis);
-        self.orders.insert(self.version + 1, order);
+        let ticket = match order.work {
+            Work::Fence { target, .. } => Some(self.tenures.ticket(holder(target))),
+            _ => None,
+        };
+        self.orders
+            .insert(self.version + 1, Pending { order, began: self.tenures.stamp(), ticket });
     }
 
-    fn close(&mut self, key: &str) -> Option<Work> {
-        let number = *self.orders.iter().find(|(_, order)| order.key == key)?.0;
-        self.orders.remove(&number).map(|order| order.work)
+    /// Makes the next transition probe a holder that is up. The CIB already shows an absent one as due for fencing.
+    fn resolve(&mut self, refusal: Refusal, requires: Requires) {
+        let Refusal::Held { holder: Holder::Node(node), claim } = refusal else { return };
+        if self.up.contains(&node.get()) {
+            status::forget_resource(&mut self.cib, &node.to_string(), &claim.resource);
+        } else if requires == Requires::Nothing {
+            // The lost source of a migration, which would block its target's claim until a fencing that is not required.
+            self.tenures.revoke(&Holder::Node(node), &claim, self.tenures.stamp());
+            self.tenures.finish_migrations(&self.configured());
+        }
+    }
+
+    fn close(&mut self, key: &str) -> Option<Pending> {
+        let number = *self.orders.iter().find(|(_, pending)| pending.order.key == key)?.0;
+        self.orders.remove(&number)
     }
 
     fn end(&mut self, node: u32, ending: Ending, at: i64) {
@@ -156,24 +226,32 @@ impl Ledger {
                 self.failed_fencings += 1;
                 self.transition = None;
             }
-            Ending::Done { key } => match self.close(&key) {
-                Some(Work::Fence { target, .. }) => {
-                    self.erase(target);
-                    self.failed_fencings = 0;
+            Ending::Done { key } => {
+                match self.close(&key).map(|done| (done.order.work, done.ticket)) {
+                    Some((Work::Fence { target, .. }, Some(ticket))) => {
+                        if self.tenures.fenced(&ticket) {
+                            self.forget_process(target);
+                        }
+                        self.failed_fencings = 0;
+                    }
+                    Some((Work::ClearFailures(resource), _)) => {
+                        status::clear_failures(&mut self.cib, &id, resource.as_str())
+                    }
+                    Some((Work::DeleteHistory(resource), _)) => {
+                        status::forget_resource(&mut self.cib, &id, resource.as_str())
+                    }
+                    _ => {}
                 }
-                Some(Work::ClearFailures(resource)) => {
-                    status::clear_failures(&mut self.cib, &id, resource.as_str())
-                }
-                Some(Work::DeleteHistory(resource)) => {
-                    status::forget_resource(&mut self.cib, &id, resource.as_str())
-                }
-                Some(Work::Cancel(_) | Work::Run { .. }) | None => {}
-            },
+            }
         }
     }
 
     fn ran(&mut self, node: u32, result: &OperationResult, at: i64) {
-        let (work, failed) = (self.close(&result.user_data), is_failure(result));
+        let (pending, failed) = (self.close(&result.user_data), is_failure(result));
+        if let Some(pending) = &pending {
+            claims::record(&mut self.tenures, node, pending.began, result);
+        }
+        let work = pending.map(|pending| pending.order.work);
         if failed || work.is_none() {
             self.transition = None;
         }
@@ -184,7 +262,7 @@ impl Ledger {
         }
         let counts = result.interval.recurs()
             || matches!(operation, "start" | "stop" | "promote" | "demote");
-        if failed && counts && result.parameters.get("CRM_meta_on_fail") != Some("ignore") {
+        if failed && counts && !is_ignored(result) {
             let bans = matches!(work, Some(Work::Run { failure_bans: true, .. }));
             let failure = Failure {
                 resource: result.resource.as_str(),
@@ -234,14 +312,18 @@ impl State for Ledger {
     }
 
     fn snapshot(&self) -> Vec<u8> {
-        postcard::to_stdvec(self).unwrap_or_default()
+        postcard::to_stdvec(&(FORMAT, self)).unwrap_or_default()
     }
 
     fn restore(&mut self, snapshot: &[u8]) {
-        match postcard::from_bytes(snapshot) {
+        let restored = match postcard::take_from_bytes::<&str>(snapshot) {
+            Ok((FORMAT, state)) => postcard::from_bytes(state).map_err(|error| error.to_string()),
+            _ => Err("the other members run an incompatible release".to_owned()),
+        };
+        match restored {
             Ok(ledger) => *self = ledger,
             Err(error) => {
-                log::error!("failover: the state of the others: {error}");
+                log::error!("failover: failed to read the cluster's state: {error}");
                 // Without its own name the next turn fails, so the node never acts on an old state.
                 self.names.clear();
             }
@@ -261,6 +343,9 @@ mod as_xml {
         Document::parse(&String::deserialize(from)?).map_err(de::Error::custom)
     }
 }
+
+#[cfg(test)]
+mod scenarios;
 
 #[cfg(test)]
 mod tests {
@@ -286,7 +371,7 @@ mod tests {
             timeout: Duration::ZERO,
         };
         let order = Order { key: "key".into(), node: 2, work };
-        ledger.change(basis.leader, 1, Change::Order(basis, Box::new(order)));
+        ledger.change(basis.leader, 1, Change::Order(basis, Box::new(order), None));
     }
 
     #[test]
@@ -313,6 +398,24 @@ mod tests {
         ledger.change(1, 1, Change::Lose { node: 2 });
         ledger.change(2, 1, Change::Report(Ending::Done { key: "key".into() }));
         assert!(ledger.up().eq([1, 3]));
+    }
+
+    #[test]
+    fn a_fence_result_does_not_end_a_later_tenure() {
+        let mut ledger = three_up();
+        order_fencing(&mut ledger, Basis { leader: 1, version: 3 });
+        ledger.change(3, 1, Change::Join { start: 2 });
+        ledger.change(2, 1, Change::Report(Ending::Done { key: "key".into() }));
+        assert!(ledger.up().eq([1, 2, 3]) && !ledger.is_busy());
+    }
+
+    #[test]
+    fn snapshots_of_different_formats_are_unreadable_both_ways() {
+        let mut ledger = three_up();
+        let snapshot = ledger.snapshot();
+        assert!(as_xml::deserialize(&mut postcard::Deserializer::from_bytes(&snapshot)).is_err());
+        ledger.restore(&postcard::to_stdvec(&("<cib/>", &ledger.names)).unwrap());
+        assert!(ledger.names.is_empty());
     }
 
     #[test]

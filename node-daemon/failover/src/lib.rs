@@ -29,7 +29,9 @@
 //!
 //! - An order is part of the shared state before it is begun, so the next leader waits for its result.
 //! - An order counts only if nothing unplanned has happened since its transition was planned.
-//! - A node that is lost is fenced before its services start elsewhere. Until then it keeps them running.
+//! - A lost node is fenced before its resources start elsewhere. Until then it keeps them running.
+//! - A start, promotion or migration needs a claim from `cluster-tenure`, whatever the transition says. A refusal is
+//!   logged with the holder, which the next transition probes or fences.
 //!
 //! The configuration is fixed at the start, and there are no command lines. `docs/own-daemon.md` lists what else
 //! needs `node-daemon`.
@@ -37,6 +39,7 @@
 #![forbid(unsafe_code)]
 
 mod agents;
+mod claims;
 mod configuration;
 mod error;
 mod ledger;

@@ -82,3 +82,8 @@ pub(crate) fn is_failure(result: &OperationResult) -> bool {
     is_recordable(result.action.as_str())
         && is_failure(outcome.exit, outcome.status, expected_exit(&result.user_data))
 }
+
+/// Whether a failure of the operation counts as a success (`on-fail=ignore`).
+pub(crate) fn is_ignored(result: &OperationResult) -> bool {
+    result.parameters.get("CRM_meta_on_fail") == Some("ignore")
+}

@@ -4,13 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cib_model::DateTime;
 use cib_model::scalar::parse_interval_ms;
 use lrm::agent::AgentSpec;
 use lrm::operation::{Action, Interval, OpKey, Parameters, Request, Resource, ResourceId};
 use policy_engine::transition::executor::{Driver, Outcome, Progress, TransitionExecutor};
 use policy_engine::transition::{ActionKind, ClusterTask, FenceTask, GraphAction, Transition};
+use policy_engine::{StartRules, start_rules};
 
-use crate::ledger::{Basis, Ledger};
+use crate::claims;
+use crate::ledger::{Basis, Change, Ledger};
 use crate::order::{Order, Work};
 
 /// Orders under way at a time, unless `batch-limit` is lower; well below the changes that a replica queues.
@@ -25,6 +28,8 @@ pub(crate) struct Run {
     executor: TransitionExecutor,
     /// Ids of the actions under way, by transition key.
     awaited: BTreeMap<String, u32>,
+    /// Read for the first order that needs a claim.
+    rules: Option<StartRules>,
 }
 
 impl Run {
@@ -34,19 +39,21 @@ impl Run {
         executor.set_batch_limit(
             limit.filter(|limit| (1..MOST_ORDERS).contains(limit)).unwrap_or(MOST_ORDERS),
         );
-        Run { basis, executor, awaited: BTreeMap::new() }
+        Run { basis, executor, awaited: BTreeMap::new(), rules: None }
     }
 
+    /// Whether nothing is left to wait for after [`Run::advance`].
     pub fn is_complete(&self) -> bool {
-        self.executor.is_complete()
+        self.awaited.is_empty()
     }
 
     /// The orders that are due. The ledger must have seen all earlier ones and still accept this transition: then
-    /// an order that is no longer open has succeeded.
-    pub fn advance(&mut self, ledger: &Ledger) -> Vec<Order> {
+    /// an order that is no longer open has succeeded or was refused.
+    pub fn advance(&mut self, ledger: &Ledger, now: DateTime) -> Vec<Change> {
         self.awaited.retain(|key, action| {
-            let is_open = ledger.orders.values().any(|order| order.key == *key);
-            if !is_open {
+            let is_open = ledger.orders.values().any(|pending| pending.order.key == *key);
+            // A refusal blocks only the actions that depend on it, so the fencing that resolves it still runs.
+            if !is_open && !ledger.refused.contains(key) {
                 self.executor.confirm(*action, false);
             }
             is_open
@@ -63,7 +70,14 @@ impl Run {
             orders: Vec::new(),
         };
         while self.executor.pass(&mut steps) == Progress::Active {}
-        steps.orders
+        let with_claim = |order: Order| {
+            let request = claims::needed(&order, &ledger.names).map(|request| {
+                let rules = self.rules.get_or_insert_with(|| start_rules(&ledger.cib, now));
+                claims::limited(request, rules)
+            });
+            Change::Order(self.basis, Box::new(order), request)
+        };
+        steps.orders.into_iter().map(with_claim).collect()
     }
 }
 
@@ -99,7 +113,8 @@ impl Steps<'_> {
     fn order(&self, action: &GraphAction) -> Result<Order, Refusal> {
         let key = action.key(self.transition, EXECUTOR).to_string();
         let (name, id) = action.head.node.as_deref().ok_or("it names no node")?;
-        let target = id.parse()?;
+        let target = id.parse().ok().filter(|id| self.ledger.names.contains_key(id));
+        let target = target.ok_or("it names an unknown node")?;
         let (node, work) = match action.cluster_task() {
             Some(ClusterTask::Fence(task @ (FenceTask::Reboot | FenceTask::Off))) => {
                 let (name, timeout) = (name.clone(), self.fencing_timeout);

@@ -9,18 +9,19 @@ use cib_model::Document;
 use cluster_member::{Cluster, Member, Replica, Ticket};
 use policy_engine::transition::Transition;
 
-use crate::ledger::{Basis, Change, Ledger, Presence};
+use crate::ledger::{Basis, Change, Ledger};
 use crate::run::Run;
 use crate::{Error, Order, Report, configuration, now};
 
-/// Least time between two plans while fencing fails.
-const FENCING_RETRY: Duration = Duration::from_secs(1);
+/// Least time between two plans while fencing fails or orders are refused.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// A CIB that all members share, with the status of nodes and resources kept up to date.
 pub struct SharedCib {
     replica: Replica<Ledger>,
     me: u32,
-    presence: Presence,
+    /// Distinguishes this process from the node's earlier ones.
+    start: u64,
     /// This member's latest change. Changes are made in order, so all are made when this one is.
     proposed: Option<Ticket>,
     /// The version with which the last turn began to act.
@@ -54,7 +55,7 @@ impl SharedCib {
         Ok(SharedCib {
             replica: Replica::start(cluster, me, directory, Ledger::new(cib, names))?,
             me,
-            presence: Presence { start: fastrand::u64(..), is_up: true },
+            start: fastrand::u64(..),
             proposed: None,
             seen: 0,
             begun: 0,
@@ -87,7 +88,7 @@ impl SharedCib {
     pub fn timeout(&self) -> Option<Duration> {
         // An own change can take effect at once, and the descriptor does not show that.
         let own =
-            if self.seen == self.replica.state().version { FENCING_RETRY } else { Duration::ZERO };
+            if self.seen == self.replica.state().version { RETRY_DELAY } else { Duration::ZERO };
         self.replica.timeout().into_iter().chain([own]).min()
     }
 
@@ -97,7 +98,7 @@ impl SharedCib {
         self.seen = self.replica.state().version;
         if self.name().is_empty() {
             return Err(Error::Cib(
-                "the cluster's copy is unreadable or lacks this node".to_owned(),
+                "the cluster's copy is unreadable or lacks this node; all members must run a compatible release".to_owned(),
             ));
         }
         if !self.member().leads() {
@@ -107,7 +108,7 @@ impl SharedCib {
             return Ok(());
         }
         if !self.has_joined() {
-            return self.propose(&Change::Join { start: self.presence.start });
+            return self.propose(&Change::Join { start: self.start });
         }
         let lost =
             self.replica.state().up().find(|node| !self.members().any(|member| member == *node));
@@ -123,9 +124,9 @@ impl SharedCib {
             return None;
         }
         let mut later = self.replica.state().orders.range(self.begun + 1..);
-        let (number, order) = later.find(|(_, order)| order.node == self.me)?;
+        let (number, pending) = later.find(|(_, pending)| pending.order.node == self.me)?;
         self.begun = *number;
-        Some(order.clone())
+        Some(pending.order.clone())
     }
 
     /// Records a result on all members. Without quorum it waits.
@@ -142,7 +143,8 @@ impl SharedCib {
         let is_due = |last: &Planned| {
             let is_old = last.version != ledger.version
                 || last.recheck_by.is_some_and(|by| by <= now().epoch());
-            is_old && (ledger.failed_fencings == 0 || last.at.elapsed() >= FENCING_RETRY)
+            let is_retry = ledger.failed_fencings > 0 || !ledger.refused.is_empty();
+            is_old && (!is_retry || last.at.elapsed() >= RETRY_DELAY)
         };
         self.member().leads()
             && self.is_settled()
@@ -170,8 +172,8 @@ impl SharedCib {
         let Some(mut run) = self.run.take().filter(|run| ledger.accepts(run.basis)) else {
             return Ok(());
         };
-        for order in run.advance(ledger) {
-            self.propose(&Change::Order(run.basis, Box::new(order)))?;
+        for order in run.advance(ledger, now()) {
+            self.propose(&order)?;
         }
         self.run = (!run.is_complete()).then_some(run);
         Ok(())
@@ -182,7 +184,7 @@ impl SharedCib {
     }
 
     fn has_joined(&self) -> bool {
-        self.replica.state().nodes.get(&self.me) == Some(&self.presence)
+        self.replica.state().has_joined(self.me, self.start)
     }
 
     /// Whether the ledger is the latest and has all of this member's changes.
