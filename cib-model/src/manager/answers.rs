@@ -20,6 +20,13 @@ pub(super) struct Unstable {
     kept: Option<(Vec<CibUpdate>, u64)>,
 }
 
+impl Unstable {
+    /// Whether it changes the configuration.
+    pub(super) fn is_durable(&self) -> bool {
+        self.kept.is_some()
+    }
+}
+
 /// An answer that waits for the disk.
 pub(super) struct Held {
     saves: u64,

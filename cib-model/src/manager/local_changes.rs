@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 
 use cluster_types::Now;
 
+use super::answers::Unstable;
 use super::interface::{Host, Output};
 use super::merge::{self, Merge};
 use super::message::{CibError, CibPeer, CibUpdate};
@@ -88,8 +89,12 @@ impl<H: Host> Manager<H> {
 
     /// Called before the configuration changes.
     pub(super) fn note_base(&mut self) {
+        // A change from just before the ring split would become part of the base, and be dropped in the merge.
+        let has_unanswered =
+            !self.open.is_empty() || self.unstable.iter().any(Unstable::is_durable);
         let Tracker { enabled, base, pending, .. } = &mut self.local;
-        if *enabled && base.is_none() && pending.is_none() && !self.unity.is_majority() {
+        let is_first = base.is_none() && pending.is_none() && !has_unanswered;
+        if *enabled && is_first && !self.unity.is_majority() {
             *base = Some(merge::configuration_of(&self.document));
         }
     }
