@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
-use cluster_tools::{check, install, keygen, moving, page, ring, simulate, survey};
+use cluster_tools::{check, claims, install, keygen, moving, page, ring, simulate, survey};
 use node_daemon::{demo, remote, supervisor};
 
 #[derive(Parser)]
@@ -33,6 +33,8 @@ enum Command {
     DemoAgent(demo::AgentArguments),
     /// Look at the ring of a running node, change its votes, have its configuration read again
     Ring(ring::Arguments),
+    /// List which node may run which resource, or force the release of a claim
+    Claims(claims::Arguments),
     /// Install this program, with its unit, links for the classic commands, manual pages and completions
     Install(install::Arguments),
     /// Take the place of a running cluster of corosync and Pacemaker; its services go on
@@ -89,6 +91,7 @@ fn main() -> ExitCode {
             }
             Command::DemoAgent(arguments) => demo::agent(&arguments),
             Command::Ring(arguments) => ring::run(&arguments),
+            Command::Claims(arguments) => claims::run(&arguments),
             Command::Install(arguments) => install::run(&arguments, Cli::command(), links()),
             Command::Adopt(arguments) => moving::adopt(&arguments),
             Command::Release(arguments) => moving::release(&arguments),

@@ -134,7 +134,8 @@ mod tests {
     fn rules(options: &[(&str, &str)], resources: &str) -> StartRules {
         let options = pairs("cluster_property_set", options);
         let text = format!(
-            "<cib validate-with='pacemaker-3.9'><configuration><crm_config>{options}</crm_config>\
+            "<cib validate-with='pacemaker-3.9' admin_epoch='0' epoch='1' num_updates='0'>\
+             <configuration><crm_config>{options}</crm_config>\
              <nodes><node id='1' uname='a'/><node id='2' uname='b'/></nodes><resources>{resources}</resources>\
              <constraints/></configuration><status/></cib>"
         );
@@ -151,7 +152,7 @@ mod tests {
         let clone = |meta| format!("<clone id='c'>{}{r}</clone>", pairs("meta_attributes", meta));
         for (resources, limits) in [
             (format!("<group id='g'>{r}</group>"), (Some(1), 1)),
-            (clone(&[("globally-unique", "true")]), (Some(1), 0)),
+            (clone(&[("globally-unique", "true")]), (Some(1), 1)),
             (clone(&[("promotable", "true"), ("promoted-max", "2")]), (None, 2)),
             (format!("<master id='m'><group id='g'>{r}</group></master>"), (None, 1)),
             (

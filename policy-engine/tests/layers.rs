@@ -2,10 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-const LAYERS: [&str; 12] = [
+const LAYERS: [&str; 13] = [
     "model",
     "cluster",
     "fence_devices",
+    "start_rules",
     "placement",
     "actions",
     "ordering",

@@ -2,21 +2,20 @@
 //! admitted reports what it runs.
 
 use cib_model::model::CibVersion;
+use cluster_mailbox::tenure::TenureRequest;
 use cluster_mailbox::{
     Certificate, CibOperation, ControllerPeer, Ending, ExecutorRequest, JoinGeneration, NodeId,
     Room, SharedDocument,
 };
 
-use crate::attributes;
-use crate::context::{Call, Context, Expected};
+use crate::context::{Call, Context};
+use crate::{attributes, older_release};
 
 /// The offer of a DC to let this node in.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Offer {
     pub dc: NodeId,
     pub round: u32,
-    /// The DC wants to leave the cluster.
-    pub leaving: bool,
     /// It takes a summary in place of the history.
     pub takes_summary: bool,
 }
@@ -32,23 +31,15 @@ pub(crate) struct Joiner {
 
 impl Joiner {
     /// Follows the DC that has made an offer.
-    pub fn accept(&mut self, cx: &mut Context, Offer { dc, round, leaving, takes_summary }: Offer) {
+    pub fn accept(&mut self, cx: &mut Context, Offer { dc, round, takes_summary }: Offer) {
         self.summarises =
             takes_summary && dc != cx.me && cx.confirmed.is_some_and(|last| last != (dc, round));
         (cx.dc, self.let_in) = (Some(dc), None);
-        expect_of_dc(cx, dc, leaving);
         cx.cib(CibOperation::Generation, Some(Call::Generation { dc, round }));
     }
 
     /// Let in, or not.
-    pub fn join_result(
-        &mut self,
-        cx: &mut Context,
-        from: NodeId,
-        round: u32,
-        accepted: bool,
-        leaving: bool,
-    ) {
+    pub fn join_result(&mut self, cx: &mut Context, from: NodeId, round: u32, accepted: bool) {
         if cx.dc != Some(from) {
             return;
         }
@@ -56,7 +47,8 @@ impl Joiner {
             log::error!("controller: {} does not let this node in", cx.peers.name(from));
             return cx.out.end(Ending::Fatal);
         }
-        expect_of_dc(cx, from, leaving);
+        cx.ask_tenures(TenureRequest::Open);
+        older_release::ask_who_is_down(cx);
         if !self.summarises {
             tell_feature_set(cx);
         }
@@ -75,10 +67,6 @@ impl Joiner {
 pub fn tell_feature_set(cx: &mut Context) {
     let (name, understood) = (cx.name.clone(), cx.understood.clone());
     attributes::set(cx, &name, "#feature-set", &understood);
-}
-
-fn expect_of_dc(cx: &mut Context, dc: NodeId, leaving: bool) {
-    cx.peers.entry(dc).expected = Some(if leaving { Expected::Leaving } else { Expected::Member });
 }
 
 pub fn send_join_request(cx: &mut Context, dc: NodeId, round: u32, root: &SharedDocument) {

@@ -54,6 +54,7 @@ mod options;
 
 mod alerts;
 mod attributes;
+mod older_release;
 mod remote;
 mod status;
 

@@ -9,8 +9,7 @@ use std::time::Duration;
 
 use cib_model::Document;
 use cluster_mailbox::{
-    CibUpdate, ControllerPeer, NodeId, RemoteOrder, RemoteRequest, RemoteState, Room, Scope,
-    SharedDocument,
+    CibUpdate, ControllerPeer, NodeId, RemoteState, Room, Scope, SharedDocument,
 };
 
 use crate::context::{Call, Context, ago};
@@ -107,14 +106,6 @@ pub fn tell_connections(cx: &mut Context) {
 pub fn change_maintenance(cx: &mut Context, nodes: &[(String, bool)]) {
     write_maintenance(cx, nodes);
     cx.tell_all(ControllerPeer::RemoteMaintenance(nodes.to_vec()));
-}
-
-/// A node was fenced. If this one is connected to it, it is so no longer.
-pub fn drop_fenced(cx: &mut Context, node: &str) {
-    if cx.remotes.host(node) == Some(cx.me) {
-        let order = RemoteOrder::GiveUp;
-        cx.out.here(Room::Executor, RemoteRequest { node: node.to_owned(), order });
-    }
 }
 
 /// The DC's side: a Pacemaker Remote node is fenced. It has nothing, and may be connected to anew.

@@ -12,6 +12,11 @@ use crate::state::State;
 /// How often a node that waits for a DC announces itself again.
 const ANNOUNCE_AGAIN: Duration = Duration::from_secs(2);
 
+/// A busy DC answers each announcement with an offer, which must come before `dc-deadtime` is over.
+fn announce_period(cx: &Context) -> Duration {
+    (cx.options.dc_deadtime / 3).clamp(Duration::from_millis(100), ANNOUNCE_AGAIN)
+}
+
 pub(crate) enum Role {
     Starting(Starting),
     Pending(Pending),
@@ -117,14 +122,14 @@ impl Pending {
         Pending {
             joiner: Joiner::default(),
             elect_at: cx.now.elapsed + cx.options.dc_deadtime,
-            announce_at: cx.now.elapsed + ANNOUNCE_AGAIN,
+            announce_at: cx.now.elapsed + announce_period(cx),
         }
     }
 
     /// Asks to be let in.
     fn announce(&mut self, cx: &mut Context) {
         cx.tell_all(ControllerPeer::JoinAnnounce);
-        self.announce_at = cx.now.elapsed + ANNOUNCE_AGAIN;
+        self.announce_at = cx.now.elapsed + announce_period(cx);
     }
 
     /// This node is to leave. If nobody is there who could lead it out, it has to lead.

@@ -1,6 +1,6 @@
 //! Changes of the CIB that tell how cluster nodes stand.
 
-use cib_model::Document;
+use cib_model::{Document, Element};
 use cluster_mailbox::{CibUpdate, NodeId, Scope, SharedDocument};
 
 use crate::context::{Call, Context};
@@ -19,11 +19,26 @@ pub fn node_state(cx: &Context, node: NodeId) -> Vec<CibUpdate> {
         cx.peers.node_state(node).map(modify_status).into_iter().collect();
     let is_gone = cx.peers.get(node).is_some_and(|peer| !peer.member);
     if !updates.is_empty() && is_gone {
-        let state = format!("/cib/status/node_state[@uname='{}']", cx.peers.name(node));
-        let wish = "transient_attributes//nvpair[@name='shutdown']";
-        updates.push(delete_all(format!("{state}/{wish}")));
+        updates.push(shutdown_removal(cx.peers.name(node)));
     }
     updates
+}
+
+/// Removes a node's request to shut down.
+pub fn shutdown_removal(name: &str) -> CibUpdate {
+    let request = "transient_attributes//nvpair[@name='shutdown']";
+    delete_all(format!("/cib/status/node_state[@uname='{name}']/{request}"))
+}
+
+/// Removes the history of one resource on a node.
+pub fn resource_removal(node: &str, resource: &str) -> CibUpdate {
+    delete_all(format!("/cib/status/node_state[@uname='{node}']//lrm_resource[@id='{resource}']"))
+}
+
+/// A cluster node's `node_state` in a CIB.
+pub fn state_of(cib: &Document, node: NodeId) -> Option<Element<'_>> {
+    let id = node.to_string();
+    cib.root().child("status")?.children_named("node_state").find(|it| it.xml_id() == Some(&id))
 }
 
 /// Removes a node's history; resources that wait for it go on doing so.

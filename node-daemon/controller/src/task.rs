@@ -53,7 +53,7 @@ impl Task {
     }
 
     /// Whether it may make something run that did not, or in another role.
-    pub fn begins_a_service(self) -> bool {
+    pub fn needs_claim(self) -> bool {
         matches!(self, Task::Start | Task::Promote | Task::MigrateTo | Task::MigrateFrom)
     }
 }

@@ -91,6 +91,12 @@ pub enum Mistake {
     JoinWithoutRemoval,
     /// A guest node counts as fenced before its machine was looked for.
     GuestFencedUnseen,
+    /// The scheduler orders nothing after a stop.
+    StartBeforeStop,
+    /// The scheduler does not order a promotion after the demotion.
+    PromoteBeforeDemote,
+    /// The scheduler orders nothing after fencing.
+    StartBeforeFencing,
 }
 
 thread_local! {
@@ -111,6 +117,9 @@ impl Mistake {
         Mistake::ConfirmWhenSent,
         Mistake::JoinWithoutRemoval,
         Mistake::GuestFencedUnseen,
+        Mistake::StartBeforeStop,
+        Mistake::PromoteBeforeDemote,
+        Mistake::StartBeforeFencing,
     ];
 
     /// Plants a mistake in this thread, or takes the planted one away.

@@ -2,7 +2,7 @@
 //!
 //! Each kind of subsystem that speaks between nodes has a process group. Whatever it sends to all or to
 //! one other node travels in that group, in one total order; its views say on which nodes it runs. The
-//! votes have a group of their own.
+//! votes have a group of their own, and so have the tenures and claims that decide whether a resource may start.
 //!
 //! [`Messaging`] does no I/O: the owner of the [`cpg::node::Node`] (a driver, or a simulation) hands it the
 //! node's events and lends it the node to send. [`report_socket`] shows the state of a running node to command lines.
@@ -60,6 +60,7 @@ mod receiving;
 mod report;
 pub mod report_socket;
 mod sending;
+mod tenures;
 mod verdict;
 mod waiting;
 
@@ -84,6 +85,7 @@ use quorum::votes;
 
 use self::device::Device;
 use self::names::Names;
+use self::tenures::Tenures;
 use self::waiting::Waiting;
 
 /// Where what the votes must remember is kept.
@@ -104,6 +106,9 @@ enum Speaker {
     Votes,
     Room(Room),
 }
+
+/// The replicas of tenures and claims.
+const TENURES: Speaker = Speaker::Room(Room::Messaging);
 
 impl Speaker {
     fn group(self) -> GroupName {
@@ -144,6 +149,7 @@ pub struct Messaging {
     ballots: VecDeque<Bytes>,
     waiting: Waiting,
     fragments: Fragments,
+    tenures: Tenures,
     /// Of each piece of a message of this node that came to its CIB manager and is not known to be everywhere:
     /// whether it was the last.
     unstable: VecDeque<bool>,
@@ -184,11 +190,12 @@ impl Messaging {
             votes,
             store,
             device: None,
-            connections: BTreeMap::from([(Speaker::Votes, Connection::Wanted)]),
+            connections: [Speaker::Votes, TENURES].map(|own| (own, Connection::Wanted)).into(),
             attached: BTreeSet::new(),
             ballots: VecDeque::new(),
             waiting: Waiting::default(),
             fragments: Fragments::default(),
+            tenures: Tenures::new(me),
             unstable: VecDeque::new(),
             together: Vec::new(),
             joins: BTreeMap::new(),
@@ -224,7 +231,7 @@ impl Messaging {
     /// The groups in which nodes speak with each other, which are no business of programs.
     pub fn groups() -> impl Iterator<Item = GroupName> {
         let rooms = Room::ALL.into_iter().filter(|room| room.has_group()).map(Speaker::Room);
-        rooms.chain([Speaker::Votes]).map(Speaker::group)
+        rooms.chain([Speaker::Votes, TENURES]).map(Speaker::group)
     }
 
     /// These nodes have no name in the configuration, and tell theirs; `own` is this node's if it is one of them.
@@ -252,6 +259,7 @@ impl Messaging {
     pub fn attach(&mut self, room: Room) {
         self.attached.insert(room);
         self.announce_presence(room);
+        self.greet_with_tenures(room);
         if room.has_group() {
             self.connections.insert(Speaker::Room(room), Connection::Wanted);
         }
@@ -276,7 +284,9 @@ impl Messaging {
         !due && !self.is_waiting() && !self.has_lost_its_ring(node)
     }
 
+    /// Reports a change of `self.membership`.
     fn tell_all(&mut self) {
+        self.update_tenure_quorum();
         for room in self.attached.clone() {
             self.tell(room, self.membership.clone());
         }
@@ -290,6 +300,7 @@ impl Messaging {
 
     /// The next envelope for a subsystem of this node.
     pub fn poll_parcel(&mut self) -> Option<Parcel> {
+        self.drain_tenures();
         self.parcels.pop_front()
     }
 

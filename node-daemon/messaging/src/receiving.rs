@@ -7,7 +7,7 @@ use quorum::votes;
 
 use super::fragments::whole;
 use super::orders::{KILL, RELOAD};
-use super::{Connection, Messaging, Speaker};
+use super::{Connection, Messaging, Speaker, TENURES};
 
 impl Messaging {
     /// Takes an event of the node.
@@ -28,6 +28,7 @@ impl Messaging {
                         let (from, bytes) = (sender.into(), message.payload.to_vec());
                         self.vote(now, votes::Input::Message { from, bytes });
                     }
+                    TENURES => self.tenure_received(sender, &message.payload),
                     Speaker::Room(room) => {
                         let arrived = self.received(room, sender, &message.payload);
                         let own = sender == self.me && message.sender.process == speaker.process();
@@ -105,6 +106,9 @@ impl Messaging {
         let (joined, left) = (nodes(&view.joined), nodes(&view.left));
         for node in &left {
             self.fragments.forget(room, *node);
+        }
+        if room == Room::Messaging {
+            return self.tenure_group_changed(members);
         }
         self.announce_exits(room, view);
         self.tell(room, GroupView { room, members, joined, left });

@@ -1,15 +1,21 @@
 //! From the subsystems of this node to the ring.
 
-use cluster_mailbox::{Envelope, Room, Sealed, encode};
+use cluster_mailbox::{Envelope, Extension, Room, Sealed, encode};
 use cpg::Guarantee;
 use cpg::node::Node;
 
-use super::{Connection, Messaging, Speaker, split};
+use super::{Connection, Messaging, Speaker, TENURES, split};
 
 impl Messaging {
     /// Sends an envelope of this node to others.
     pub fn send(&mut self, envelope: &Envelope) {
         let room = envelope.to.room();
+        if room == Room::Messaging {
+            if let Some(Extension::TenureRequest(request)) = envelope.body.extension() {
+                self.tenure_request(envelope.from.room, request);
+            }
+            return;
+        }
         match encode(envelope) {
             Ok(bytes) => self.send_bytes(room, bytes),
             Err(error) => log::error!("messaging: to {room}: {error}"),
@@ -18,7 +24,13 @@ impl Messaging {
 
     /// Sends a sealed envelope of this node to others.
     pub fn send_sealed(&mut self, sealed: &Sealed) {
-        self.send_bytes(sealed.to.room(), sealed.bytes());
+        if sealed.to.room() != Room::Messaging {
+            return self.send_bytes(sealed.to.room(), sealed.bytes());
+        }
+        match sealed.open() {
+            Ok(envelope) => self.send(&envelope),
+            Err(error) => log::warn!("messaging: from {}: {error}", sealed.from.room),
+        }
     }
 
     fn send_bytes(&mut self, room: Room, bytes: Vec<u8>) {
@@ -33,12 +45,23 @@ impl Messaging {
     pub fn flush(&mut self, node: &mut Node, time: cpg::Time) {
         self.look(node, time);
         self.connect(node, time);
+        self.drain_tenures();
+        // Votes wait for this join, by which the others know that this node enforces claims.
+        let Some(Connection::Open(tenures)) = self.connections.get(&TENURES).copied() else {
+            return;
+        };
         if let Some(Connection::Open(client)) = self.connections.get(&Speaker::Votes).copied() {
             while let Some(bytes) = self.ballots.front() {
                 match node.multicast(client, Guarantee::Agreed, bytes.clone(), time) {
                     Ok(()) => drop(self.ballots.pop_front()),
                     Err(_) => return,
                 }
+            }
+        }
+        while let Some(bytes) = self.tenures.outbox.front() {
+            match node.multicast(tenures, Guarantee::Safe, bytes.clone(), time) {
+                Ok(()) => drop(self.tenures.outbox.pop_front()),
+                Err(_) => return,
             }
         }
         while let Some((speaker, bytes)) = self.waiting.front() {
@@ -85,6 +108,7 @@ impl Messaging {
     pub fn is_waiting(&self) -> bool {
         !self.waiting.is_empty()
             || !self.ballots.is_empty()
+            || self.tenures.is_waiting()
             || self.connections.values().any(|c| *c == Connection::Wanted)
     }
 }

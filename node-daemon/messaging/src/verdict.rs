@@ -47,6 +47,7 @@ impl Messaging {
         let ids = |nodes: &[cpg::NodeId]| -> Vec<quorum::NodeId> {
             nodes.iter().map(|node| NodeId::from(*node).into()).collect()
         };
+        self.tenure_ring_changed(&configuration);
         match configuration.kind {
             ConfigurationKind::Transitional => {
                 self.together = ids(&configuration.members);

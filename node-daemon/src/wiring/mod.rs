@@ -6,6 +6,7 @@
 
 mod absence;
 pub(crate) mod attribute_snapshot;
+mod claims_file;
 pub mod clock;
 mod disk;
 pub mod event_loop;

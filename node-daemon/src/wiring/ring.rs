@@ -25,10 +25,11 @@ use quorum::options::{NodeVotes, Section};
 use quorum::votes::Request;
 
 use self::programs::Programs;
+use super::claims_file::ClaimsFile;
 use super::disk::VotesFile;
 use super::pulse::{self, Pulse};
 use super::report_socket::ReportSocket;
-use super::{Clock, NodeSettings, Outbox, SettingsError};
+use super::{Clock, NodeSettings, Outbox, SettingsError, rooms};
 use crate::logging;
 use crate::messaging::{DeviceChange, Messaging, RingReport};
 
@@ -171,7 +172,10 @@ impl RingLoop {
         let (settings, net) = node.votes()?;
         let votes = Votes::new(settings, remembered);
         let messaging = Messaging::new(node.id, node.node_names(), votes, Box::new(store));
-        let mut messaging = messaging.with_rulings();
+        let claims = ClaimsFile::in_directory(&rooms::fleeting(&node.state, &node.ipc));
+        let stored = claims.read()?;
+        let mut messaging =
+            messaging.with_rulings().with_stored_claims(&stored, move |new| claims.write(new));
         let (own, nameless) = node.nameless();
         messaging.expect_names(own, nameless);
         let driver = Driver::start(node.driver(directory)?)?;

@@ -16,6 +16,8 @@ mod histories;
 mod oracle;
 #[cfg(feature = "mutations")]
 mod planted;
+#[cfg(feature = "mutations")]
+mod planted_double_starts;
 mod power_cuts;
 mod scene;
 mod stories;
@@ -351,6 +353,7 @@ fn whole_and_quiet(world: &mut World, quiet: Duration) {
 fn check(world: &World) {
     assert_sound(world);
     assert_services(world);
+    oracle::assert_claimed(world);
     assert_agreement(world);
     assert_recorded(world);
 }

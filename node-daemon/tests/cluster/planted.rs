@@ -1,4 +1,6 @@
 //! Every planted mistake makes some history fail that holds without it.
+//!
+//! The start gate would hide many of them, so these histories run without it; `planted_double_starts` tests the gate.
 
 use std::time::Instant;
 
@@ -37,6 +39,7 @@ fn any_history(seed: u64) {
 
 fn assert_found<M: Copy + std::fmt::Debug>(mistakes: &[M], plant: fn(Option<M>)) {
     let seeds = variable("CLUSTER_SEEDS").unwrap_or(1000);
+    world::WITHOUT_GATE.set(true);
     let fails = |mistake, seed| {
         plant(mistake);
         failure_of(|| any_history(seed)).is_some()

@@ -23,6 +23,8 @@ mod attrd_updater;
 pub mod check;
 mod cibadmin;
 mod cibsecret;
+#[doc(hidden)]
+pub mod claims;
 mod commands;
 mod crm_attribute;
 mod crm_diff;

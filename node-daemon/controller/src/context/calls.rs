@@ -2,10 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster_mailbox::{
-    CibOperation, CibRequest, CibUpdate, ExecutorPlace, NodeId, Operation, Room, Scope,
-    SharedDocument,
-};
+use cluster_mailbox::{CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope, SharedDocument};
 
 use super::{Context, Phase};
 
@@ -23,10 +20,8 @@ pub(crate) enum Call {
     Generation { dc: NodeId, round: u32 },
     /// The CIB is the same everywhere.
     Synchronised { round: u32, from: NodeId },
-    /// The nodes whose states the cluster's CIB has.
-    Known { round: u32 },
-    /// The nodes that the last DC had lost, or on which it was still looking for services.
-    Unexplored,
+    /// The nodes that the CIB shows as shut down or fenced.
+    DownNodes,
     /// The histories of these nodes are in the CIB.
     Confirmed { nodes: Vec<NodeId>, round: u32 },
     /// The `node_state` of a node that has confirmed with this summary.
@@ -37,19 +32,6 @@ pub(crate) enum Call {
     Write { what: &'static str },
     /// A node is recorded as fenced.
     Fenced,
-    /// All nodes are told what is about to begin on a Pacemaker Remote node.
-    Begin(Box<Beginning>),
-}
-
-/// An operation that waits until all know of it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Beginning {
-    /// The DC that wants it.
-    pub from: NodeId,
-    pub place: ExecutorPlace,
-    pub operation: Operation,
-    /// The ring whose members are told.
-    pub ring: u64,
 }
 
 #[derive(Debug, Default)]

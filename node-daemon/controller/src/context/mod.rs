@@ -4,6 +4,7 @@ mod calls;
 mod load;
 mod peers;
 mod remotes;
+mod tenures;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,7 +19,7 @@ use policy_engine::transition::FEATURE_SET;
 use crate::options::Options;
 use crate::state::State;
 
-pub(crate) use calls::{Beginning, Call};
+pub(crate) use calls::Call;
 pub use load::Meter;
 pub use peers::{Expected, Peer, Peers, Phase};
 pub(crate) use remotes::ago;
@@ -26,6 +27,7 @@ pub(crate) use remotes::ago;
 use calls::Calls;
 use load::Load;
 use remotes::Remotes;
+use tenures::Tenures;
 
 /// Given to a role with each input.
 pub(crate) struct Context {
@@ -52,10 +54,13 @@ pub(crate) struct Context {
     pub membership: Option<Membership>,
     pub ever_quorate: bool,
     pub peers: Peers,
+    pub tenures: Tenures,
     pub remotes: Remotes,
     pub load: Load,
     /// The only node whose orders are taken.
     pub dc: Option<NodeId>,
+    /// The DC of the last action that was accepted. It waits for results also during an election.
+    pub ordered_by: Option<NodeId>,
     /// The last round of joins that this node began; no later term as DC uses a number again.
     pub round: u32,
     /// The DC and the round of the last join that this controller has confirmed.
@@ -93,9 +98,11 @@ impl Context {
             membership: None,
             ever_quorate: false,
             peers,
+            tenures: Tenures::default(),
             remotes: Remotes::default(),
             load: Load::default(),
             dc: None,
+            ordered_by: None,
             round: 0,
             confirmed: None,
             summaries_above: cluster_mailbox::SMALL_CLUSTER,

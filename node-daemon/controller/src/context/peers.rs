@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cib_model::Document;
 use cluster_mailbox::{Membership, NodeId};
 
-/// What is expected of a node.
+/// What is expected of a node. A controller derives it from the node's tenure, and uses only `Member` and `Down`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Expected {
     /// To be there.
@@ -23,7 +23,7 @@ pub enum Expected {
 }
 
 impl Expected {
-    const fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Expected::Member | Expected::Back => "member",
             Expected::Leaving | Expected::Down => "down",
@@ -67,7 +67,7 @@ pub struct Peer {
     pub seen: bool,
     /// What is expected of it.
     pub expected: Option<Expected>,
-    /// It has said that it must be fenced if it goes now, whatever the CIB shows.
+    /// Always false: an open tenure has taken its place.
     pub abandons: bool,
     /// How far it has come in joining.
     pub phase: Phase,
@@ -92,11 +92,13 @@ impl Peer {
     }
 
     /// It was here, is away, and nobody has heard how it left.
+    #[deprecated(note = "a node that may run resources has `expected == Some(Expected::Member)`")]
     pub fn is_missing(&self) -> bool {
         self.seen && !self.is_active() && self.expected.is_none()
     }
 
     /// It runs services: it is not gone until it was led out, or is fenced.
+    #[deprecated(note = "a controller derives `expected` from the node's tenure")]
     pub fn serves(&mut self) {
         if matches!(self.expected, None | Some(Expected::Back)) {
             self.expected = Some(Expected::Member);
@@ -104,6 +106,7 @@ impl Peer {
     }
 
     /// It is fenced.
+    #[deprecated(note = "a controller derives `expected` from the node's tenure")]
     pub fn fenced(&mut self) {
         (self.expected, self.abandons) = (Some(Expected::Down), false);
     }
@@ -111,6 +114,22 @@ impl Peer {
     /// In ring and group.
     pub fn is_active(&self) -> bool {
         self.member && self.online
+    }
+
+    pub(crate) fn state_document(&self, node: NodeId, name: &str) -> Document {
+        let mut document = Document::new("node_state");
+        let root = document.root_id();
+        let mut set = |name: &str, value: &str| document.set_attribute(root, name, value);
+        set("id", &node.to_string());
+        set("uname", name);
+        set("in_ccm", &self.when_member.to_string());
+        set("crmd", &self.when_online.to_string());
+        set("crm-debug-origin", "controller");
+        set("join", if self.phase <= Phase::None { "down" } else { "member" });
+        if let Some(expected) = self.expected {
+            set("expected", expected.name());
+        }
+        document
     }
 }
 
@@ -199,15 +218,7 @@ impl Peers {
                 peer.member = member;
                 peer.when_member = if member { epoch } else { 0 };
                 peer.seen = true;
-                peer.expected = peer.expected.filter(|known| member || *known != Expected::Back);
                 changed.push((node, member));
-            }
-        }
-        if membership.settled && 2 * membership.members.len() <= membership.configured.len() {
-            // With a quorum device the others can have quorum in turn, and no node in common with this ring: nobody
-            // here would hear what they start on a node that was idle.
-            for peer in self.0.values_mut().filter(|peer| !peer.member && peer.is_missing()) {
-                peer.expected = Some(Expected::Member);
             }
         }
         changed
@@ -229,13 +240,6 @@ impl Peers {
                     peer.phase = Phase::None;
                     peer.hello = None;
                 }
-                match peer.expected {
-                    Some(Expected::Down | Expected::Leaving) if online => {
-                        peer.expected = Some(Expected::Back);
-                    }
-                    Some(Expected::Back) if !online => peer.expected = None,
-                    _ => {}
-                }
                 changed.push((node, online));
             }
         }
@@ -245,23 +249,6 @@ impl Peers {
     /// A node's `node_state` as the CIB is to have it; `None` for a node that was never seen.
     pub fn node_state(&self, node: NodeId) -> Option<Document> {
         let peer = self.get(node).filter(|peer| peer.seen)?;
-        let mut document = Document::new("node_state");
-        let root = document.root_id();
-        let mut set = |name: &str, value: &str| document.set_attribute(root, name, value);
-        set("id", &node.to_string());
-        set("uname", &peer.name);
-        set("in_ccm", &peer.when_member.to_string());
-        set("crmd", &peer.when_online.to_string());
-        set("crm-debug-origin", "controller");
-        set("join", if peer.phase <= Phase::None { "down" } else { "member" });
-        // Who is missing left in order, as far as we know: what the CIB says it runs will tell.
-        let expected = peer.expected.or(peer.is_missing().then_some(Expected::Down));
-        if let Some(expected) = expected {
-            // A node that is going is here until it is gone: planned for as if it were away, what it still
-            // runs would be started elsewhere.
-            let going = peer.is_active() && matches!(expected, Expected::Leaving | Expected::Down);
-            set("expected", if going { Expected::Member } else { expected }.name());
-        }
-        Some(document)
+        Some(peer.state_document(node, &peer.name))
     }
 }

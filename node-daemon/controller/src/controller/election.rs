@@ -1,7 +1,7 @@
 //! Who leads: elections, and offers of a DC.
 
 use cluster_mailbox::mutation::{Mutation, planted};
-use cluster_mailbox::{ControllerPeer, ElectionBallot, Ending, NodeId, Services};
+use cluster_mailbox::{ControllerPeer, ElectionBallot, Ending, NodeId};
 use quorum::election::{Input, Output};
 
 use super::Controller;
@@ -10,7 +10,7 @@ use crate::leader::Leader;
 use crate::resources::Confirmation;
 use crate::role::{Pending, Role};
 use crate::state::State;
-use crate::summary;
+use crate::{older_release, summary};
 
 impl Controller {
     fn tell_election(&mut self, input: Input) {
@@ -100,9 +100,12 @@ impl Controller {
     fn take_over(&mut self) {
         if self.state() == State::Election {
             self.early_offer = None;
-            let fenced = std::mem::take(&mut self.fenced_to_record);
             // Not by `take_role`: a DC that is elected again releases nothing.
-            self.role = Role::Leader(Box::new(Leader::take_over(&mut self.cx, fenced)));
+            let previous = match std::mem::replace(&mut self.role, Role::Candidate) {
+                Role::Leader(leader) => Some(*leader),
+                _ => None,
+            };
+            self.role = Role::Leader(Box::new(Leader::take_over(&mut self.cx, previous)));
         }
     }
 
@@ -118,12 +121,13 @@ impl Controller {
     pub(super) fn greet(&mut self) {
         let dc = if self.leads() { Some(self.cx.me) } else { self.cx.dc };
         let pending = matches!(self.role, Role::Pending(_) | Role::Candidate);
-        let is_unseen = self.resources.has_lost_sight() && !self.role.has_left();
-        let services = match self.resources.may_serve() {
-            false => Services::None,
-            true if self.gives_up || is_unseen => Services::Abandoned,
-            true => Services::Running,
+        let may_serve = self.resources.may_serve();
+        let is_open = if self.role.has_left() {
+            self.gives_up && may_serve
+        } else {
+            may_serve || self.cx.confirmed.is_some()
         };
+        let services = older_release::services(is_open, may_serve);
         self.cx.tell_all(ControllerPeer::Hello { dc, pending, services });
     }
 
@@ -142,7 +146,7 @@ impl Controller {
     }
 
     /// A DC offers to let this node in.
-    pub(super) fn offered(&mut self, from: NodeId, round: u32, leaving: bool, feature_set: &str) {
+    pub(super) fn offered(&mut self, from: NodeId, round: u32, feature_set: &str) {
         if !self.role.takes_part() {
             return;
         }
@@ -161,7 +165,7 @@ impl Controller {
             return self.cx.out.end(Ending::Fatal);
         }
         let takes_summary = feature_set.ends_with(summary::WELCOME);
-        self.early_offer = Some(Offer { dc: from, round, leaving, takes_summary });
+        self.early_offer = Some(Offer { dc: from, round, takes_summary });
         self.accept_offer();
     }
 
@@ -184,13 +188,21 @@ impl Controller {
         let Some(dc) = self.role.joiner().and_then(|joiner| joiner.echoed(&self.cx, round)) else {
             return;
         };
-        self.cx.confirmed = Some((dc, round));
-
+        let is_first = self.cx.confirmed.replace((dc, round)).is_none();
+        let must_greet = is_first && older_release::is_present(&self.cx);
         let confirmation = self.resources.confirm(&self.cx);
         if let Role::Leader(leader) = &mut self.role {
             // A message to itself could be overtaken by a result, which would then be written over.
-            return leader.confirmed(&mut self.cx, dc, round, confirmation);
+            leader.confirmed(&mut self.cx, dc, round, confirmation);
+        } else {
+            self.confirm_to(dc, round, confirmation);
         }
+        if must_greet {
+            self.greet();
+        }
+    }
+
+    fn confirm_to(&mut self, dc: NodeId, round: u32, confirmation: Confirmation) {
         let Confirmation { mut state, remote, connected } = confirmation;
         if self.role.joiner().is_some_and(|joiner| joiner.summarises) {
             if remote.is_empty() && connected.is_empty() {
@@ -200,7 +212,6 @@ impl Controller {
             }
         }
         self.cx.tell_node(dc, ControllerPeer::JoinConfirm { round, state, remote, connected });
-        self.fenced_to_record.clear();
         self.take_role(Role::Follower);
     }
 }

@@ -1,9 +1,10 @@
 //! Which part takes which envelope.
 
 use cib_model::{DateTime, Document};
+use cluster_mailbox::tenure::{TenureEvent, Terms};
 use cluster_mailbox::{
     ActionRequest, Address, AttributesAnswer, Body, CibAnswer, ControllerPeer, ControllerRequest,
-    Ending, Envelope, ExecutorEvent, ExecutorPlace, NodeId, RemoteState, Room, Services,
+    Ending, Envelope, ExecutorEvent, ExecutorPlace, Extension, NodeId, RemoteState, Room,
 };
 
 use super::Controller;
@@ -13,10 +14,13 @@ use crate::remote::Presence;
 use crate::resources::Confirmation;
 use crate::role::Role;
 use crate::task::Task;
-use crate::{alerts, joiner, leader, remote, requests, summary};
+use crate::{alerts, joiner, leader, older_release, remote, requests, summary};
 
 impl Controller {
     pub(super) fn input(&mut self, Envelope { from, body, .. }: Envelope) {
+        if let Some(extension) = body.extension() {
+            return self.extension(from, extension);
+        }
         match body {
             Body::ControllerPeer(message) => self.peer_message(from.node, *message),
             Body::CibChanged(changed) => {
@@ -54,41 +58,64 @@ impl Controller {
         }
     }
 
+    fn extension(&mut self, from: Address, extension: Extension) {
+        let state = self.role.state();
+        match (from.room, extension) {
+            (Room::Messaging, Extension::TenureEvent(TenureEvent::Tenures(summary))) => {
+                self.cx.take_tenures(summary);
+                self.expectations_changed();
+            }
+            (Room::Messaging, Extension::TenureEvent(TenureEvent::Synced(token))) => {
+                self.as_leader(|leader, cx| leader.tenures_synced(cx, token));
+                self.tenure_closed(token);
+            }
+            (Room::Messaging, Extension::ClaimsRevoked(node)) => {
+                self.cx.clear_suspicion(node);
+                self.expectations_changed();
+                self.as_leader(|leader, cx| leader.restart_transition(cx, "Claim released"));
+            }
+            (Room::Executor, Extension::OperationRefused { place, operation, refusal }) => {
+                self.resources.refused(&mut self.cx, &place, operation, refusal);
+            }
+            (Room::Controller, Extension::Invoke { action, terms }) => {
+                self.invoked(from.node, action, Some(terms));
+            }
+            (Room::Controller, Extension::ActionRefused { key, refusal }) => {
+                self.as_leader(|leader, cx| leader.action_refused(cx, &key, refusal));
+            }
+            (Room::Controller, Extension::Reprobe { probe, may_run }) => {
+                self.resources.reprobe(&mut self.cx, from.node, probe, may_run, state);
+            }
+            _ => {}
+        }
+    }
+
     fn peer_message(&mut self, from: NodeId, message: ControllerPeer) {
         match message {
             ControllerPeer::Hello { dc, pending, services } => {
-                let peer = self.cx.peers.entry(from);
-                peer.abandons = services == Services::Abandoned;
-                if services != Services::None {
-                    peer.serves();
-                }
-                if services == Services::None {
-                    self.serving.remove(&from);
-                } else {
-                    self.serving.insert(from);
-                }
+                self.older_nodes.greeted(&mut self.cx, from, services);
                 self.greeted(from, dc, pending);
             }
             ControllerPeer::Ballot(ballot) => self.ballot(from, &ballot),
             ControllerPeer::JoinAnnounce => self.as_leader(|leader, cx| leader.announced(cx, from)),
-            ControllerPeer::JoinOffer { round, leaving, feature_set } => {
-                self.offered(from, round, leaving, &feature_set);
+            ControllerPeer::JoinOffer { round, feature_set, .. } => {
+                self.offered(from, round, &feature_set);
             }
             ControllerPeer::JoinRequest { round, feature_set, generation } => {
                 self.as_leader(|leader, cx| {
                     leader.requested(cx, from, round, &feature_set, generation)
                 });
             }
-            ControllerPeer::JoinResult { round, accepted, leaving } => {
+            ControllerPeer::JoinResult { round, accepted, .. } => {
                 if let Some(joiner) = self.role.joiner() {
-                    joiner.join_result(&mut self.cx, from, round, accepted, leaving);
+                    joiner.join_result(&mut self.cx, from, round, accepted);
                 }
             }
             ControllerPeer::JoinConfirm { round, state, remote, connected } => {
                 let confirmation = Confirmation { state, remote, connected };
                 self.as_leader(|leader, cx| leader.confirmed(cx, from, round, confirmation));
             }
-            ControllerPeer::Invoke(action) => self.invoked(from, action),
+            ControllerPeer::Invoke(action) => self.invoked(from, action, None),
             ControllerPeer::Acknowledge(record) => {
                 self.as_leader(|leader, cx| leader.acknowledged(cx, &record))
             }
@@ -113,12 +140,12 @@ impl Controller {
         }
     }
 
-    fn invoked(&mut self, from: NodeId, action: ActionRequest) {
+    fn invoked(&mut self, from: NodeId, action: ActionRequest, terms: Option<Terms>) {
         let starts = self.cx.dc == Some(from) && Task::named(&action.operation) == Task::Start;
         if starts && self.cx.shutting_down {
             self.as_leader(|leader, cx| leader.await_own_wish(cx));
         }
-        self.resources.invoked(&mut self.cx, from, action, self.role.state());
+        self.resources.invoked(&mut self.cx, from, action, terms, self.role.state());
     }
 
     fn remote_told(&mut self, from: NodeId, node: &str, state: RemoteState) {
@@ -162,14 +189,10 @@ impl Controller {
             (Call::Synchronised { round, from }, result) => {
                 self.as_leader(|leader, cx| leader.synchronised(cx, round, from, result.err()));
             }
-            (Call::Known { round }, result) => {
-                let states = result.ok().flatten();
-                self.as_leader(|_, cx| leader::known(cx, round, states.as_deref()));
+            (Call::DownNodes, Ok(Some(states))) => {
+                older_release::take_down_nodes(&mut self.cx, &states);
             }
-            (Call::Unexplored, result) => {
-                let states = result.ok().flatten();
-                leader::unexplored(&mut self.cx, states.as_deref());
-            }
+            (Call::DownNodes, _) => {}
             (Call::Confirmed { nodes, round }, result) => {
                 self.cx.write_gathered();
                 self.as_leader(|leader, cx| {
@@ -191,10 +214,6 @@ impl Controller {
                 self.cx.out.end(Ending::Failed);
             }
             (Call::Write { .. } | Call::Fenced, Ok(_)) => {}
-            (Call::Begin(beginning), result) => {
-                let state = self.state();
-                self.resources.told_of_beginning(&mut self.cx, *beginning, result.is_ok(), state);
-            }
         }
     }
 

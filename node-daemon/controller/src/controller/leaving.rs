@@ -1,11 +1,16 @@
 //! Leaving the cluster in order.
 
-use cluster_mailbox::{ControllerPeer, NodeId};
+use std::time::Duration;
+
+use cluster_mailbox::tenure::TenureRequest;
+use cluster_mailbox::{ControllerPeer, Ending, NodeId};
 
 use super::{Controller, Timer};
-use crate::context::Expected;
+use crate::attributes;
 use crate::role::Role;
-use crate::{attributes, status};
+
+/// How long the ring may take to confirm the close of this node's tenure. It may have to form anew first.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Controller {
     /// This node is to leave the cluster.
@@ -29,7 +34,7 @@ impl Controller {
 
     /// A node wants to leave; the DC has the scheduler see to it.
     pub(super) fn shutdown_requested(&mut self, from: NodeId) {
-        self.cx.peers.entry(from).expected = Some(Expected::Leaving);
+        self.older_nodes.wants_to_leave(from);
         self.as_leader(|_, cx| {
             let (name, since) = (cx.peers.name(from).to_owned(), cx.now.epoch().max(1).to_string());
             attributes::set(cx, &name, "shutdown", &since);
@@ -54,16 +59,33 @@ impl Controller {
         if self.role.has_left() {
             return;
         }
-        if self.leads() {
-            let abandons = self.gives_up && self.resources.may_serve();
-            let expected = if abandons { Expected::Member } else { Expected::Down };
-            let me = self.cx.me;
-            self.cx.peers.entry(me).expected = Some(expected);
-            status::write_node_state(&mut self.cx, me);
-        }
         self.take_role(Role::Stopping);
         // The others have only heard that this node wants to leave, and not how it does.
         self.greet();
         self.proceed();
+    }
+
+    /// No operation is in flight any more. A node that gives up closes its tenure only if it runs nothing.
+    pub(super) fn close_tenure(&mut self) {
+        if self.closing.is_some() {
+            return;
+        }
+        self.cx.ask_tenures(TenureRequest::Close { only_if_idle: self.gives_up });
+        self.closing = self.cx.sync_tenures();
+        match self.closing {
+            Some(_) => self.timers.arm(Timer::Close, self.cx.now.elapsed + CLOSE_TIMEOUT),
+            None => self.exit(),
+        }
+    }
+
+    pub(super) fn tenure_closed(&mut self, token: u64) {
+        if self.closing.is_some_and(|awaited| awaited <= token) {
+            self.exit();
+        }
+    }
+
+    pub(super) fn exit(&mut self) {
+        self.take_role(Role::Ended);
+        self.cx.out.end(Ending::Done);
     }
 }

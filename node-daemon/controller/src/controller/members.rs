@@ -7,8 +7,7 @@ use cluster_mailbox::{
 };
 
 use super::{Controller, Timer};
-use crate::context::{Expected, Phase};
-use crate::role::Role;
+use crate::context::Phase;
 use crate::state::State;
 use crate::{alerts, remote, status};
 
@@ -20,6 +19,7 @@ impl Controller {
         let changed = self.cx.peers.take_membership(&membership, self.cx.now.epoch());
         let was_settled = self.cx.is_ring_settled();
         self.cx.membership = Some(membership);
+        self.cx.project();
         for (node, member) in changed {
             self.as_leader(|_, cx| log_member(cx.peers.name(node), member));
             alerts::node(&mut self.cx, node, member);
@@ -58,12 +58,14 @@ impl Controller {
             return self.cx.out.end(Ending::Failed);
         }
         let changed = self.cx.peers.take_group(&view.members, self.cx.now.epoch());
+        self.cx.project();
         self.elect_among(&changed);
         for (node, online) in &changed {
             self.await_controller(*node);
             if *online {
                 self.as_leader(|_, cx| status::write_node_state(cx, *node));
             } else {
+                self.older_nodes.controller_left(*node);
                 self.node_lost(*node);
             }
         }
@@ -86,21 +88,20 @@ impl Controller {
         self.consider_election();
     }
 
+    /// Follows a change of the tenures.
+    pub(super) fn expectations_changed(&mut self) {
+        for node in self.cx.project() {
+            self.as_leader(|leader, cx| leader.expectation_changed(cx, node));
+        }
+    }
+
     /// A node's controller, or the node itself, is gone.
     fn node_lost(&mut self, node: NodeId) {
         if node == self.cx.me {
             return;
         }
         self.early_offer.take_if(|offer| offer.dc == node);
-        let peer = self.cx.peers.entry(node);
-        peer.phase = Phase::None;
-        let wished = matches!(peer.expected, Some(Expected::Leaving | Expected::Down));
-        // Not let in yet, this node has no CIB that tells whether the services there were stopped.
-        let is_unsure =
-            matches!(self.role, Role::Pending(_)) && wished && self.serving.contains(&node);
-        if std::mem::take(&mut peer.abandons) || is_unsure {
-            peer.expected = Some(Expected::Member);
-        }
+        self.cx.peers.entry(node).phase = Phase::None;
         self.cx.remotes.host_lost(node, self.cx.now.elapsed);
         if self.cx.dc == Some(node) {
             self.cx.dc = None;
@@ -150,30 +151,18 @@ impl Controller {
             });
         }
         if notice.result.ok {
-            remote::drop_fenced(&mut self.cx, &notice.target);
+            self.resources.remote_fenced(&mut self.cx, &notice.target);
         }
-        if notice.is_outdated() {
-            // A DC that waits for this has not let the node in, and gets an answer of its own.
-            return log::info!("controller: {} may have come back since", notice.target);
-        }
-        match &mut self.role {
-            Role::Leader(leader) => leader.fencing_notice(&mut self.cx, notice),
-            _ => self.note_fencing(notice, target),
-        }
-    }
-
-    /// Whoever does not lead remembers, to know it if the lead falls to it.
-    fn note_fencing(&mut self, notice: &FencerNotice, target: Option<NodeId>) {
-        if !notice.result.ok {
+        if !notice.result.ok && !self.leads() {
+            // For the case that this node becomes DC.
             *self.cx.fence_failures.entry(notice.target.clone()).or_default() += 1;
-            return;
         }
-        self.cx.fence_failures.remove(&notice.target);
-        if let Some(node) = target {
-            self.cx.peers.entry(node).fenced();
-            if self.cx.dc.is_none() || self.cx.dc == Some(node) {
-                self.fenced_to_record.insert(notice.target.clone());
+        if notice.result.ok {
+            self.cx.fence_failures.remove(&notice.target);
+            if let Some(node) = target.filter(|_| !notice.is_outdated()) {
+                self.cx.fencing_succeeded(node);
             }
+            self.as_leader(|leader, cx| leader.fencing_notice(cx, notice));
         }
     }
 }

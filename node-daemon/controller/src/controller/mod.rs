@@ -5,19 +5,19 @@ mod inputs;
 mod leaving;
 mod members;
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ::fencing::clock::Timers;
 use cluster_mailbox::{
-    CibOperation, ControllerPeer, Ending, Envelope, ExecutorRequest, Interest, NodeId, Now,
-    Outputs, Room, SMALL_CLUSTER, Subsystem, candidate,
+    CibOperation, ControllerPeer, Envelope, ExecutorRequest, Interest, NodeId, Now, Outputs, Room,
+    SMALL_CLUSTER, Subsystem, candidate,
 };
 use quorum::election::{Candidate, Election, FeatureSetError};
 
 use crate::context::{Context, Meter, Peers, Phase};
 use crate::joiner::Offer;
 use crate::leader::{Leader, Next};
+use crate::older_release::OlderNodes;
 use crate::options::Options;
 use crate::requests::Clients;
 use crate::resources::Resources;
@@ -34,6 +34,8 @@ enum Timer {
     FencingHistory,
     /// An orderly shutdown takes too long.
     Escalation,
+    /// The close of this node's tenure is not confirmed.
+    Close,
     /// A member without a controller.
     NodePending(NodeId),
     Load,
@@ -52,10 +54,9 @@ pub struct Controller {
     panics_without_quorum: bool,
     /// It leaves without having been led out.
     gives_up: bool,
-    /// Nodes whose last word was that services run there.
-    serving: BTreeSet<NodeId>,
-    /// Nodes fenced while nobody led, to be recorded by whoever leads next.
-    fenced_to_record: BTreeSet<String>,
+    /// The token with which messaging will confirm that this node's tenure is closed.
+    closing: Option<u64>,
+    older_nodes: OlderNodes,
 }
 
 impl Controller {
@@ -72,8 +73,8 @@ impl Controller {
             early_offer: None,
             panics_without_quorum: false,
             gives_up: false,
-            serving: BTreeSet::new(),
-            fenced_to_record: BTreeSet::new(),
+            closing: None,
+            older_nodes: OlderNodes::default(),
         }
     }
 
@@ -207,10 +208,7 @@ impl Controller {
                 let next = leader.proceed(&mut self.cx);
                 self.follow_up(next);
             }
-            Role::Stopping if !self.resources.is_busy() => {
-                self.take_role(Role::Ended);
-                self.cx.out.end(Ending::Done);
-            }
+            Role::Stopping if !self.resources.is_busy() => self.close_tenure(),
             _ => {}
         }
     }
@@ -248,6 +246,12 @@ impl Controller {
                 log::error!("controller: shutdown takes too long; stopping now");
                 self.give_up();
             }
+            Timer::Close => {
+                log::error!(
+                    "controller: the ring did not confirm this node's shutdown; it may be fenced"
+                );
+                self.exit();
+            }
             Timer::NodePending(_) => {
                 self.as_leader(|leader, cx| leader.restart_transition(cx, "Node pending timed out"))
             }
@@ -281,9 +285,6 @@ impl Subsystem for Controller {
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         self.turn(now, out, |controller| {
             controller.input(envelope);
-            if controller.resources.take_untold() {
-                controller.greet();
-            }
             controller.proceed();
         });
     }

@@ -2,15 +2,18 @@
 
 use std::time::Duration;
 
+use cluster_mailbox::tenure::Terms;
 use cluster_mailbox::{
-    ActionRequest, AgentName, ControllerPeer, FenceRequest, FenceVerb, FencingTask, Room,
+    ActionRequest, AgentName, ControllerPeer, Extension, FenceRequest, FenceVerb, FencingTask, Room,
 };
+use cluster_tenure::Requires;
 use policy_engine::transition::{ActionKind, GraphAction};
 
 use super::fencing::record_fenced;
-use super::run::{Run, is_awaited, task};
-use crate::context::{Context, Expected, Phase};
+use super::run::{Run, is_awaited, node, task};
+use crate::context::{Context, Phase};
 use crate::remote;
+use crate::status::delete_all;
 use crate::task::Task;
 
 impl Run {
@@ -35,7 +38,6 @@ impl Run {
             (ActionKind::Cluster, Task::ShutDown) => {
                 let node = action.head.node.as_deref().and_then(|(name, _)| cx.peers.by_name(name));
                 if let Some(node) = node {
-                    cx.peers.entry(node).expected = Some(Expected::Down);
                     cx.tell_node(node, ControllerPeer::DoShutdown);
                 }
             }
@@ -43,13 +45,28 @@ impl Run {
         }
     }
 
-    fn send_action(&mut self, cx: &mut Context, action: &GraphAction) {
+    /// What the claim of an action requires; `None` if it needs none.
+    pub fn terms(&self, action: &GraphAction) -> Option<Terms> {
+        let (rules, is_quorate) = self.rules.as_ref().filter(|_| task(action).needs_claim())?;
+        let resource = &action.resource.as_ref()?.id;
+        let rule = rules.of(resource, *is_quorate);
+        let requires = match (rule.needs_fencing, rules.startup_fencing()) {
+            (true, true) => Requires::Fencing,
+            (true, false) => Requires::FencingOfKnownNodes,
+            // A frozen partition cannot fence, but must not restart a resource that has migrated out of it.
+            (false, _) if rules.of(resource, true).needs_fencing => Requires::NoKnownClaim,
+            (false, _) => Requires::Nothing,
+        };
+        let is_promotion = task(action) == Task::Promote;
+        let limit = if is_promotion { Some(rule.max_promoted) } else { rule.max_active };
+        Some(Terms { limit, requires, needs_quorum: rule.needs_quorum })
+    }
+
+    pub fn request(&self, cx: &Context, action: &GraphAction) -> ActionRequest {
         let head = &action.head;
-        let on_node = head.node.as_deref().map(|(name, _)| name.clone()).unwrap_or_default();
-        let through = head.router_node.clone().unwrap_or_else(|| on_node.clone());
-        let request = ActionRequest {
+        ActionRequest {
             operation: head.operation.to_string(),
-            on_node: on_node.clone(),
+            on_node: node(head).unwrap_or_default().to_owned(),
             resource: action.resource.as_ref().map(|r| (r.id.clone(), r.long_id.clone())),
             agent: action.resource.as_ref().map(|r| AgentName {
                 class: r.class.clone(),
@@ -59,7 +76,13 @@ impl Run {
             attributes: (&action.attributes).into(),
             transition_key: self.transition_key(cx, action),
             shutdown_lock: action.shutdown_lock,
-        };
+        }
+    }
+
+    fn send_action(&mut self, cx: &mut Context, action: &GraphAction) {
+        let (head, request) = (&action.head, self.request(cx, action));
+        let on_node = request.on_node.clone();
+        let through = head.router_node.clone().unwrap_or_else(|| on_node.clone());
         // In the words by which `crm history` finds what was done to a resource.
         let level =
             if task(action) == Task::Monitor { log::Level::Debug } else { log::Level::Info };
@@ -69,16 +92,28 @@ impl Run {
             head.operation,
             head.operation_key
         );
-        if task(action) == Task::Cancel {
-            self.note_cancel(action, &on_node);
-        }
+        let cancelled = (task(action) == Task::Cancel).then(|| self.note_cancel(action, &on_node));
         let local = head.mode_cib;
         let target = if local { Some(cx.me) } else { cx.peers.by_name(&through) };
         match target {
             Some(node) if cx.peers.is_active(node) => {
-                cx.tell_node(node, ControllerPeer::Invoke(request));
+                match self.terms(action).filter(|_| cx.tenures.is_upgraded(node)) {
+                    Some(terms) => {
+                        let invoke = Extension::Invoke { action: request, terms };
+                        cx.out.node(node, Room::Controller, invoke);
+                    }
+                    None => cx.tell_node(node, ControllerPeer::Invoke(request)),
+                }
             }
-            _ => log::error!("controller: {} cannot be asked for {}", through, head.operation_key),
+            _ => match cancelled {
+                // A remote node drops its monitors with its connection. Removing the record confirms the action.
+                Some(key) => cx.change_history(delete_all(format!(
+                    "/cib/status/node_state[@uname='{on_node}']//lrm_rsc_op[@id='{key}']"
+                ))),
+                None => {
+                    log::error!("controller: {through} cannot be asked for {}", head.operation_key)
+                }
+            },
         }
         if is_awaited(action) {
             let meta = |name: &str| {
@@ -92,12 +127,14 @@ impl Run {
         }
     }
 
-    fn note_cancel(&mut self, action: &GraphAction, node: &str) {
+    /// Returns the key of the operation that is cancelled.
+    fn note_cancel(&mut self, action: &GraphAction, node: &str) -> String {
         let meta = |name: &str| action.attributes.get(name).unwrap_or("");
         let resource = action.resource.as_ref().map_or("", |resource| resource.id.as_str());
         let (operation, interval) = (meta("CRM_meta_operation"), meta("CRM_meta_interval"));
         let key = format!("{resource}_{operation}_{interval}");
-        self.cancels.insert((key, node.to_owned()), action.head.id);
+        self.cancels.insert((key.clone(), node.to_owned()), action.head.id);
+        key
     }
 
     fn fence(&mut self, cx: &mut Context, action: &GraphAction) {

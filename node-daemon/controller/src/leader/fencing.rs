@@ -19,47 +19,87 @@ impl Leader {
         if Mistake::KeepFencingTokens.is_planted() {
             run.fences.insert(token, (number, target.clone()));
         }
-        if result.ok || planted(Mutation::TrustFailedFencing) {
+        if !result.ok && !planted(Mutation::TrustFailedFencing) {
+            let fallback = if result.no_device { "no device" } else { "the fence agent failed" };
+            let reason = result.reason.as_deref().unwrap_or(fallback);
+            return self.fencing_failed(cx, number, &target, reason, result.no_device);
+        }
+        let unfencing = run.action(number).filter(|action| {
+            action.attributes.get("CRM_meta_stonith_action").and_then(FenceVerb::from_name)
+                == Some(FenceVerb::On)
+        });
+        if let Some(action) = unfencing {
             cx.fence_failures.remove(&target);
-            let unfencing = run.action(number).filter(|action| {
-                action.attributes.get("CRM_meta_stonith_action").and_then(FenceVerb::from_name)
-                    == Some(FenceVerb::On)
-            });
-            match unfencing {
-                Some(action) => record_unfenced(cx, &target, action),
-                None => record_fenced(cx, &target),
-            }
+            record_unfenced(cx, &target, action);
             self.confirm_action(number, false);
             return;
         }
-        let failures = cx.fence_failures.entry(target.clone()).or_default();
+        match cx.sync_tenures() {
+            Some(token) => _ = run.closing.insert(token, (number, target)),
+            None => self.fenced(cx, number, &target),
+        }
+    }
+
+    /// The tenures show the successes that the fencer had reported when messaging was asked with this token.
+    pub(super) fn fencing_recorded(&mut self, cx: &mut Context, token: u64) {
+        let Some(run) = &mut self.run else { return };
+        let later = run.closing.split_off(&(token + 1));
+        let recorded = std::mem::replace(&mut run.closing, later);
+        for (_, (number, target)) in recorded {
+            // A node that is back already has a new tenure, and joins when the transition is over.
+            let is_still_open = |node| {
+                !cx.tenures.state(node).has_ended()
+                    && !cx.peers.get(node).is_some_and(|it| it.member)
+            };
+            if cx.peers.by_name(&target).is_some_and(is_still_open)
+                && !planted(Mutation::TrustFailedFencing)
+            {
+                let reason = "the node may have restarted since the operation began";
+                self.fencing_failed(cx, number, &target, reason, false);
+            } else {
+                self.fenced(cx, number, &target);
+            }
+        }
+    }
+
+    fn fenced(&mut self, cx: &mut Context, number: u32, target: &str) {
+        cx.fence_failures.remove(target);
+        record_fenced(cx, target);
+        self.confirm_action(number, false);
+    }
+
+    fn fencing_failed(
+        &mut self,
+        cx: &mut Context,
+        number: u32,
+        target: &str,
+        reason: &str,
+        is_final: bool,
+    ) {
+        let failures = cx.fence_failures.entry(target.to_owned()).or_default();
         *failures += 1;
         let failures = *failures;
         self.confirm_action(number, true);
-        if result.no_device || failures >= cx.options.fencing_max_attempts {
-            log::warn!(
-                "controller: too many failures ({failures}) to fence {target}, giving up: {}",
-                result.reason.as_deref().unwrap_or("no device")
-            );
+        if is_final || failures >= cx.options.fencing_max_attempts {
             // What does not depend on it goes on; the rest waits for news.
-            return;
+            return log::warn!(
+                "controller: too many failures ({failures}) to fence {target}, giving up: {reason}"
+            );
         }
+        log::info!("controller: failed to fence {target}: {reason}; retrying");
         self.abort(cx, INFINITY, CompletionAction::Restart, "Stonith failed");
     }
 
-    /// Whether the end of fencing is awaited of a node that is here, as when it boots faster than the agent ends.
-    pub(super) fn fences_a_member(&self, cx: &Context) -> bool {
-        let targets = self.run.iter().flat_map(|run| run.fences.values());
-        targets.filter_map(|(_, name)| cx.peers.by_name(name)).any(|node| cx.peers.is_active(node))
-    }
-
-    /// Takes news that a node was fenced, or could not be.
+    /// A fence operation has succeeded. If it ended the tenure of a cluster node, the next transition starts from that.
     pub fn fencing_notice(&mut self, cx: &mut Context, notice: &FencerNotice) {
-        let own = notice.client.starts_with("controller.") && notice.origin == cx.name;
-        if notice.result.ok && !own {
-            record_fenced(cx, &notice.target);
-            self.restart_transition(cx, "External Fencing Operation");
+        if notice.client.starts_with("controller.") && notice.origin == cx.name {
+            return;
         }
+        // The status of a remote node is not derived from a tenure.
+        if cx.peers.by_name(&notice.target).is_none() && !notice.is_outdated() {
+            remote::record_fenced(cx, &notice.target);
+        }
+        self.restart_transition(cx, "External Fencing Operation");
     }
 }
 
@@ -70,8 +110,9 @@ pub(super) fn record_fenced(cx: &mut Context, target: &str) {
     };
     let peer = cx.peers.entry(node);
     (peer.phase, peer.seen) = (Phase::None, true);
-    peer.fenced();
     let name = peer.name.clone();
+    cx.fencing_succeeded(node);
+    cx.project();
     let mut updates: Vec<_> = cx.peers.node_state(node).map(modify_status).into_iter().collect();
     updates.push(delete_all(format!("/cib/status/node_state[@uname='{name}']/lrm")));
     cx.write(updates, Call::Fenced);

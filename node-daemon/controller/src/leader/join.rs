@@ -11,7 +11,7 @@ use cluster_mailbox::{
 
 use super::run::Run;
 use super::stage::{Integration, Planning, Stage};
-use super::{Leader, Next, Timer, absent};
+use super::{Leader, Next, Timer};
 use crate::context::{Call, Context, Expected, Peer, Phase};
 use crate::joiner::compatible;
 use crate::remote::removal_of_unheard_of;
@@ -49,9 +49,10 @@ impl Leader {
 
     /// A node wants in: offer to it, and to this node, whose history is to be as fresh.
     pub fn announced(&mut self, cx: &mut Context, from: NodeId) {
-        // A new offer restarts the node's election timer. An election would drop the transition that awaits the fencing.
+        // A join waits for the actions in flight. Meanwhile, new offers keep the node from calling an election.
+        let is_busy = self.run.as_ref().is_some_and(|run| !run.is_over());
         let waiting = cx.peers.get(from).is_some_and(|peer| {
-            peer.phase <= Phase::None || peer.phase == Phase::Integrated && self.fences_a_member(cx)
+            peer.phase <= Phase::None || peer.phase == Phase::Integrated && is_busy
         });
         // Whoever wins an election makes offers to all.
         if !cx.peers.is_active(from) || !waiting || matches!(self.stage, Stage::Contested) {
@@ -108,9 +109,9 @@ impl Leader {
         let peer = cx.peers.entry(from);
         if refused || !active {
             log::error!("controller: {} is refused", peer.name);
-            (peer.phase, peer.expected) = (Phase::Refused, Some(Expected::Banned));
+            peer.phase = Phase::Refused;
         } else {
-            (peer.phase, peer.expected) = (Phase::Integrated, Some(Expected::Member));
+            peer.phase = Phase::Integrated;
         }
     }
 
@@ -171,6 +172,8 @@ impl Leader {
             return self.offer_to_all(cx);
         }
         self.join.has_cib = true;
+        // The chosen CIB may differ from an earlier one of the same version.
+        self.rules = None;
         let mut answered = Vec::new();
         for (node, phase) in cx.peers.iter().map(|(n, p)| (n, p.phase)).collect::<Vec<_>>() {
             if !matches!(phase, Phase::Integrated | Phase::Refused) {
@@ -189,7 +192,6 @@ impl Leader {
         let mut updates = status::former_entries(cx, &answered).to_vec();
         updates.push(status::node_entries(cx, &answered));
         cx.write(updates, Call::Write { what: "nodes" });
-        absent::ask_who_is_known(cx);
     }
 
     /// A node is in, and tells what it has.

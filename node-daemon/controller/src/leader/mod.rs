@@ -1,36 +1,37 @@
 //! The DC: it lets nodes `join`, has the next transition calculated (`schedule`), carries it out (`transition`,
 //! `fencing`) and watches the CIB for `results`.
 
-mod absent;
 mod actions;
 mod circles;
 mod fencing;
-mod input;
 mod join;
-mod pending;
 mod precautions;
+mod projection;
+mod refusals;
 mod results;
 mod routes;
 mod run;
 mod schedule;
 mod stage;
+mod stale_history;
 mod transition;
 
-use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ::fencing::clock::Timers;
 use cluster_mailbox::{CibOperation, Ending, Interest};
+use policy_engine::StartRules;
 
-use crate::context::{Context, Expected};
+use crate::context::Context;
 use crate::joiner::Joiner;
 use crate::state::State;
 
 use join::Join;
+use refusals::Refusals;
 use run::Run;
 use stage::{Planning, Stage};
 
-pub(crate) use absent::{known, unexplored};
 pub(crate) use schedule::write_leader_options;
 
 /// Time in which a DC's own wish to leave reaches the CIB through the ring.
@@ -65,6 +66,8 @@ enum Timer {
     Unheard,
     /// Many steps wait for a limit, and were looked at a moment ago.
     Pass,
+    /// Actions were refused by the gate.
+    Recovery,
 }
 
 /// What a controller has while it leads.
@@ -74,6 +77,9 @@ pub(crate) struct Leader {
     join: Join,
     /// The last transition. What is under way of it ends in whatever phase follows.
     run: Option<Run>,
+    /// The rules for claims, with the `admin_epoch` and `epoch` of the configuration that they come from.
+    rules: Option<([i64; 2], Arc<StartRules>)>,
+    refusals: Refusals,
     timers: Timers<Timer>,
     /// Until when planning waits for attributes to come to the CIB.
     patience: Option<Duration>,
@@ -86,24 +92,21 @@ pub(crate) struct Leader {
 }
 
 impl Leader {
-    /// Leads from now on. `fenced` are the nodes that were fenced while nobody led.
-    pub fn take_over(cx: &mut Context, fenced: BTreeSet<String>) -> Leader {
+    /// Leads from now on. A DC that is elected again goes on waiting for the actions that it has in flight.
+    pub fn take_over(cx: &mut Context, previous: Option<Leader>) -> Leader {
         log::info!("controller: this node is DC now");
         cx.calls.await_none();
         cx.dc = Some(cx.me);
-        cx.peers.entry(cx.me).expected = Some(Expected::Member);
         cx.cib(CibOperation::Primary(true), None);
         cx.cib(CibOperation::Subscribe(Interest::Leading), None);
-        absent::ask_who_is_unexplored(cx);
-        for name in fenced {
-            fencing::record_fenced(cx, &name);
-        }
         cx.ask_options();
         let mut leader = Leader {
             joiner: Joiner::default(),
             stage: Stage::Contested,
             join: Join::default(),
-            run: None,
+            run: previous.and_then(|leader| leader.run),
+            rules: None,
+            refusals: Refusals::default(),
             timers: Timers::default(),
             patience: None,
             wanted: false,
@@ -122,6 +125,7 @@ impl Leader {
 
     /// An election begins.
     pub fn contest(&mut self, cx: &mut Context) {
+        self.halt_transition();
         self.enter(cx, Stage::Contested);
     }
 
@@ -130,12 +134,23 @@ impl Leader {
     }
 
     pub fn is_settled(&self, cx: &Context) -> bool {
-        matches!(self.stage, Stage::Idle) && !cx.calls.any_awaited() && !self.wanted
+        matches!(self.stage, Stage::Idle)
+            && !cx.calls.any_awaited()
+            && !self.wanted
+            && !self.timers.is_armed(&Timer::Recovery)
     }
 
     /// This node has said again that it wants to leave: no plan is made before that can have been heard.
     pub fn await_own_wish(&mut self, cx: &Context) {
         self.timers.arm(Timer::TransitionDelay, cx.now.elapsed + HEARING);
+    }
+
+    /// The tenures show all that this node had reported when it asked with this token.
+    pub fn tenures_synced(&mut self, cx: &mut Context, token: u64) {
+        self.fencing_recorded(cx, token);
+        if matches!(self.stage, Stage::Planning(Planning::Syncing { token: at }) if at <= token) {
+            self.gather(cx);
+        }
     }
 
     /// Does whatever has become possible.
@@ -160,6 +175,7 @@ impl Leader {
             Some(Timer::Stage) => return self.stage_timed_out(cx),
             Some(Timer::QuorumGained) => self.restart_transition(cx, "Quorum gained"),
             Some(Timer::TransitionDelay) => self.want_calculation(),
+            Some(Timer::Recovery) => self.recover_from_refusals(cx),
             Some(Timer::Pace | Timer::Count | Timer::Written | Timer::Unheard | Timer::Pass) => {}
             None => {
                 if let Some(number) = self.run.as_mut().and_then(|run| run.deadlines.pop_due(now)) {
@@ -178,7 +194,9 @@ impl Leader {
             Stage::Planning(Planning::Gathering { .. }) => Some(schedule::TOLD_WITHIN),
             Stage::Planning(Planning::Calculating { .. }) => Some(schedule::PATIENCE),
             Stage::Idle => self.recheck_after(cx),
-            Stage::Contested | Stage::Planning(Planning::Waiting) | Stage::Executing => None,
+            Stage::Contested
+            | Stage::Planning(Planning::Waiting | Planning::Syncing { .. })
+            | Stage::Executing => None,
         };
         self.stage = stage;
         match limit {
@@ -197,7 +215,9 @@ impl Leader {
                 cx.out.end(Ending::Failed);
             }
             Stage::Idle => self.want_calculation(),
-            Stage::Contested | Stage::Planning(Planning::Waiting) | Stage::Executing => {}
+            Stage::Contested
+            | Stage::Planning(Planning::Waiting | Planning::Syncing { .. })
+            | Stage::Executing => {}
         }
         Next::Stay
     }

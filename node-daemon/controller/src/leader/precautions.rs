@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use cib_model::{Document, Element};
 use cluster_mailbox::mutation::Mistake;
 use policy_engine::transition::{ActionKind, ActionRef, GraphAction, Synapse, Transition};
 
@@ -140,21 +141,52 @@ fn add_inputs(step: &mut Synapse, inputs: Vec<Arc<ActionRef>>) {
     step.inputs.dedup_by_key(|input| input.id);
 }
 
-/// When the start of a connection has failed and is tried elsewhere, a plan may have the second half of a migration to
-/// that node before the stop of the connection, and no first half. It would fail in every transition. So it is held
-/// back, and the connection is recovered without it; a new plan follows once the node is there.
-pub(super) fn hold_back_arrivals(transition: &mut Transition, is_connected: impl Fn(&str) -> bool) {
-    let mut held = BTreeMap::new();
-    for Synapse { action, inputs, .. } in transition.synapses_mut() {
-        let Some((node, _)) = action.head.node.as_deref() else { continue };
-        let is_unreachable = action.head.router_node.is_some() && !is_connected(node);
-        if task(action) == Task::MigrateFrom && inputs.is_empty() && is_unreachable {
-            // What waits for itself never runs.
-            inputs.push(action.head.clone());
-            held.insert(action.head.id, node.clone());
-        }
+/// The targets of pending migrations whose source is online.
+pub(super) fn migration_targets(cib: &Document) -> Vec<String> {
+    let states = cib.root().child("status").into_iter().flat_map(Element::children);
+    let online = states.filter(|state| state.attribute("in_ccm").is_some_and(|since| since != "0"));
+    let pending = online.flat_map(Element::descendants).filter(|entry| {
+        entry.attribute("operation") == Some("migrate_to")
+            && entry.attribute("op-status") == Some("-1")
+    });
+    pending.filter_map(|entry| entry.attribute("migrate_target")).map(str::to_owned).collect()
+}
+
+/// The scheduler ignores the target of a pending migration, and would shut it down with the resource on it. The result
+/// of the migration causes a new transition.
+pub(super) fn without_shutdown_of(transition: Transition, targets: &[String]) -> Transition {
+    let is_early = |Synapse { action, .. }: &Synapse| {
+        task(action) == Task::ShutDown
+            && action.head.node.as_deref().is_some_and(|(node, _)| targets.contains(node))
+    };
+    if targets.is_empty() || !transition.synapses().iter().any(is_early) {
+        return transition;
     }
-    for Synapse { action, inputs, .. } in transition.synapses_mut() {
-        inputs.retain(|input| held.get(&input.id).is_none_or(|node| base(action) != Some(node)));
+    let steps = transition.synapses().iter().filter(|step| !is_early(step)).cloned().collect();
+    Transition::new(transition.attributes, steps)
+}
+
+/// When the start of a connection has failed and is tried elsewhere, a transition may have the second half of a
+/// migration to that node before the stop of the connection, and no first half. It would fail every time. So it is left
+/// out with what depends on it, except for the recovery of the connection; a new transition follows once that is up.
+pub(super) fn without_unreachable_arrivals(
+    transition: Transition,
+    is_connected: impl Fn(&str) -> bool,
+) -> Transition {
+    let unreachable = |Synapse { action, inputs, .. }: &Synapse| {
+        let (node, _) = action.head.node.as_deref()?;
+        let is_first = task(action) == Task::MigrateFrom && inputs.is_empty();
+        (is_first && action.head.router_node.is_some() && !is_connected(node))
+            .then(|| (action.head.id, node.clone()))
+    };
+    let omitted: BTreeMap<_, _> = transition.synapses().iter().filter_map(unreachable).collect();
+    if omitted.is_empty() {
+        return transition;
     }
+    let mut steps = transition.synapses().to_vec();
+    steps.retain(|step| !omitted.contains_key(&step.action.head.id));
+    for Synapse { action, inputs, .. } in &mut steps {
+        inputs.retain(|input| omitted.get(&input.id).is_none_or(|node| base(action) != Some(node)));
+    }
+    Transition::new(transition.attributes, steps)
 }

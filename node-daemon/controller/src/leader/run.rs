@@ -1,12 +1,14 @@
 //! The transition that a DC carries out: how far it is, and what is under way on which node.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cib_model::scalar::parse_interval_ms;
 use cluster_mailbox::is_connection;
 use cluster_mailbox::mutation::Mistake;
 use fencing::clock::Timers;
+use policy_engine::StartRules;
 use policy_engine::transition::executor::{Driver, Outcome, TransitionExecutor};
 use policy_engine::transition::{ActionKind, ActionRef, GraphAction, Synapse, Transition};
 
@@ -35,8 +37,14 @@ pub(super) struct Run {
     /// Cancellations under way: operation key and node to action.
     pub cancels: BTreeMap<(String, String), u32>,
     pub shutdown: bool,
+    /// Another transition is calculated after this one, even if it completes as planned.
+    pub is_followed: bool,
     /// Actions that the fencer has, by the token of the request: their number and target.
     pub fences: BTreeMap<u64, (u32, String)>,
+    /// Fence actions that have succeeded, by the token with which messaging will confirm that the tenures show it.
+    pub closing: BTreeMap<u64, (u32, String)>,
+    /// The rules for claims, and whether the transition was scheduled with quorum.
+    pub rules: Option<(Arc<StartRules>, bool)>,
     /// When actions under way count as lost, by their number.
     pub deadlines: Timers<u32>,
     /// Where the synapse of an action is, by its number.
@@ -69,6 +77,9 @@ impl Run {
             cancels: BTreeMap::new(),
             shutdown: false,
             fences: BTreeMap::new(),
+            closing: BTreeMap::new(),
+            rules: None,
+            is_followed: false,
             deadlines: Timers::default(),
             positions: transition
                 .synapses()

@@ -1,21 +1,24 @@
 //! Asks the scheduler for the next transition.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use cib_model::model::CibVersion;
 use cib_model::nvpair::BOOTSTRAP_OPTIONS;
-use cib_model::{Document, Version};
+use cib_model::{DateTime, Document, Version};
 use cluster_mailbox::recent::{Recent, WRITTEN_WITHIN};
 use cluster_mailbox::{
     AttributesAnswer, CibOperation, CibUpdate, PACEMAKER, Room, ScheduleAnswer, ScheduleRequest,
     Scope, SharedDocument, SharedTransition, recent,
 };
 use policy_engine::transition::Transition;
+use policy_engine::{StartRules, start_rules};
 use quorum::election::FeatureSet;
 
-use super::pending::{Promoted, hold_back_for_the_returned};
+use super::precautions::{migration_targets, without_shutdown_of};
 use super::run::{Run, task};
-use super::stage::{Planning, Stage};
-use super::{Leader, Timer, absent, input};
+use super::stage::{InputFacts, Planning, Stage};
+use super::{Leader, Timer, projection, stale_history};
 use crate::context::{Call, Context};
 use crate::task::Task;
 
@@ -71,6 +74,13 @@ impl Leader {
         }
         self.paced = due + PACE;
         self.wanted = false;
+        match cx.sync_tenures() {
+            Some(token) => self.enter(cx, Stage::Planning(Planning::Syncing { token })),
+            None => self.gather(cx),
+        }
+    }
+
+    pub(super) fn gather(&mut self, cx: &mut Context) {
         let token = cx.token();
         self.enter(cx, Stage::Planning(Planning::Gathering { token, recent: Recent::default() }));
         cx.out.here(Room::Attributes, recent::question(token));
@@ -97,8 +107,6 @@ impl Leader {
 
     /// The CIB is here: put in what only the controller knows, and ask.
     pub fn plan(&mut self, cx: &mut Context, number: u64, mut cib: Document) {
-        let quorate = cx.is_quorate();
-        let panic = cx.ever_quorate && !quorate;
         let Stage::Planning(Planning::Gathering { token, recent }) = &self.stage else { return };
         if *token != number {
             return;
@@ -116,43 +124,61 @@ impl Leader {
             }
         }
         self.patience = None;
-        let root = cib.root_id();
-        cib.set_attribute(root, "dc-uuid", &cx.me.to_string());
-        cib.set_attribute(root, "have-quorum", if quorate { "1" } else { "0" });
-        if panic {
-            cib.set_attribute(root, "no-quorum-panic", "1");
-        }
-        let token = cx.token();
+        let rules = self.start_rules(cx, &cib);
+        cx.tenures.startup_fencing = rules.startup_fencing();
+        cx.tenures.fencing_enabled = rules.fencing_enabled();
+        cx.project();
         claim_feature_set(cx, &cib);
-        input::correct(&mut cib);
-        let promoted = Promoted::on_pending_nodes(&cib);
-        let strangers = absent::strangers(cx, &cib);
-        self.enter(cx, Stage::Planning(Planning::Calculating { token, promoted, strangers }));
+        stale_history::delete(cx, &mut cib);
+        projection::apply(cx, &mut cib);
+        let input = InputFacts {
+            unseen: projection::unseen_nodes(cx),
+            migration_targets: migration_targets(&cib),
+            has_interrupted_migration: stale_history::has_interrupted_migration(&cib),
+        };
+        let token = cx.token();
+        self.enter(cx, Stage::Planning(Planning::Calculating { token, rules, input }));
         cx.out.here(Room::Scheduler, ScheduleRequest { token, cib: SharedDocument::new(cib) });
     }
 
+    fn start_rules(&mut self, cx: &Context, cib: &Document) -> Arc<StartRules> {
+        let [admin_epoch, epoch, _] = CibVersion::of(cib.root(), -1).fields();
+        self.rules.take_if(|(version, _)| *version != [admin_epoch, epoch]);
+        let (_, rules) = self.rules.get_or_insert_with(|| {
+            let date = DateTime::from_epoch(cx.now.epoch(), cx.utc_offset);
+            ([admin_epoch, epoch], Arc::new(start_rules(cib, date)))
+        });
+        rules.clone()
+    }
+
     pub fn scheduled(&mut self, cx: &mut Context, answer: ScheduleAnswer) {
-        let (promoted, strangers) = match &mut self.stage {
-            Stage::Planning(Planning::Calculating { token, promoted, strangers })
+        let (rules, input) = match &mut self.stage {
+            Stage::Planning(Planning::Calculating { token, rules, input })
                 if *token == answer.token =>
             {
-                (std::mem::take(promoted), std::mem::take(strangers))
+                (rules.clone(), std::mem::take(input))
             }
             _ => return log::debug!("controller: an obsolete plan"),
         };
         let start_is_over = cx.began + cx.options.dc_deadtime;
         match answer.transition.map(SharedTransition::into_transition) {
             // A node that is told to leave while it is alone leads at once, and may gain quorum before it is out.
-            Ok(plan) if cx.now.elapsed < start_is_over && fences_any(&plan, &strangers) => {
-                log::info!("controller: waiting for {} to start", strangers.join(", "));
+            Ok(plan) if cx.now.elapsed < start_is_over && fences_any(&plan, &input.unseen) => {
+                log::info!("controller: waiting for {} to start", input.unseen.join(", "));
                 self.want_calculation();
                 self.timers.arm(Timer::TransitionDelay, start_is_over);
             }
-            Ok(mut transition) => {
+            Ok(transition) => {
                 self.enter(cx, Stage::Executing);
-                promoted.hold_back(&mut transition);
-                hold_back_for_the_returned(cx, &mut transition);
-                self.load(cx, transition, answer.input);
+                let is_followed = input.has_interrupted_migration
+                    && transition.synapses().iter().any(|step| {
+                        step.action.resource.is_some() && task(&step.action) == Task::Stop
+                    });
+                let transition = without_shutdown_of(transition, &input.migration_targets);
+                self.load(cx, transition, answer.input, rules);
+                if let Some(run) = &mut self.run {
+                    run.is_followed = is_followed;
+                }
             }
             Err(error) => {
                 log::error!("controller: no plan: {error}");

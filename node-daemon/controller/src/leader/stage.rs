@@ -1,12 +1,13 @@
 //! The phases of a DC, each with what is known only in it.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use cib_model::schema::Schema;
 use cluster_mailbox::recent::Recent;
 use cluster_mailbox::{Certificate, CibOperation, JoinGeneration, NodeId};
+use policy_engine::StartRules;
 
-use super::pending::Promoted;
 use crate::context::{Call, Context, Phase};
 use crate::state::State;
 
@@ -123,8 +124,19 @@ impl Finalization {
 pub(super) enum Planning {
     /// It may not begin yet.
     Waiting,
+    /// Waits until the tenures show all that this node has reported.
+    Syncing { token: u64 },
     /// Asks for the attributes that have just changed, then for the CIB.
     Gathering { token: u64, recent: Recent },
-    /// The scheduler has the CIB. `strangers` are the nodes that may still be starting.
-    Calculating { token: u64, promoted: Promoted, strangers: Vec<String> },
+    /// The scheduler has the CIB.
+    Calculating { token: u64, rules: Arc<StartRules>, input: InputFacts },
+}
+
+/// What the DC needs to know of the scheduler's input when the transition arrives.
+#[derive(Debug, Default)]
+pub(super) struct InputFacts {
+    /// Nodes that may still be starting.
+    pub unseen: Vec<String>,
+    pub migration_targets: Vec<String>,
+    pub has_interrupted_migration: bool,
 }

@@ -1,24 +1,25 @@
 //! Carries out a transition. Which actions may start is decided by policy-engine's executor.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_mailbox::NodeId;
 use cluster_mailbox::mutation::{Mistake, Mutation, planted};
-use cluster_mailbox::{CibUpdate, NodeId};
+use policy_engine::StartRules;
 use policy_engine::transition::Transition;
 use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 
 use super::precautions::{
-    fence_first, find_guests_before_fencing, find_guests_before_starts, hold_back_arrivals,
-    wait_for_probes,
+    fence_first, find_guests_before_fencing, find_guests_before_starts, wait_for_probes,
+    without_unreachable_arrivals,
 };
 use super::results::record_lost;
 use super::routes::route_through_hosts;
 use super::run::{Collector, Run};
 use super::stage::Stage;
 use super::{Leader, Next, Timer, circles};
-use crate::context::{Call, Context, Expected};
+use crate::context::{Call, Context};
 use crate::status;
-use crate::status::delete_all;
 use crate::task::Task;
 
 /// How long a controller may be away from a node that is here.
@@ -36,15 +37,18 @@ impl Leader {
         cx: &Context,
         mut transition: Transition,
         source: Option<String>,
+        rules: Arc<StartRules>,
     ) {
         wait_for_probes(&mut transition);
         find_guests_before_fencing(&mut transition);
         find_guests_before_starts(&mut transition, |node| cx.remotes.is_up(node) == Some(true));
-        hold_back_arrivals(&mut transition, |node| cx.remotes.host(node).is_some());
+        let mut transition =
+            without_unreachable_arrivals(transition, |node| cx.remotes.host(node).is_some());
         route_through_hosts(&mut transition, |node| Some(cx.peers.name(cx.remotes.host(node)?)));
         circles::untie(&mut transition);
         fence_first(&mut transition);
         let mut run = Run::new(transition, source);
+        run.rules = Some((rules, cx.is_quorate()));
         if let Some(last) = self.run.take_if(|_| Mistake::KeepFencingTokens.is_planted()) {
             run.fences = last.fences;
         }
@@ -111,9 +115,13 @@ impl Leader {
         if run.shutdown && completion == CompletionAction::Done {
             completion = CompletionAction::Shutdown;
         }
+        if run.is_followed && completion == CompletionAction::Done {
+            completion = CompletionAction::Restart;
+        }
         if progress == Progress::Terminated {
             log::warn!(
-                "controller: transition {} ends with steps that can never run; crm_verify -L --advice names circles of orderings",
+                "controller: transition {} ended with actions that could not run; \
+                 unless an action failed or was refused, check for ordering cycles with crm_verify -L --advice",
                 run.id
             );
         }
@@ -242,26 +250,16 @@ impl Leader {
             Some(Task::Fence) => {}
             Some(_) => {
                 log::info!("controller: the shutdown of {name} is in progress");
-                cx.peers.entry(node).expected = Some(Expected::Down);
                 // Whatever else was under way there, a probe for instance, will not be heard of again.
                 self.fail_actions(&name, &xml_id);
             }
             None if planted(Mutation::ExpectLossOfAll) => {
-                cx.peers.entry(node).expected = Some(Expected::Down);
                 let run = self.run.as_mut().filter(|run| !run.over);
                 run.map(|run| run.executor.fail_node(&name, &xml_id));
-                cx.write(vec![delete_history(&name)], Call::Write { what: "history" });
+                cx.write(status::history_removal(cx, &name), Call::Write { what: "history" });
                 self.want_calculation();
             }
             None => {
-                let run = self.run.as_ref();
-                let busy =
-                    run.is_some_and(|run| run.jobs.get(&name).is_some_and(|jobs| jobs.0 > 0));
-                let peer = cx.peers.entry(node);
-                if busy && peer.expected == Some(Expected::Leaving) {
-                    // It has not left in order: what it was stopping, or starting, may still go on there.
-                    peer.expected = Some(Expected::Member);
-                }
                 self.fail_actions(&name, &xml_id);
                 // What is planned next has to know it.
                 status::write_node_state(cx, node);
@@ -276,6 +274,15 @@ impl Leader {
             }
         }
         status::write_node_state(cx, node);
+    }
+
+    /// A node's tenure has opened or ended.
+    pub fn expectation_changed(&mut self, cx: &mut Context, node: NodeId) {
+        status::write_node_state(cx, node);
+        let run = self.run.as_ref().filter(|run| !run.is_over());
+        if run.is_none_or(|run| run.takes_down(&node.to_string()).is_none()) {
+            self.restart_transition(cx, "Tenure change");
+        }
     }
 
     /// What was under way on a Pacemaker Remote node will not be heard of, unless it was to go.
@@ -305,8 +312,4 @@ impl Leader {
             self.timers.cancel(&Timer::TransitionDelay);
         }
     }
-}
-
-fn delete_history(name: &str) -> CibUpdate {
-    delete_all(format!("/cib/status/node_state[@uname='{name}']/lrm"))
 }

@@ -45,7 +45,7 @@ pub fn ok(cx: &mut Context, from: NodeId, action: &ActionRequest) {
 
 /// Tells that a recurring operation has no result and will have none.
 pub fn cancelled(cx: &mut Context, place: &ExecutorPlace, end: &OperationEnd) {
-    let Some(dc) = cx.dc else { return };
+    let Some(dc) = cx.dc.or(cx.ordered_by) else { return };
     let (node, agent, key) = (cx.name_at(place), end.agent.clone(), &end.key);
     let rc = lrm::history::expected_exit(key);
     let record = acknowledgement(node, &end.resource, agent, &end.action, key, rc, CANCELLED, None);
@@ -53,7 +53,7 @@ pub fn cancelled(cx: &mut Context, place: &ExecutorPlace, end: &OperationEnd) {
 }
 
 pub fn end(cx: &mut Context, place: &ExecutorPlace, end: &OperationEnd) {
-    let Some(dc) = cx.dc else { return };
+    let Some(dc) = cx.dc.or(cx.ordered_by) else { return };
     let record = match end.entries.first() {
         Some(entry) => HistoryRecord {
             resource: end.resource.clone(),

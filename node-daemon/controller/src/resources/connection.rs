@@ -72,6 +72,20 @@ impl Resources {
         remote::tell(cx, node, RemoteState::Unreachable);
     }
 
+    /// Drops this node's connection to a node that was fenced, if it has one.
+    pub fn remote_fenced(&mut self, cx: &mut Context, node: &str) {
+        if cx.remotes.host(node) == Some(cx.me) {
+            let order = RemoteOrder::GiveUp;
+            cx.out.here(Room::Executor, RemoteRequest { node: node.to_owned(), order });
+        }
+        // In maintenance no monitor reports the loss, so the connection has to be probed.
+        if self.places.known(&ExecutorPlace::Here, node).is_some_and(|it| it.agent.is_connection())
+            && cx.remotes.entry(node).in_maintenance
+        {
+            self.delete_resource(cx, &ExecutorPlace::Here, node);
+        }
+    }
+
     /// An action of a connection has ended here.
     pub(super) fn connection_acted(&mut self, cx: &mut Context, end: &OperationEnd) {
         if Task::named(&end.action) != Task::Stop || end.exit != 0 || end.status != 0 {

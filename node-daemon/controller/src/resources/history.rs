@@ -30,8 +30,6 @@ pub(crate) struct Known {
     pub recurring: BTreeMap<(String, u32), Entry>,
     /// Operations under way.
     pub pending: BTreeMap<(String, u32), Entry>,
-    /// The key of the one among them that waits until all nodes know of it.
-    pub announced: Option<String>,
     /// Recurring operations that the executor runs.
     pub active: BTreeSet<(String, u32)>,
     /// Since when it waits for this node, as the latest request said.
@@ -50,16 +48,15 @@ impl Known {
             last_failure: None,
             recurring: BTreeMap::new(),
             pending: BTreeMap::new(),
-            announced: None,
             active: BTreeSet::new(),
             lock: None,
             removing: BTreeMap::new(),
         }
     }
 
-    /// The operation with this key will not begin.
-    pub fn withdraw(&mut self, key: &str) {
-        self.pending.retain(|_, entry| get(entry, "transition-key") != Some(key));
+    /// Whether a single operation has ended or is pending.
+    pub fn has_history(&self) -> bool {
+        self.last.is_some() || self.last_failure.is_some() || !self.pending.is_empty()
     }
 
     /// Forgets the operations that have ended. False if there were none.
@@ -80,11 +77,6 @@ impl Known {
         };
         self.is_service()
             && self.last.as_ref().map_or(!self.recurring.is_empty(), |last| !is_stopped(last))
-    }
-
-    /// Whether it is a service that was not last seen stopped, or with which something is under way.
-    pub fn may_be_active(&self) -> bool {
-        self.was_active() || self.is_service() && !self.pending.is_empty()
     }
 
     fn is_changing(&self) -> bool {
@@ -203,20 +195,6 @@ impl Places {
         let here = self.0.get(&ExecutorPlace::Here);
         here.is_some_and(|here| {
             here.0.values().any(|known| known.was_active() || known.is_changing())
-        })
-    }
-
-    /// Whether an operation of a resource on this node has ended since it was last forgotten.
-    pub fn has_result(&self, resource: &str) -> bool {
-        let known = self.0.get(&ExecutorPlace::Here).and_then(|here| here.0.get(resource));
-        known.is_some_and(|known| known.last.is_some())
-    }
-
-    /// Whether this is a service, and none is steadily active on this node.
-    pub fn is_first_service(&self, resource: &str) -> bool {
-        self.0.get(&ExecutorPlace::Here).is_some_and(|Place(here)| {
-            here.get(resource).is_some_and(Known::is_service)
-                && !here.values().any(|known| known.was_active() && !known.is_changing())
         })
     }
 

@@ -1,18 +1,16 @@
 //! A node's side of transitions: `orders` go to the executor, `results` to the CIB.
 
 mod acknowledge;
-mod beginning;
 mod connection;
 pub(crate) mod history;
 mod orders;
+mod refusals;
 mod results;
-
-use std::collections::BTreeSet;
 
 use cluster_mailbox::SharedDocument;
 
 use crate::context::Context;
-use crate::status::delete_all;
+use crate::status::resource_removal;
 
 use history::Places;
 
@@ -20,10 +18,6 @@ use history::Places;
 #[derive(Debug, Default)]
 pub(crate) struct Resources {
     places: Places,
-    /// Services on this node whose history was deleted while they may have been active.
-    forgotten: BTreeSet<String>,
-    /// The other nodes are yet to hear of one of those.
-    is_untold: bool,
 }
 
 /// What a node tells the DC that has let it in.
@@ -44,17 +38,7 @@ impl Resources {
 
     /// Whether services may run on this node. Connections and fence devices are none.
     pub fn may_serve(&self) -> bool {
-        self.places.may_serve() || self.has_lost_sight()
-    }
-
-    /// Whether a service may run on this node that the CIB does not show, as between a clean-up and its probe.
-    pub fn has_lost_sight(&self) -> bool {
-        self.forgotten.iter().any(|resource| !self.places.has_result(resource))
-    }
-
-    /// Whether the history of a service that may be active was deleted since the last call.
-    pub fn take_untold(&mut self) -> bool {
-        std::mem::take(&mut self.is_untold)
+        self.places.may_serve()
     }
 
     pub fn confirm(&mut self, cx: &Context) -> Confirmation {
@@ -70,7 +54,5 @@ impl Resources {
 
 /// Removes the history of a resource from the CIB.
 fn delete_record(cx: &mut Context, node: &str, resource: &str) {
-    let expression =
-        format!("/cib/status/node_state[@uname='{node}']//lrm_resource[@id='{resource}']");
-    cx.change_history(delete_all(expression));
+    cx.change_history(resource_removal(node, resource));
 }

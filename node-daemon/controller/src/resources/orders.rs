@@ -1,7 +1,9 @@
 //! Orders of the DC and of clients, handed to the executor.
 
+use cluster_mailbox::tenure::Terms;
 use cluster_mailbox::{
-    ActionRequest, ControllerPeer, ExecutorPlace, ExecutorRequest, NodeId, Operation,
+    ActionRequest, ControllerPeer, ExecutorPlace, ExecutorRequest, Extension, NodeId, Operation,
+    Room,
 };
 
 use super::history::Known;
@@ -17,10 +19,18 @@ const LONG_DELAY_MS: u64 = 5 * 60 * 1000;
 
 impl Resources {
     /// The DC wants something executed here, or through this node's connection on a Pacemaker Remote node.
-    pub fn invoked(&mut self, cx: &mut Context, from: NodeId, action: ActionRequest, state: State) {
+    pub fn invoked(
+        &mut self,
+        cx: &mut Context,
+        from: NodeId,
+        action: ActionRequest,
+        terms: Option<Terms>,
+        state: State,
+    ) {
         if cx.dc != Some(from) {
             return acknowledge::refuse(cx, from, &action, "Controller does not follow the sender");
         }
+        cx.ordered_by = Some(from);
         let Some((resource, _)) = action.resource.clone() else {
             return log::warn!("controller: {} without a resource", action.operation);
         };
@@ -67,7 +77,7 @@ impl Resources {
                 );
             }
             _ => {
-                self.execute(cx, from, &place, &action, resource);
+                self.execute(cx, &place, &action, resource, terms);
                 let recurs = action.meta("CRM_meta_interval").is_some_and(|text| text != "0");
                 let delay = action.meta("CRM_meta_start_delay");
                 let delay = delay.and_then(|text| text.parse().ok()).unwrap_or(0);
@@ -81,17 +91,16 @@ impl Resources {
     fn execute(
         &mut self,
         cx: &mut Context,
-        from: NodeId,
         place: &ExecutorPlace,
         action: &ActionRequest,
         resource: String,
+        terms: Option<Terms>,
     ) {
         let Some(agent) = action.agent.clone() else { return };
         let known = self.places.of(place).entry(resource.clone());
         let known = known.or_insert_with(|| Known::new(agent.clone()));
         known.agent.clone_from(&agent);
         known.lock = action.shutdown_lock;
-        known.announced = None;
         let millis =
             |name: &str| action.meta(name).and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
         let interval = u32::try_from(millis("CRM_meta_interval")).unwrap_or(u32::MAX);
@@ -135,17 +144,10 @@ impl Resources {
             parameters: parameters.into(),
             key: action.transition_key.clone(),
         };
-        let all_must_know = match place {
-            ExecutorPlace::Remote(_) => task.begins_a_service(),
-            ExecutorPlace::Here => {
-                task == Task::Start && self.places.is_first_service(&operation.resource)
-            }
+        let Some(terms) = terms else {
+            return cx.ask_executor(place, ExecutorRequest::Execute(operation));
         };
-        if all_must_know {
-            self.announce(cx, from, place.clone(), operation);
-        } else {
-            cx.ask_executor(place, ExecutorRequest::Execute(operation));
-        }
+        cx.out.here(Room::Executor, Extension::Execute { place: place.clone(), operation, terms });
     }
 
     fn cancel_recurring(
@@ -202,15 +204,7 @@ impl Resources {
     }
 
     fn forget(&mut self, cx: &mut Context, place: &ExecutorPlace, resource: String) {
-        let known = self.places.of(place).remove(&resource);
-        match known.filter(|_| *place == ExecutorPlace::Here) {
-            Some(known) if known.may_be_active() => {
-                self.forgotten.insert(resource.clone());
-                self.is_untold = true;
-            }
-            Some(known) if known.last.is_some() => _ = self.forgotten.remove(&resource),
-            _ => {}
-        }
+        self.places.of(place).remove(&resource);
         cx.ask_executor(place, ExecutorRequest::Unregister { resource });
     }
 

@@ -78,8 +78,11 @@ impl Resources {
                 }
                 let (resource, action) = (&end.resource, &end.action);
                 self.forget_recurring(cx, place, resource, action, end.interval_ms);
-            } else if let Some(known) = self.places.known(place, &end.resource) {
-                known.pending.remove(&key);
+            } else {
+                if let Some(known) = self.places.known(place, &end.resource) {
+                    known.pending.remove(&key);
+                }
+                // Also after a cleanup: otherwise a queued stop times out, and the node is fenced.
                 acknowledge::end(cx, place, &end);
             }
             return;
@@ -97,8 +100,14 @@ impl Resources {
             known.or_insert_with(|| Known::new(end.agent.clone()));
         }
         if !recordable || self.places.known(place, &end.resource).is_none() {
-            if let Some(known) = self.places.known(place, &end.resource) {
-                known.pending.remove(&key);
+            let known = self.places.known(place, &end.resource);
+            // A controller that started after the cleanup has recorded the operation as pending again.
+            if known.is_some_and(|known| known.pending.remove(&key).is_some()) && end.deleted {
+                cx.change_history(delete_all(format!(
+                    "/cib/status/node_state[@uname='{}']//lrm_rsc_op[@transition-key='{}' and @op-status='-1']",
+                    cx.name_at(place),
+                    end.key
+                )));
             }
             return acknowledge::end(cx, place, &end);
         }
@@ -162,7 +171,7 @@ impl Resources {
             cx.name_at(place)
         );
         cx.change_history(delete_all(expression));
-        if let (Some(Some(transition_key)), Some(dc)) = (cancellation, cx.dc) {
+        if let (Some(Some(transition_key)), Some(dc)) = (cancellation, cx.dc.or(cx.ordered_by)) {
             let (node, key) = (cx.name_at(place), &transition_key);
             let record = acknowledgement(node, resource, agent, "cancel", key, 0, 0, None);
             cx.tell_node(dc, ControllerPeer::Acknowledge(record));

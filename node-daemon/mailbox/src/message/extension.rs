@@ -3,9 +3,11 @@
 //! `Body` is exhaustive and encoded by position, so it cannot grow. An extension travels in its only opaque variant,
 //! [`Body::FencerPeer`], as a marker, a format version and the encoded value. No fencer message has that marker.
 
+use cluster_tenure::Refusal;
 use serde::{Deserialize, Serialize};
 
-use super::Body;
+use super::tenure::{TenureEvent, TenureRequest, Terms};
+use super::{ActionRequest, Body, ExecutorPlace, Operation};
 use crate::{NodeId, Room, decode, encode};
 
 const MARKER: &[u8] = b"\0EXT";
@@ -25,6 +27,51 @@ pub enum Extension {
     SubsystemUp(Room),
     /// From messaging, ahead of the group view: these nodes' processes have exited, but the nodes are still in the ring.
     PeersExited(Vec<NodeId>),
+    /// To messaging.
+    TenureRequest(TenureRequest),
+    /// From messaging.
+    TenureEvent(TenureEvent),
+    /// From the DC to a controller: an action that needs a claim.
+    Invoke {
+        /// As in `ControllerPeer::Invoke`.
+        action: ActionRequest,
+        /// What its claim requires.
+        terms: Terms,
+    },
+    /// From the controller to the executor: an operation that needs a claim.
+    Execute {
+        /// Where it is to run.
+        place: ExecutorPlace,
+        /// As in `ExecutorRequest::Execute`.
+        operation: Operation,
+        /// What its claim requires.
+        terms: Terms,
+    },
+    /// From the executor to the controller: an operation did not get its claim, and has not run.
+    OperationRefused {
+        /// Where it was to run.
+        place: ExecutorPlace,
+        /// The operation.
+        operation: Operation,
+        /// The reason.
+        refusal: Refusal,
+    },
+    /// The same from that controller to the DC.
+    ActionRefused {
+        /// The action's transition key.
+        key: String,
+        /// The reason.
+        refusal: Refusal,
+    },
+    /// From the DC to a controller: find out whether a claimed resource is running.
+    Reprobe {
+        /// Names the node and the resource.
+        probe: ActionRequest,
+        /// Whether `probe` itself may be run, if the scheduler does not probe there.
+        may_run: bool,
+    },
+    /// From any node's messaging to all controllers: claims of this cluster node were released by force.
+    ClaimsRevoked(NodeId),
 }
 
 impl From<Extension> for Body {

@@ -12,6 +12,8 @@ pub mod recent;
 mod relay;
 mod remote;
 mod scheduler;
+#[doc(hidden)]
+pub mod tenure;
 mod watchdog;
 
 pub use attributes::{

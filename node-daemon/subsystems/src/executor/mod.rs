@@ -4,6 +4,7 @@
 
 mod connections;
 mod conversation;
+mod gate;
 mod links;
 mod local;
 mod memory;
@@ -23,11 +24,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_mailbox::operation::{acceptance, agent_of, attributes, context, lrm_request};
+use cluster_mailbox::tenure::{TenureEvent, Terms};
 use cluster_mailbox::{
     Address, AgentName, AlertRun, Body, DeviceQuestion, Ending, Envelope, ExecutorEvent,
-    ExecutorPlace, ExecutorRequest, FenceAnswer, FenceRequest, FencerEvent, FencingTask, Now,
-    Operation, OperationEnd, Outputs, RelayedClient, Room, Subsystem,
+    ExecutorPlace, ExecutorRequest, Extension, FenceAnswer, FenceRequest, FencerEvent, FencingTask,
+    Now, Operation, OperationEnd, Outputs, RelayedClient, Room, Subsystem,
 };
+use cluster_tenure::Refusal;
 use lrm::agent::AgentSpec;
 use lrm::executor::{Alert, Event, EventKind, FenceAction, OperationResult, RunId};
 use lrm::history;
@@ -36,6 +39,7 @@ use lrm::operation::{Action, ClientId, Interval, Resource, ResourceId};
 use lrm::outcome::{ExecStatus, OcfExit, Outcome};
 
 use self::connections::{Connections, is_connection};
+use self::gate::{Asked, Gate};
 use self::memory::Memory;
 use self::metadata::Agents;
 use self::programs::Programs;
@@ -50,6 +54,7 @@ pub struct ExecutorRoom<E> {
     local: E,
     connections: Connections,
     agents: Agents,
+    gate: Gate,
     memory: Memory,
     fences: BTreeMap<u64, RunId>,
     next_fence: u64,
@@ -66,6 +71,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
             local,
             connections: Connections::new(Box::new(NoLinks::default())),
             agents: Agents::default(),
+            gate: Gate::default(),
             memory: Memory::default(),
             fences: BTreeMap::new(),
             next_fence: 1,
@@ -108,10 +114,56 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
         request: ExecutorRequest,
         out: &mut Outputs,
     ) {
+        self.admit(now, Asked { place, request, terms: Terms::STRICTEST }, out);
+    }
+
+    fn admit(&mut self, now: Now, asked: Asked, out: &mut Outputs) {
+        if let Some(Asked { place, request, .. }) = self.gate.admit(asked, out) {
+            self.admitted(now, place, request, out);
+        }
+    }
+
+    fn admitted(
+        &mut self,
+        now: Now,
+        place: ExecutorPlace,
+        request: ExecutorRequest,
+        out: &mut Outputs,
+    ) {
         if let ExecutorRequest::Execute(operation) = &request {
             self.accept(now, &place, operation, out);
         }
         self.request(now, place, request, out);
+    }
+
+    fn extension(&mut self, now: Now, from: Room, extension: Extension, out: &mut Outputs) {
+        match (from, extension) {
+            (Room::Controller, Extension::Execute { place, operation, terms }) => {
+                let request = ExecutorRequest::Execute(operation);
+                self.admit(now, Asked { place, request, terms }, out);
+            }
+            (Room::Messaging, Extension::TenureEvent(TenureEvent::Progress(stamp))) => {
+                self.gate.progress(stamp);
+            }
+            (Room::Messaging, Extension::TenureEvent(TenureEvent::Decided { key, refusal })) => {
+                self.decided(now, &key, refusal, out);
+            }
+            _ => {}
+        }
+    }
+
+    fn decided(&mut self, now: Now, key: &str, refusal: Option<Refusal>, out: &mut Outputs) {
+        let Some((place, operation)) = self.gate.decided(key, refusal.is_none()) else { return };
+        match refusal {
+            None => self.admitted(now, place, ExecutorRequest::Execute(operation), out),
+            Some(refusal) => {
+                let refused = Extension::OperationRefused { place, operation, refusal };
+                out.here(Room::Controller, refused);
+            }
+        }
+        for asked in self.gate.take_deferred() {
+            self.admit(now, asked, out);
+        }
     }
 
     /// Says what is about to be done, also if it has to wait: whoever plans anew meanwhile has to reckon with it.
@@ -207,7 +259,15 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
             Err(error) => {
                 let text = error.to_string();
                 let exit = OcfExit::NotConfigured;
-                return refuse(&place, &operation, exit, ExecStatus::Error, text, out);
+                return refuse(
+                    &mut self.gate,
+                    &place,
+                    &operation,
+                    exit,
+                    ExecStatus::Error,
+                    text,
+                    out,
+                );
             }
         };
         if history::needs_metadata(agent.standard(), &operation.action) {
@@ -246,7 +306,15 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
             Err(error) => {
                 let text = error.to_string();
                 let exit = OcfExit::NotConfigured;
-                return refuse(&place, &operation, exit, ExecStatus::Error, text, out);
+                return refuse(
+                    &mut self.gate,
+                    &place,
+                    &operation,
+                    exit,
+                    ExecStatus::Error,
+                    text,
+                    out,
+                );
             }
         };
         if let ExecutorPlace::Remote(node) = &place {
@@ -264,7 +332,15 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
         if let Err(error) = queued {
             let text = error.to_string();
             self.memory.refused(&place, &operation);
-            refuse(&place, &operation, OcfExit::Error, ExecStatus::NotConnected, text, out);
+            refuse(
+                &mut self.gate,
+                &place,
+                &operation,
+                OcfExit::Error,
+                ExecStatus::NotConnected,
+                text,
+                out,
+            );
         }
     }
 
@@ -346,6 +422,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
         if !is_connection(&result.agent) {
             self.memory.ended(&place, &end);
         }
+        self.gate.ended(&place, &end, out);
         remote::tell(&place, ExecutorEvent::Ended(Box::new(end)), out);
     }
 
@@ -397,6 +474,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
 
 /// An operation that cannot even begin: the result says so.
 fn refuse(
+    gate: &mut Gate,
     place: &ExecutorPlace,
     operation: &Operation,
     exit: OcfExit,
@@ -419,6 +497,7 @@ fn refuse(
         timeout_ms: operation.timeout_ms,
         entries: Vec::new(),
     };
+    gate.ended(place, &end, out);
     remote::tell(place, ExecutorEvent::Ended(Box::new(end)), out);
 }
 
@@ -433,6 +512,9 @@ impl<E: LocalExecutor> Subsystem for ExecutorRoom<E> {
 
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         let Envelope { from: Address { room, .. }, body, .. } = envelope;
+        if let Some(extension) = body.extension() {
+            self.extension(now, room, extension, out);
+        }
         match body {
             Body::RelayAnswer(answer) if room == Room::Clients => {
                 if let Some((node, message)) = self.visitors.answer(answer) {

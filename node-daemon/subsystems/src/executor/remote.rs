@@ -109,6 +109,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
             Told::News(node, news) => {
                 if matches!(news, RemoteNews::Connected { .. } | RemoteNews::Lost) {
                     self.memory.disconnected(&node);
+                    self.gate.disconnected(&node);
                 }
                 out.here(Room::Controller, RemoteEvent { node, news });
             }

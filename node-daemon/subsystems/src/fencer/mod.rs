@@ -6,6 +6,7 @@ pub mod configuration;
 mod request;
 #[cfg(test)]
 mod tests;
+mod tickets;
 
 pub use agents::{FenceAgents, RealAgents};
 pub use boot_mark::BootMark;
@@ -16,19 +17,22 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cib_model::{DateTime, Document};
+use fencing::agent::Action;
 use fencing::executor::CallId;
 use fencing::fencer::{Configuration, Fencer, Input, Notification, Output, Request, Response};
 use fencing::history::Record;
-use fencing::name::{DeviceId, NodeName};
+use fencing::name::{DeviceId, NodeName, OperationId};
 use fencing::outcome::Outcome;
 use fencing::process::Finished;
 use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
 
 use self::request::{monitor, record, result_of, translate};
+use self::tickets::Tickets;
+use cluster_mailbox::tenure::{TenureEvent, TenureRequest};
 use cluster_mailbox::{
-    Address, Body, CibOperation, CibRequest, ControllerPeer, Ending, Envelope, FenceAnswer,
-    FenceDevice, FenceRequest, FencerEvent, FencerNotice, Interest, Membership, NodeId, Now,
-    Outputs, RemoteState, Room, Scope, Subsystem,
+    Address, Body, CibOperation, CibRequest, ControllerPeer, Ending, Envelope, Extension,
+    FenceAnswer, FenceDevice, FenceRequest, FencerEvent, FencerNotice, Interest, Membership,
+    NodeId, Now, Outputs, RemoteState, Room, Scope, Subsystem,
 };
 
 /// Most requests that may wait for an answer.
@@ -52,6 +56,7 @@ pub struct FencerRoom<A> {
     agents: A,
     names: BTreeMap<NodeId, String>,
     members: Vec<NodeId>,
+    tickets: Tickets,
     calls: BTreeMap<u32, Call>,
     next_call: u32,
     reading: Reading,
@@ -119,6 +124,7 @@ impl<A: FenceAgents> FencerRoom<A> {
             agents,
             names: BTreeMap::from([(me, name.to_owned())]),
             members: Vec::new(),
+            tickets: Tickets::default(),
             calls: BTreeMap::new(),
             next_call: 1,
             reading: Reading::Current,
@@ -324,9 +330,12 @@ impl<A: FenceAgents> FencerRoom<A> {
         }
     }
 
-    fn notify(&self, notification: Notification, out: &mut Outputs) {
+    fn notify(&mut self, notification: Notification, out: &mut Outputs) {
         let event = match notification {
             Notification::Fenced { result, .. } => {
+                if result.outcome.is_ok() && result.action != Action::On {
+                    self.end_tenure(result.operation, out);
+                }
                 let mut notice = FencerNotice {
                     operation: result.operation.to_string(),
                     target: result.target.as_str().to_owned(),
@@ -352,6 +361,15 @@ impl<A: FenceAgents> FencerRoom<A> {
         out.here(Room::Clients, event);
     }
 
+    fn end_tenure(&mut self, operation: OperationId, out: &mut Outputs) {
+        let record = self.fencer.history().get(operation);
+        if let Some(ticket) = record.and_then(|record| self.tickets.take(record, &self.names)) {
+            TenureRequest::Fenced(ticket).send(out);
+            // Ahead of the answer to the client, which may start resources at once.
+            out.envelopes.rotate_right(1);
+        }
+    }
+
     fn drain(&mut self, now: Now, out: &mut Outputs) {
         loop {
             while let Some(output) = self.fencer.poll_output() {
@@ -359,7 +377,7 @@ impl<A: FenceAgents> FencerRoom<A> {
             }
             let finished = self.agents.take_finished();
             if finished.is_empty() {
-                return;
+                return self.tickets.follow(self.fencer.history(), &self.names);
             }
             for end in finished {
                 let input = match end {
@@ -449,6 +467,12 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
 
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         let sender = envelope.from.node;
+        if let Some(extension) = envelope.body.extension() {
+            if let Extension::TenureEvent(TenureEvent::Tenures(summary)) = extension {
+                self.tickets.tenures = Some(summary);
+            }
+            return;
+        }
         match envelope.body {
             Body::FenceRequest(request) => self.request(now, envelope.from, request, out),
             Body::FencerPeer(bytes) => {

@@ -9,6 +9,7 @@ pub use policy_engine::transition::read as graph;
 use std::time::Duration;
 
 use cib_model::DateTime;
+use cluster_mailbox::mutation::Mistake;
 use cluster_mailbox::{
     Body, Ending, Envelope, Now, Outputs, Room, ScheduleAnswer, ScheduleRequest, SharedTransition,
     Subsystem,
@@ -90,7 +91,25 @@ pub fn calculate(
         series = series.max(of);
         log::log!(level, "scheduler: {}", message.text);
     }
-    (Ok(parting::with_last_probes(plan.transition, &cib, now)), series)
+    let mut transition = parting::with_last_probes(plan.transition, &cib, now);
+    drop_orderings_if_planted(&mut transition);
+    (Ok(transition), series)
+}
+
+fn drop_orderings_if_planted(transition: &mut Transition) {
+    let mistakes = [
+        (Mistake::StartBeforeStop, "start", &["stop"][..]),
+        (Mistake::PromoteBeforeDemote, "promote", &["demote", "demoted", "stop", "stopped"]),
+        (Mistake::StartBeforeFencing, "stop", &["stonith"]),
+        (Mistake::StartBeforeFencing, "start", &["stonith"]),
+    ];
+    for (_, then, firsts) in mistakes.into_iter().filter(|(mistake, ..)| mistake.is_planted()) {
+        for step in transition.synapses_mut() {
+            if &*step.action.head.operation == then {
+                step.inputs.retain(|input| !firsts.contains(&&*input.operation));
+            }
+        }
+    }
 }
 
 impl Subsystem for Scheduler {

@@ -184,7 +184,7 @@ fn a_new_dc_does_not_build_on_what_is_stopping_on_a_remote_node() {
 fn a_connection_whose_migration_is_given_up_still_carries_the_stops() {
     let text = r#"{"seed":13004698,"nodes":2,"features":["Remote","Group","Promotable","Topology","PacketLoss"],"faults":[
       [7904,{"Cut":[1]}],[7922,{"Clock":[1,88887]}],[8009,{"Write":[1,"36fc67db"]}],[8012,{"OneWay":[1,2]}],
-      [8030,{"Standby":[2,true]}],[8054,{"Standby":[1,true]}]]}"#;
+      [8030,{"Standby":[2,true]}],[8054,{"Standby":[1,true]}],[8300,"Heal"]]}"#;
     let story: super::Story = serde_json::from_str(text).unwrap();
     let mut world = story.shape.started(story.seed);
     super::play::play(&story, &mut world);
@@ -329,5 +329,117 @@ fn a_node_that_wanted_to_leave_and_that_the_cib_has_forgotten_is_fenced() {
           [5558,{"Shutdown":2}],[5609,{"Crash":[3,"Controller"]}],[5625,{"Shutdown":1}],
           [5666,{"Hang":[2,"Executor"]}],[5711,{"Shutdown":4}],[5721,{"Cut":[1,4]}],[5772,{"Cut":[2,4,5]}],
           [5806,{"Standby":[4,true]}],[5845,{"Kill":4}],[6416,{"Delete":[3,"x"]}]]}"#,
+    );
+}
+
+/// It answered its own `no-vote` for ever.
+#[test]
+fn a_node_that_gives_up_during_an_election_exits() {
+    play(
+        r#"{"seed":79,"nodes":3,"features":["Remote","Guest","Group","Utilization","IdleNodes"],"faults":[
+          [3741,{"Admin":[3,{"Move":["vm",2]}]}],[3752,{"Crash":[2,"Executor"]}],[3781,{"Kill":2}],
+          [3827,{"Crash":[2,"Fencer"]}],[3850,"Heal"],[3857,{"Crash":[2,"Fencer"]}],[3895,{"Start":2}],
+          [3914,{"Shutdown":2}],[3927,{"Shutdown":2}]]}"#,
+    );
+}
+
+/// The cancellation timed out and was sent again for as long as maintenance mode lasted.
+#[test]
+fn a_monitor_on_a_disconnected_guest_is_cancelled() {
+    play(
+        r#"{"seed":5174,"nodes":3,"features":["Bundle","Topology","SlowAgents"],"faults":[
+          [10123,{"Shutdown":3}],[12256,{"Admin":[1,{"Maintenance":true}]}],[12637,{"Crash":[1,"Controller"]}]]}"#,
+    );
+}
+
+/// The scheduler restarts it on the source, which is all that is left of the partition.
+#[test]
+fn a_frozen_partition_does_not_restart_a_resource_that_has_migrated_out_of_it() {
+    play(
+        r#"{"seed":5386,"nodes":3,"features":["Guest","Migration","Utilization","GuestMigration"],
+          "settings":{"no-quorum-policy":"freeze"},"faults":[
+          [6361,{"Slow":["b","migrate_from",{"before_ms":1,"after_ms":11397}]}],[6361,{"Admin":[2,{"Move":["b",2]}]}],
+          [6510,{"Admin":[2,{"Move":["b",3]}]}],[6833,{"Kill":2}],[6858,{"Kill":1}]]}"#,
+    );
+}
+
+/// The restarted controller recorded it as pending again, and its result was not recorded.
+#[test]
+fn an_operation_that_outlives_a_refresh_and_its_controller_does_not_stay_pending() {
+    play(
+        r#"{"seed":6446,"nodes":2,"features":["Group","Migration","MixedReleases","SlowDisks","PacketLoss"],
+          "settings":{"dc-deadtime":"2s","join-finalization-timeout":"10s","cluster-delay":"5s",
+          "shutdown-escalation":"10s","timeout":"60s","on-fail":"block","on-fail-promoted":"demote"},"faults":[
+          [6758,{"Slow":["b","migrate_to",{"before_ms":26085,"after_ms":0}]}],
+          [6758,{"Admin":[1,{"Move":["b",2]}]}],
+          [6804,{"Crash":[1,"Fencer"]}],
+          [6908,{"Crash":[2,"Cib"]}],
+          [7013,{"Hang":[1,"Cib"]}],
+          [7047,{"Crash":[2,"Controller"]}],
+          [7062,{"Cut":[1]}],
+          [7211,{"Admin":[1,"Refresh"]}],
+          [7291,{"Hang":[1,"Scheduler"]}],
+          [7323,{"Admin":[1,"Refresh"]}],
+          [7419,{"Admin":[2,"CleanUpAll"]}]]}"#,
+    );
+}
+
+/// The source's controller restarts, so the next transition does not wait for the migration.
+#[test]
+fn the_target_of_a_pending_migration_is_not_shut_down() {
+    play(
+        r#"{"seed":6614,"nodes":3,"features":["Bundle","Migration","Rules","Watchdog","SlowDisks"],
+          "settings":{"requires":"nothing"},"faults":[
+          [10180,{"Slow":["b","migrate_to",{"before_ms":1,"after_ms":2282}]}],[10180,{"Admin":[1,{"Move":["b",3]}]}],
+          [10343,{"Shutdown":3}],[10450,{"Shutdown":1}],[10458,{"Crash":[2,"Fencer"]}]]}"#,
+    );
+}
+
+/// The DC received no result, took the stop for failed, and fenced the node.
+#[test]
+fn a_queued_stop_that_a_refresh_cancels_is_acknowledged() {
+    play(
+        r#"{"seed":101339,"nodes":3,"features":["Group","Promotable","Bundle","Migration","Utilization","Watchdog","MixedReleases"],
+          "settings":{"timeout":"60s","multiple-active":"stop_only","on-fail":"block"},"faults":[
+          [10210,{"Slow":["b","migrate_from",{"before_ms":41796,"after_ms":0}]}],
+          [10210,{"Admin":[3,{"Move":["b",1]}]}],
+          [10370,{"Kill":3}],
+          [10430,{"Admin":[1,{"Move":["b",1]}]}],
+          [10620,{"Slow":["b","migrate_to",{"before_ms":9461,"after_ms":16058}]}],
+          [11002,{"Start":3}],
+          [11146,{"Admin":[3,"RefreshAll"]}],
+          [11522,{"DiskErrors":3}],
+          [11543,{"Fencing":true}],
+          [11698,{"Standby":[3,true]}],
+          [11909,{"FencingLingers":1}],
+          [12008,{"Kill":3}],
+          [12382,{"Hang":[3,"Attributes"]}],
+          [12485,{"Clock":[3,-88678]}]]}"#,
+    );
+}
+
+/// The target's claim could never be released, so the resource stayed down.
+#[test]
+fn a_migration_ends_when_the_guest_that_is_its_source_is_stopped() {
+    play(
+        r#"{"seed":201241,"nodes":2,"features":["Guest","Migration","Rules","QuorumDevice","IdleNodes","GuestMigration"],
+          "settings":{"timeout":"60s"},"faults":[
+          [9366,{"Slow":["b","migrate_to",{"before_ms":14730,"after_ms":0}]}],
+          [9366,{"Admin":[1,{"Move":["b",1]}]}],
+          [11028,{"Fencing":true}],
+          [11138,{"Admin":[2,{"Move":["b",2]}]}],
+          [11352,{"Admin":[2,{"NodeMaintenance":false}]}],
+          [13344,{"Hang":[1,"Cib"]}],
+          [14332,{"Start":1}],
+          [14420,{"CleanUp":[1,"vm"]}]]}"#,
+    );
+}
+
+/// The refresh changed the configuration next, and the write was taken for part of the version before the split.
+#[test]
+fn a_write_at_the_moment_of_a_partition_is_kept_or_saved() {
+    play(
+        r#"{"seed":303986,"nodes":3,"features":[],"faults":[[6230,{"Admin":[3,{"NodeMaintenance":true}]}],
+          [6302,{"Cut":[3]}],[6387,{"Write":[3,"d118a365"]}],[6719,{"Admin":[3,"Refresh"]}]]}"#,
     );
 }

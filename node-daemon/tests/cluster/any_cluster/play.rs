@@ -8,7 +8,8 @@ use node_daemon::subsystem::NodeId;
 use super::settings::Setting;
 use super::shape::Feature;
 use super::story::Story;
-use crate::world::{Command, Event, Fault, World, id, name};
+use crate::oracle::assert_claimed;
+use crate::world::{Command, Event, FIRST_START, Fault, World, id, name};
 use crate::{assert_agreement, assert_recorded, assert_sound, whole_and_quiet};
 
 /// How long after a fault the service `c` may still be away if a majority is well: fencing by watchdogs takes 10 s,
@@ -25,7 +26,7 @@ pub fn play(story: &Story, world: &mut World) {
     let aftermath = world.random.u64(0..5000);
     world.run_for(Duration::from_millis(aftermath));
     world.await_the_paused();
-    let well = majority_left_alone(story);
+    let well = majority_left_alone(story, world);
     if well.is_some() && recovery_is_unhindered(story) {
         let serves = |world: &World| {
             world.reality.lock().unwrap().places("c").iter().any(|node| world.is_quorate(*node))
@@ -38,6 +39,7 @@ pub fn play(story: &Story, world: &mut World) {
     make_peace(story, world);
     assert_sound(world);
     assert_services(story, world);
+    assert_claimed(world);
     assert_agreement(world);
     assert_recorded(world);
     for node in well.into_iter().flatten() {
@@ -46,8 +48,14 @@ pub fn play(story: &Story, world: &mut World) {
 }
 
 /// The nodes that no fault has touched, if they are more than half.
-fn majority_left_alone(story: &Story) -> Option<BTreeSet<NodeId>> {
+fn majority_left_alone(story: &Story, world: &World) -> Option<BTreeSet<NodeId>> {
     let mut well: BTreeSet<NodeId> = (1..=story.shape.nodes).map(id).collect();
+    // Forming the first ring can take 2 s. A node that misses `dc-deadtime` is fenced, as `startup-fencing` demands.
+    if story.shape.settings.get(Setting::DcDeadtime) == Some("2s") {
+        let joined = &world.reality.lock().unwrap().exemptions.first_quorate;
+        let deadline = FIRST_START + Duration::from_secs(2);
+        well.retain(|node| joined.get(node).is_some_and(|at| *at < deadline));
+    }
     for (_, fault) in &story.faults {
         match fault {
             // A ring with such a link may fall apart anywhere.
@@ -91,8 +99,20 @@ fn make_peace(story: &Story, world: &mut World) {
     }
     let slow_agents_exit = world.reality.lock().unwrap().delayed_until;
     world.run_until(slow_agents_exit.max(world.now), |_| false);
+    // The scheduler retries actions on an unreachable node whose connection is unmanaged, until maintenance ends.
+    if [Feature::Remote, Feature::Guest, Feature::Bundle].iter().any(|it| story.shape.has(*it)) {
+        world.run_for(Duration::from_secs(5));
+        end_maintenance(story, world);
+    }
     whole_and_quiet(world, Duration::from_secs(5));
-    end_maintenance(story, world);
+    if end_maintenance(story, world) {
+        whole_and_quiet(world, Duration::from_secs(5));
+    }
+    // These leave the resource to the administrator whenever it seems active twice, as after an interrupted migration.
+    if matches!(story.shape.settings.get(Setting::MultipleActive), Some("block" | "stop_only")) {
+        world.fault(Fault::Admin(id(1), Command::RecoverMultipleActive("b".to_owned())));
+        whole_and_quiet(world, Duration::from_secs(5));
+    }
     for node in world.everyone.clone() {
         world.fault(Fault::Standby(node, false));
     }
@@ -100,12 +120,6 @@ fn make_peace(story: &Story, world: &mut World) {
         world.fault(Fault::Ticket(id(1), true));
     }
     if needs_refresh(story, world) {
-        if story.shape.settings.get(Setting::MultipleActive) == Some("block") {
-            let mut reality = world.reality.lock().unwrap();
-            for node in reality.places("b").into_iter().skip(1) {
-                reality.dies(node, "b");
-            }
-        }
         world.fault(Fault::Admin(id(1), Command::RefreshAll));
     }
     // Longer than the interval of any monitor.
@@ -113,7 +127,8 @@ fn make_peace(story: &Story, world: &mut World) {
     whole_and_quiet(world, Duration::from_secs(if connections { 62 } else { 12 }));
 }
 
-fn end_maintenance(story: &Story, world: &mut World) {
+/// Returns whether the story has any.
+fn end_maintenance(story: &Story, world: &mut World) -> bool {
     let ends = story.faults.iter().filter_map(|(_, fault)| match fault {
         Fault::Admin(node, Command::Maintenance(true)) => {
             Some((*node, Command::Maintenance(false)))
@@ -127,9 +142,7 @@ fn end_maintenance(story: &Story, world: &mut World) {
     for (node, command) in &ends {
         world.fault(Fault::Admin(*node, command.clone()));
     }
-    if !ends.is_empty() {
-        whole_and_quiet(world, Duration::from_secs(5));
-    }
+    !ends.is_empty()
 }
 
 /// Whether the configuration leaves a recovery to the administrator. A refresh in any other case would hide defects.
@@ -143,8 +156,7 @@ fn needs_refresh(story: &Story, world: &World) -> bool {
     let failed = |action: &str| reality.failed.contains(&("b".to_owned(), action.to_owned()));
     let is_left_alone = failed("monitor")
         && is(Setting::OnFail, &["ignore", "block", "stop", "standby"])
-        || failed("stop") && is(Setting::OnFailStop, &["ignore", "block"])
-        || is(Setting::MultipleActive, &["block"]) && reality.places("b").len() != 1;
+        || failed("stop") && is(Setting::OnFailStop, &["ignore", "block"]);
     // No monitor runs for a resource on a node that was wrongly reported as fenced.
     is_banned || is_left_alone || !reality.exemptions.falsely_fenced.is_empty()
 }
@@ -187,6 +199,16 @@ fn assert_services(story: &Story, world: &World) {
 
 fn assert_undisturbed(story: &Story, world: &World, node: NodeId) {
     let reality = world.reality.lock().unwrap();
+    // These policies act on the node where `b` fails, as it does when it migrates to a node that is lost.
+    if matches!(story.shape.settings.get(Setting::OnFail), Some("standby" | "fence"))
+        && reality.failed.contains(&("b".to_owned(), "monitor".to_owned()))
+        && reality
+            .deeds
+            .iter()
+            .any(|deed| deed.node == node && deed.resource == "b" && deed.interval > 0)
+    {
+        return;
+    }
     assert!(!reality.fenced.contains(&name(node)), "needless fencing: node {node}");
     let mut deeds = reality.deeds.iter().filter(|deed| deed.node == node);
     let stop = deeds.find(|deed| deed.resource == "clone-member" && deed.action == "stop");

@@ -23,6 +23,11 @@ pub struct Exemptions {
     pub failed_stops: BTreeSet<(NodeId, String)>,
     /// Active resources whose history was erased and that have not been probed since.
     forgotten: BTreeSet<(NodeId, String)>,
+    /// By resource, the source of a migration that has no `migrate_from` yet, and whether its history no longer shows
+    /// the migration as incomplete: it was erased, or has a later stop or probe.
+    migrations: BTreeMap<String, (NodeId, bool)>,
+    /// When a node first had quorum.
+    pub first_quorate: BTreeMap<NodeId, Duration>,
     /// When a node was asked to shut down.
     pub leaving: BTreeMap<NodeId, Duration>,
     /// When an administrator last ended maintenance of a node, or of the cluster.
@@ -51,6 +56,17 @@ impl Exemptions {
         if call.action == "start" {
             self.failed_stops.remove(&instance);
         }
+        match call.action.as_str() {
+            "migrate_to" => _ = self.migrations.insert(call.resource.clone(), (call.node, false)),
+            "migrate_from" | "start" => _ = self.migrations.remove(&call.resource),
+            "stop" | "monitor" if call.interval == 0 => {
+                let migration = self.migrations.get_mut(&call.resource);
+                migration
+                    .into_iter()
+                    .for_each(|(source, is_lost)| *is_lost |= *source == call.node);
+            }
+            _ => {}
+        }
     }
 
     fn member_since(&self, node: NodeId, other: NodeId) -> Option<Duration> {
@@ -67,6 +83,9 @@ impl Reality {
     pub fn history_erased(&mut self, node: NodeId) {
         let active = self.active.get(&node).into_iter().flatten();
         self.exemptions.forgotten.extend(active.map(|resource| (node, resource.clone())));
+        for (source, is_lost) in self.exemptions.migrations.values_mut() {
+            *is_lost |= *source == node;
+        }
     }
 
     /// The earliest time at which the DC may have decided on a call.
@@ -82,7 +101,7 @@ impl Reality {
         targets.contains(&node) || !targets.is_empty() && !self.exemptions.is_cluster_node(node)
     }
 
-    fn is_stop_ignored(&self, node: NodeId, resource: &str) -> bool {
+    pub(super) fn is_stop_ignored(&self, node: NodeId, resource: &str) -> bool {
         self.policy.of_resource(resource, "stop on-fail") == Some("ignore")
             && self.exemptions.failed_stops.contains(&(node, resource.to_owned()))
     }
@@ -151,11 +170,25 @@ impl Reality {
             .leaving
             .get(&node)
             .is_some_and(|since| now >= *since + self.policy.shutdown_escalation());
+        // The scheduler takes a resource whose migration was interrupted for active on both nodes.
+        let is_blocked = self.policy.of_resource(resource, "multiple-active") == Some("block")
+            && self.has_migrated(resource);
+        // Only the claim shows that it has arrived, so the node is fenced before the resource starts elsewhere.
+        let has_arrived_unseen =
+            self.exemptions.migrations.get(resource).is_some_and(|(source, is_lost)| {
+                *source != node && (*is_lost || !self.powered.contains(source))
+            });
         is_unknown
+            || has_arrived_unseen
+            || is_blocked
             || is_escalated
             || self.is_in_maintenance(now, node, cib)
             || self.is_stop_ignored(node, resource)
             || self.is_hidden_by_false_fencing(node)
+    }
+
+    fn has_migrated(&self, resource: &str) -> bool {
+        self.deeds.iter().any(|deed| deed.resource == resource && deed.action == "migrate_to")
     }
 
     fn is_in_maintenance(&self, now: Duration, node: NodeId, cib: &Document) -> bool {

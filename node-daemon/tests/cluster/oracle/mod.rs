@@ -1,5 +1,6 @@
 //! The safety rules that are checked at every agent call. Their exceptions are in [`exemptions`].
 
+mod claims;
 mod dependencies;
 mod exemptions;
 mod policy;
@@ -9,6 +10,7 @@ use std::time::Duration;
 use cib_model::Document;
 use node_daemon::subsystem::NodeId;
 
+pub use claims::assert_claimed;
 pub use dependencies::Dependencies;
 pub use exemptions::Exemptions;
 pub use policy::Policy;

@@ -52,7 +52,7 @@ fn a_node_lost_with_the_dc_is_fenced_if_something_was_active_there() {
 }
 
 #[test]
-fn a_node_lost_with_the_dc_on_which_nothing_was_active_is_left_alone() {
+fn a_node_lost_with_the_dc_is_fenced_even_if_it_was_idle() {
     each_seed(|seed| {
         let mut scene = Bed::of(5).settled(seed);
         let old = scene.dc();
@@ -71,9 +71,10 @@ fn a_node_lost_with_the_dc_on_which_nothing_was_active_is_left_alone() {
         assert!(!scene.places("s").contains(&with));
         scene.world.kill(old);
         scene.world.kill(with);
-        scene.until("the DC back", |world| world.nodes.len() == 4);
+        scene.until("both back", |world| world.nodes.len() == 5);
         scene.settle();
-        assert_eq!(scene.fenced(), [name(old)]);
+        let fenced = scene.fenced();
+        assert!(fenced.len() == 2 && fenced.contains(&name(old)) && fenced.contains(&name(with)));
         scene.finish();
     });
 }

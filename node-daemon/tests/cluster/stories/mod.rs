@@ -2,6 +2,7 @@
 //! must not.
 
 mod change;
+mod claims;
 mod clock;
 mod disk;
 mod double_start;

@@ -268,6 +268,19 @@ fn in_maintenance_a_lost_connection_is_no_failure() {
 /// Whoever plans anew has to reckon with what was ordered on a remote node, too, also if the CIB is not told of what
 /// is under way.
 #[test]
+fn a_remote_node_that_is_fenced_in_maintenance_is_not_probed_for_ever() {
+    each_seed(|seed| {
+        let mut scene = bed().settled(seed);
+        scene.set_option("maintenance-mode", "true");
+        scene.settle();
+        scene.world.fault(Fault::Reboot(id(1), machine()));
+        scene.run(5.0);
+        scene.settle();
+        assert_eq!(scene.fenced(), [name(machine())]);
+    });
+}
+
+#[test]
 fn a_start_under_way_on_a_remote_node_is_known_to_whoever_plans_anew() {
     let service = |role: &str| {
         format!(

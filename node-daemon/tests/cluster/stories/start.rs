@@ -91,17 +91,18 @@ fn one_node_alone_starts_nothing_and_fences_nobody() {
 }
 
 #[test]
-fn a_node_that_no_one_has_listed_is_not_fenced() {
+fn a_configured_node_that_the_cib_does_not_list_is_fenced_before_anything_starts() {
     each_seed(|seed| {
         let mut bed = Bed::three();
         bed.listed = false;
         let mut scene = bed.dark(seed);
         scene.world.start(id(1));
         scene.world.start(id(2));
-        scene.until("quorum", |world| world.is_stable() && world.is_quorate(id(1)));
+        scene.until("fencing", |world| !world.reality.lock().unwrap().fenced.is_empty());
+        assert_eq!(scene.did("d", "start"), []);
         scene.finish();
         assert_eq!(scene.place("d"), id(2));
-        assert!(scene.fenced().is_empty());
+        assert_eq!(scene.fenced(), ["node3"]);
     });
 }
 

@@ -19,6 +19,8 @@ pub enum Command {
     Maintenance(bool),
     /// Sets the attribute `maintenance` of the node on which it runs.
     NodeMaintenance(bool),
+    /// Sets `multiple-active` of a resource back to its default.
+    RecoverMultipleActive(String),
 }
 
 impl World {
@@ -53,6 +55,10 @@ impl World {
                 );
                 self.note_maintenance(Some(node), on);
                 self.modify(node, 0, "nodes", &text);
+            }
+            Command::RecoverMultipleActive(resource) => {
+                let text = format!("<nvpair id='{resource}-multiple-active' value='stop_start'/>");
+                self.modify(node, 0, "resources", &text);
             }
         }
     }

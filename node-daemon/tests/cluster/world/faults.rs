@@ -207,6 +207,7 @@ impl World {
     /// Takes the power from a node.
     pub fn kill(&mut self, node: NodeId) {
         self.paused.remove(&node);
+        self.stored_claims.remove(&node);
         // Also what a node left behind that is gone already.
         self.reality.lock().unwrap().power_lost(node);
         if self.nodes.remove(&node).is_none() {

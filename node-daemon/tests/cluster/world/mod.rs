@@ -12,6 +12,7 @@ mod store;
 mod time;
 mod watchdog;
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
@@ -19,6 +20,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cib_model::Document;
+use cluster_tenure::Refusal;
 use cpg::Reservation;
 use cpg::identity::Incarnation;
 use cpg::node::Node;
@@ -31,9 +33,10 @@ use node_daemon::executor::ExecutorRoom;
 use node_daemon::fencer::FencerRoom;
 use node_daemon::messaging::Messaging;
 use node_daemon::scheduler::Scheduler;
+use node_daemon::subsystem::tenure::Listing;
 use node_daemon::subsystem::{
-    Address, Body, Ending, Envelope, FencingTask, Membership, NodeId, NodeName, Now, Outputs, Room,
-    Subsystem, Target, decode, encode,
+    Address, Body, Ending, Envelope, Extension, FencingTask, Membership, NodeId, NodeName, Now,
+    Outputs, Room, Subsystem, Target, decode, encode,
 };
 use policy_engine::transition::FEATURE_SET;
 use quorum::Votes;
@@ -52,6 +55,14 @@ use crate::oracle::Policy;
 
 /// Seconds since 1970 at the origin of the virtual clock.
 const EPOCH: u64 = 1_700_000_000;
+
+/// The time at which a simulation begins.
+pub const FIRST_START: Duration = Duration::from_secs(1);
+
+thread_local! {
+    /// Executors never learn that messaging keeps claims, so they enforce none.
+    pub static WITHOUT_GATE: Cell<bool> = const { Cell::new(false) };
+}
 
 pub struct SimNode {
     numbers: Reservation,
@@ -79,6 +90,10 @@ impl SimNode {
     /// The ring, and what quorum says of it.
     pub fn membership(&self) -> &Membership {
         self.messaging.membership()
+    }
+
+    pub fn claims(&self) -> Listing {
+        self.messaging.listing()
     }
 
     fn subsystem(&mut self, room: Room) -> Option<&mut dyn Subsystem> {
@@ -149,6 +164,8 @@ pub struct World {
     remotes: BTreeMap<NodeId, RemoteHost>,
     lines: Arc<Mutex<Lines>>,
     disks: BTreeMap<NodeId, Arc<Mutex<Disk>>>,
+    /// In memory, so lost with the power.
+    stored_claims: BTreeMap<NodeId, Arc<Mutex<Vec<u8>>>>,
     queue: BTreeMap<(Duration, u64), Event>,
     sequence: u64,
     /// Nothing gets from the one to the other, since then.
@@ -160,6 +177,8 @@ pub struct World {
     pub random: fastrand::Rng,
     boots: u64,
     pub loss: f64,
+    /// The operations that the gate has refused because the resource may run elsewhere.
+    pub refused: Vec<(String, String)>,
     /// Writes asked for by token, and those that were acknowledged.
     asked: BTreeMap<u64, (String, bool)>,
     pub acknowledged: BTreeSet<String>,
@@ -221,7 +240,7 @@ impl World {
             Reality { random: fastrand::Rng::with_seed(random.u64(..)), ..Reality::default() };
         let disk = |node: NodeId| Mutex::new(Disk::new(seed ^ u64::from(node.get()) << 32));
         World {
-            now: Duration::from_secs(1),
+            now: FIRST_START,
             nodes: BTreeMap::new(),
             reality: Arc::new(Mutex::new(reality)),
             disks: everyone.iter().map(|node| (*node, Arc::new(disk(*node)))).collect(),
@@ -229,6 +248,7 @@ impl World {
             machines: Vec::new(),
             remotes: BTreeMap::new(),
             lines: Arc::default(),
+            stored_claims: BTreeMap::new(),
             queue: BTreeMap::new(),
             sequence: 0,
             cut: BTreeMap::new(),
@@ -238,6 +258,7 @@ impl World {
             random,
             boots: 0,
             loss: 0.0,
+            refused: Vec::new(),
             asked: BTreeMap::new(),
             acknowledged: BTreeSet::new(),
             holders: BTreeMap::new(),
@@ -347,6 +368,12 @@ impl World {
         let votes = Votes::new(settings, votes);
         let mut messaging =
             Messaging::new(node, configured, votes, Box::new(VirtualVotes(disk.clone())));
+        let claims = self.stored_claims.entry(node).or_default().clone();
+        let stored = claims.lock().unwrap().clone();
+        messaging = messaging.with_stored_claims(&stored, move |new| {
+            new.clone_into(&mut claims.lock().unwrap());
+            Ok(())
+        });
         if let Some(arbiter) = self.arbiter.clone() {
             let device =
                 LocalDevice::new(node.into(), "arbiter", Duration::from_millis(250), arbiter);
@@ -434,7 +461,11 @@ impl World {
             }
             while let Some(parcel) = sim.messaging.poll_parcel() {
                 let envelope = parcel.open().expect("of the same version");
-                sim.put(envelope.to.room(), envelope);
+                let is_for_gate =
+                    || envelope.to.room() == Room::Executor && envelope.body.extension().is_some();
+                if !(WITHOUT_GATE.get() && is_for_gate()) {
+                    sim.put(envelope.to.room(), envelope);
+                }
             }
             if must_reserve {
                 let at = self.end_of_write();
@@ -455,6 +486,7 @@ impl World {
         reality.exemptions.note_ring(self.now, node, &self.nodes[&node].membership().members);
         if quorate {
             reality.without_quorum.remove(&node);
+            reality.exemptions.first_quorate.entry(node).or_insert(self.now);
         } else {
             reality.without_quorum.entry(node).or_insert(self.now);
         }
@@ -484,6 +516,13 @@ impl World {
                 // Without quorum only members of the own partition are fenced, and before the verdict nobody.
                 let text = format!("{:?}: node {node} without quorum: {request:?}", self.now);
                 self.reality.lock().unwrap().violations.push(text);
+            }
+            if to == Target::Here(Room::Controller)
+                && let Some(Extension::OperationRefused { operation, refusal, .. }) =
+                    body.extension()
+                && matches!(refusal, Refusal::Held { .. } | Refusal::Unfenced(_))
+            {
+                self.refused.push((operation.action, operation.resource));
             }
             let mut envelope = Envelope { from, to, body };
             if self.encode_all {

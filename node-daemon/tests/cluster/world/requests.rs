@@ -1,6 +1,7 @@
 //! What local clients ask the subsystems of a node.
 
 use cib_model::Document;
+use node_daemon::subsystem::tenure::TenureRequest;
 use node_daemon::subsystem::{
     Address, AgentName, AttributesRequest, Body, CibOperation, CibPeer, CibRequest, CibUpdate,
     ControllerPeer, ControllerRequest, Envelope, FenceRequest, FenceVerb, FencingTask,
@@ -17,6 +18,13 @@ impl World {
             let envelope = Envelope { from, to: Target::Here(room), body };
             sim.put(room, envelope);
         }
+    }
+
+    /// Sends a request as `node-daemon claims` does.
+    pub fn ask_tenures(&mut self, node: NodeId, request: TenureRequest) {
+        let mut out = Outputs::default();
+        request.send(&mut out);
+        self.take(node, Room::Observer, out);
     }
 
     /// Sets a transient attribute of a node there, as a command line does.

@@ -33,7 +33,10 @@ fn prepared() -> (Cluster, Roles) {
     // Set only now, so that a node that boots slowly is not fenced at startup.
     cluster.run(&format!("crm_attribute -n dc-deadtime -v {}", DC_DEADTIME.0));
     cluster.until_read("dc-deadtime", DC_DEADTIME.0);
-    cluster.run(&format!("crm_resource --move -r d -N {host}"));
+    // `crm_resource --move` fails if the resource is there already.
+    let constraint =
+        format!("<rsc_location id='cli-prefer-d' rsc='d' node='{host}' score='INFINITY'/>");
+    cluster.create("constraints", &constraint);
     cluster.settled_with("d is on its host", |status| status.places("d") == [&host]);
     cluster.run("crm_resource --clear -r d");
     for (node, score) in [(&joiner, 20), (&host, 10)] {

@@ -1,0 +1,131 @@
+//! The tenures of all nodes, and the one place that derives `expected` from them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cluster_mailbox::NodeId;
+use cluster_mailbox::mutation::{Mutation, planted};
+use cluster_mailbox::tenure::TenureRequest;
+use cluster_tenure::{State, Summary};
+
+use super::{Context, Expected, Peer};
+
+#[derive(Debug)]
+pub(crate) struct Tenures {
+    /// `None` in a wiring whose messaging keeps no tenures.
+    summary: Option<Summary>,
+    /// Takes the place of the summary in such a wiring.
+    local: BTreeMap<NodeId, State>,
+    /// Nodes that may run resources although their tenure has ended. They are fenced unless their controller comes.
+    suspects: BTreeSet<NodeId>,
+    /// The options of these names, as of the last transition.
+    pub startup_fencing: bool,
+    pub fencing_enabled: bool,
+}
+
+impl Default for Tenures {
+    fn default() -> Tenures {
+        let (local, suspects) = Default::default();
+        Tenures { summary: None, local, suspects, startup_fencing: true, fencing_enabled: true }
+    }
+}
+
+impl Tenures {
+    pub fn state(&self, node: NodeId) -> State {
+        match &self.summary {
+            Some(summary) => summary.state(node),
+            None => self.local.get(&node).copied().unwrap_or_default(),
+        }
+    }
+
+    /// Whether a member enforces claims and understands extensions.
+    pub fn is_upgraded(&self, node: NodeId) -> bool {
+        self.summary.as_ref().is_some_and(|summary| summary.members().contains(&node))
+    }
+
+    pub fn is_suspect(&self, node: NodeId) -> bool {
+        self.suspects.contains(&node)
+    }
+
+    /// The scheduler fences a node that is expected as a member and has no controller. One that is expected down is
+    /// offline to it, so an active node never is: its resources would be started elsewhere.
+    fn expected(&self, node: NodeId, peer: &Peer) -> Expected {
+        let may_run_resources = match self.state(node) {
+            _ if planted(Mutation::ExpectLossOfAll) => self.is_suspect(node),
+            _ if self.is_suspect(node) => true,
+            // A member has an unknown tenure only if it runs an older release and no controller yet.
+            State::Unknown => self.startup_fencing && !peer.member,
+            state => !state.has_ended(),
+        };
+        if may_run_resources || peer.is_active() { Expected::Member } else { Expected::Down }
+    }
+}
+
+impl Context {
+    /// Derives `expected` for all nodes, and returns those for which it has changed.
+    pub fn project(&mut self) -> Vec<NodeId> {
+        self.tenures.suspects.retain(|node| !self.peers.is_active(*node));
+        let mut changed = Vec::new();
+        for (node, peer) in self.peers.iter_mut() {
+            let expected = Some(self.tenures.expected(node, peer));
+            if std::mem::replace(&mut peer.expected, expected) != expected {
+                changed.push(node);
+            }
+        }
+        changed
+    }
+
+    pub fn take_tenures(&mut self, new: Summary) {
+        let Tenures { summary, suspects, .. } = &mut self.tenures;
+        let old = summary.take().unwrap_or_default();
+        for (node, _) in self.peers.iter() {
+            match (old.state(node), new.state(node)) {
+                (before, State::Fenced) if before != State::Fenced => _ = suspects.remove(&node),
+                // It restarted without a clean shutdown, and its history in the CIB is out of date.
+                (State::Open, State::Closed) if !old.has_same_tenure(&new, node) => {
+                    suspects.insert(node);
+                }
+                _ => {}
+            }
+        }
+        *summary = Some(new);
+    }
+
+    pub fn suspect(&mut self, node: NodeId) {
+        self.tenures.suspects.insert(node);
+    }
+
+    /// The next refusal, if there is one, raises it again.
+    pub fn clear_suspicion(&mut self, node: NodeId) {
+        self.tenures.suspects.remove(&node);
+    }
+
+    /// A fence operation succeeded that began after the node last joined. The fencer reports it to messaging.
+    pub fn fencing_succeeded(&mut self, node: NodeId) {
+        self.clear_suspicion(node);
+        self.tenures.local.insert(node, State::Fenced);
+    }
+
+    /// Opens or closes the tenure of a node that cannot do so itself.
+    pub fn vouch(&mut self, node: NodeId, is_open: bool) {
+        let state = if is_open { State::Open } else { State::Closed };
+        let previous = self.tenures.local.insert(node, state);
+        if previous != Some(state) || self.tenures.state(node) != state {
+            self.ask_tenures(TenureRequest::Vouch { node, is_open });
+        }
+    }
+
+    pub fn ask_tenures(&mut self, request: TenureRequest) {
+        if self.tenures.summary.is_some() {
+            request.send(&mut self.out);
+        }
+    }
+
+    /// Asks to be notified when the tenures show all that this node has reported so far. A later token covers the
+    /// earlier ones. `None` if they always do.
+    pub fn sync_tenures(&mut self) -> Option<u64> {
+        self.tenures.summary.as_ref()?;
+        let token = self.token();
+        self.ask_tenures(TenureRequest::Sync(token));
+        Some(token)
+    }
+}

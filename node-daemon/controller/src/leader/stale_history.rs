@@ -1,0 +1,209 @@
+//! History that the scheduler would misread. The DC deletes it from the CIB before it schedules; it never invents any.
+//! These rules serve recovery and ordering. None of them is needed against a double start.
+
+use cib_model::{Document, Element, ElementId};
+use cluster_mailbox::NodeId;
+use cluster_tenure::State;
+use policy_engine::transition::TransitionKey;
+
+use crate::attributes;
+use crate::context::{Call, Context};
+use crate::status::delete_all;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Stale {
+    /// The history of a node that was fenced while another DC led, or none.
+    FencedNode,
+    /// A finished `migrate_to` without a `migrate_from` in the target's history. The scheduler would compare the clocks
+    /// of both nodes, and recover the resource again and again if the target's is behind.
+    FinishedMigration,
+    /// A resource on a remote node with a pending stop of an earlier transition. The scheduler would take it for
+    /// running, and start what depends on it. Without history it is probed, and the probe waits for the stop.
+    PendingRemoteStop,
+    /// A resource with a pending `migrate_from` that the scheduler would overlook, because the source's history is gone
+    /// or the target is a remote node. It is probed likewise.
+    PendingArrival,
+}
+
+/// Deletes it from the CIB and from this copy.
+pub(super) fn delete(cx: &mut Context, cib: &mut Document) {
+    let is_fenced = |node| cx.tenures.state(node) == State::Fenced && !cx.peers.is_active(node);
+    let (mut elements, mut updates): (Vec<ElementId>, _) = (Vec::new(), Vec::new());
+    for (stale, element) in find(cib, is_fenced) {
+        let path = path_of(element);
+        log::info!("controller: deleting stale history ({stale:?}): {path}");
+        if let Some(name) = element.parent().and_then(|state| state.attribute("uname"))
+            && cx.peers.by_name(name).and_then(|id| cx.peers.get(id)).is_some_and(|it| !it.member)
+        {
+            attributes::drop_all(cx, name);
+        }
+        elements.push(element.id());
+        updates.push(delete_all(path));
+    }
+    elements.into_iter().for_each(|element| cib.remove(element));
+    if !updates.is_empty() {
+        cx.write(updates, Call::Write { what: "stale history" });
+    }
+}
+
+/// Whether a successful `migrate_to` has no `migrate_from`. The transition that recovers the resource makes that entry
+/// stale, and until it is deleted `crm_mon` may show the resource on both nodes.
+pub(super) fn has_interrupted_migration(cib: &Document) -> bool {
+    let mut entries = states(cib).flat_map(Element::descendants);
+    entries.any(|entry| {
+        let arrivals = || history_on(cib, entry.attribute("migrate_target"), entry.parent()?);
+        has_succeeded(entry, "migrate_to")
+            && !arrivals()
+                .is_some_and(|it| it.children().any(|one| has(one, "operation", "migrate_from")))
+    })
+}
+
+fn find(cib: &Document, is_fenced: impl Fn(NodeId) -> bool) -> Vec<(Stale, Element<'_>)> {
+    let mut found = Vec::new();
+    for state in states(cib) {
+        let Some(history) = state.child("lrm") else { continue };
+        let is_remote = has(state, "remote_node", "true");
+        if !is_remote && state.xml_id().and_then(|id| id.parse().ok()).is_some_and(&is_fenced) {
+            found.push((Stale::FencedNode, history));
+            continue;
+        }
+        for resource in history.children().flat_map(Element::children) {
+            let stale = |entry| stale_entry(cib, resource, entry, is_remote);
+            found.extend(resource.children().find_map(stale));
+        }
+    }
+    found
+}
+
+fn stale_entry<'d>(
+    cib: &Document,
+    resource: Element<'d>,
+    entry: Element<'d>,
+    is_remote: bool,
+) -> Option<(Stale, Element<'d>)> {
+    let is_pending = || has(entry, "op-status", "-1");
+    let is_recorded = |side, operation| {
+        let history = history_on(cib, entry.attribute(side), resource);
+        history.is_some_and(|it| it.children().any(|other| has(other, "operation", operation)))
+    };
+    match entry.attribute("operation")? {
+        "stop" if is_remote && is_pending() => Some((Stale::PendingRemoteStop, resource)),
+        "migrate_from"
+            if is_pending() && (is_remote || !is_recorded("migrate_source", "migrate_to")) =>
+        {
+            Some((Stale::PendingArrival, resource))
+        }
+        "migrate_to"
+            if has(entry, "rc-code", "0")
+                && !is_recorded("migrate_target", "migrate_from")
+                && is_finished(cib, entry)? =>
+        {
+            Some((Stale::FinishedMigration, entry))
+        }
+        _ => None,
+    }
+}
+
+/// The history of the same resource on another node.
+fn history_on<'d>(
+    cib: &'d Document,
+    node: Option<&str>,
+    resource: Element<'_>,
+) -> Option<Element<'d>> {
+    let state = states(cib).find(|state| state.attribute("uname") == node)?;
+    state.descendants().find(|it| it.name() == resource.name() && it.xml_id() == resource.xml_id())
+}
+
+/// Whether the source has stopped or started the resource since, and the transitions show that the target is done, too.
+fn is_finished(cib: &Document, migration: Element<'_>) -> Option<bool> {
+    let resource = migration.parent()?;
+    let call = |entry: Element<'_>| entry.attribute("call-id")?.parse::<i32>().ok();
+    let later = resource.children().find(|entry| {
+        call(*entry) > call(migration)
+            && (has_succeeded(*entry, "stop") || has_succeeded(*entry, "start"))
+    })?;
+    let (began, ended) = (key(migration)?, key(later)?);
+    // A transition stops the source only when the target has taken over.
+    if (&began.uuid, began.transition) == (&ended.uuid, ended.transition) {
+        return Some(true);
+    }
+    let history = history_on(cib, migration.attribute("migrate_target"), resource)?;
+    let done = history
+        .children()
+        .filter(|entry| has(*entry, "interval", "0") && has(*entry, "op-status", "0"));
+    Some(done.filter_map(key).any(|key| {
+        key.uuid == began.uuid && key.transition > began.transition
+            || key.uuid == ended.uuid && key.transition >= ended.transition
+    }))
+}
+
+fn path_of(element: Element<'_>) -> String {
+    let mut steps: Vec<String> = std::iter::successors(Some(element), |step| step.parent())
+        .map(|step| match step.xml_id() {
+            Some(id) => format!("/{}[@id='{id}']", step.name()),
+            None => format!("/{}", step.name()),
+        })
+        .collect();
+    steps.reverse();
+    steps.concat()
+}
+
+fn states(cib: &Document) -> impl Iterator<Item = Element<'_>> {
+    cib.root().child("status").into_iter().flat_map(Element::children)
+}
+
+fn has(element: Element<'_>, name: &str, value: &str) -> bool {
+    element.attribute(name) == Some(value)
+}
+
+fn has_succeeded(entry: Element<'_>, operation: &str) -> bool {
+    has(entry, "operation", operation) && has(entry, "rc-code", "0")
+}
+
+fn key(entry: Element<'_>) -> Option<TransitionKey> {
+    TransitionKey::parse(entry.attribute("transition-key")?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn stale(state: &str, entries: &str) -> Vec<(Stale, String)> {
+        let text = format!(
+            "<cib><status><node_state {state}><lrm><lrm_resources><lrm_resource id='r'>{entries}\
+             </lrm_resource></lrm_resources></lrm></node_state></status></cib>"
+        );
+        let cib = Document::parse(&text).unwrap();
+        let found = find(&cib, |node| node.get() == 2).into_iter();
+        found.map(|(stale, element)| (stale, element.name().to_owned())).collect()
+    }
+
+    #[test]
+    fn only_history_that_would_be_misread_is_stale() {
+        let pending = |operation| format!("<lrm_rsc_op operation='{operation}' op-status='-1'/>");
+        let (node, remote) = ("id='1' uname='n'", "id='2' uname='far' remote_node='true'");
+        for (state, entry, expected) in [
+            ("id='2'", pending("start"), Some((Stale::FencedNode, "lrm"))),
+            (node, pending("stop"), None),
+            (remote, pending("start"), None),
+            (remote, pending("stop"), Some((Stale::PendingRemoteStop, "lrm_resource"))),
+            (node, pending("migrate_from"), Some((Stale::PendingArrival, "lrm_resource"))),
+        ] {
+            let expected = Vec::from_iter(expected.map(|(stale, name)| (stale, name.to_owned())));
+            assert_eq!(stale(state, &entry), expected, "{state} {entry}");
+        }
+    }
+
+    #[test]
+    fn without_the_targets_history_only_its_own_stop_finishes_a_migration() {
+        for (key, code, is_stale) in
+            [("5:3:0:u", 0, true), ("5:4:0:u", 0, false), ("5:3:0:u", 193, false)]
+        {
+            let entries = format!(
+                "<lrm_rsc_op operation='migrate_to' call-id='1' rc-code='0' transition-key='7:3:0:u'/>\
+                 <lrm_rsc_op operation='stop' call-id='2' rc-code='{code}' transition-key='{key}'/>"
+            );
+            assert_eq!(!stale("id='1' uname='n'", &entries).is_empty(), is_stale, "{entries}");
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! A node's side of a refused claim: it reports the refusal, and probes what the DC asks about.
+
+use cluster_mailbox::{
+    ActionRequest, ControllerPeer, ExecutorPlace, Extension, NodeId, Operation, Room,
+};
+use cluster_tenure::{Holder, Refusal};
+
+use super::Resources;
+use super::acknowledge::acknowledgement;
+use super::history::INVALID;
+use crate::context::Context;
+use crate::state::State;
+use crate::status::delete_all;
+
+impl Resources {
+    /// The gate has refused an operation. That is no failure of the resource, so nothing is recorded.
+    pub fn refused(
+        &mut self,
+        cx: &mut Context,
+        place: &ExecutorPlace,
+        operation: Operation,
+        refusal: Refusal,
+    ) {
+        let Operation { resource, agent, action, key, .. } = operation;
+        let (node, reason) = (cx.name_at(place).to_owned(), describe(cx, &refusal));
+        let is_routine = refusal == Refusal::MembershipChanged;
+        let level = if is_routine { log::Level::Info } else { log::Level::Warn };
+        log::log!(level, "controller: refused {action} of {resource} on {node}: {reason}");
+        // Its monitors were cancelled for the operation. Without their records the scheduler starts them again.
+        cx.change_history(delete_all(format!(
+            "/cib/status/node_state[@uname='{node}']//lrm_resource[@id='{resource}']/lrm_rsc_op[@interval!='0']"
+        )));
+        let Some(dc) = cx.ordered_by else { return };
+        if cx.tenures.is_upgraded(dc) {
+            return cx.out.node(dc, Room::Controller, Extension::ActionRefused { key, refusal });
+        }
+        let record =
+            acknowledgement(&node, &resource, agent, &action, &key, 1, INVALID, Some(&reason));
+        cx.tell_node(dc, ControllerPeer::Acknowledge(record));
+    }
+
+    /// Forgets the history of a resource, so that the scheduler probes it. If there is none to forget, the scheduler
+    /// does not probe here (`resource-discovery`, `enable-startup-probes`), and the DC's own probe is run.
+    pub fn reprobe(
+        &mut self,
+        cx: &mut Context,
+        from: NodeId,
+        probe: ActionRequest,
+        may_run: bool,
+        state: State,
+    ) {
+        let place = cx.place_of(&probe.on_node);
+        let Some((resource, _)) = probe.resource.as_ref().filter(|_| cx.dc == Some(from)) else {
+            return;
+        };
+        let has_history = self.places.known(&place, resource).is_some_and(|it| it.has_history());
+        if may_run && !has_history {
+            self.invoked(cx, from, probe, None, state);
+        } else {
+            self.delete_resource(cx, &place, resource);
+        }
+    }
+}
+
+/// The refusal with names in place of node ids.
+fn describe(cx: &Context, refusal: &Refusal) -> String {
+    match refusal {
+        Refusal::Held { holder: Holder::Node(node), .. }
+        | Refusal::Unfenced(node)
+        | Refusal::NotOpen(node) => {
+            refusal.to_string().replace(&format!("node {node}"), cx.peers.name(*node))
+        }
+        _ => refusal.to_string(),
+    }
+}

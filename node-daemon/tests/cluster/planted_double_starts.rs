@@ -1,0 +1,74 @@
+//! Defects of the scheduler and the controller that start a resource twice without the gate, and are refused with it.
+
+use std::time::Duration;
+
+use node_daemon::mutation::{Mistake, Mutation, plant};
+
+use crate::agents::FenceMode;
+use crate::scene::{Bed, Scene};
+use crate::world::{Fault, WITHOUT_GATE, id};
+
+#[derive(Debug, Clone, Copy)]
+enum Defect {
+    Mutation(Mutation),
+    Mistake(Mistake),
+}
+
+/// The fault that brings a defect out.
+type Trigger = fn(&mut Scene);
+
+const DEFECTS: [(Defect, Trigger); 6] = [
+    (Defect::Mistake(Mistake::StartBeforeStop), move_slowly),
+    (Defect::Mistake(Mistake::ConfirmWhenSent), move_slowly),
+    (Defect::Mistake(Mistake::PromoteBeforeDemote), switch_over_slowly),
+    (Defect::Mistake(Mistake::StartBeforeFencing), cut_off),
+    (Defect::Mutation(Mutation::TrustFailedFencing), cut_off),
+    (Defect::Mutation(Mutation::ExpectLossOfAll), cut_off),
+];
+
+fn move_slowly(scene: &mut Scene) {
+    scene.reality().slow.insert(("d".into(), "stop".into()), Duration::from_secs(3));
+    scene.world.fault(Fault::Standby(id(2), true));
+}
+
+fn switch_over_slowly(scene: &mut Scene) {
+    scene.reality().slow.insert(("s".into(), "demote".into()), Duration::from_secs(3));
+    let promoted = scene.promoted()[0];
+    scene.world.fault(Fault::Standby(promoted, true));
+}
+
+/// The node keeps running `d`, since a partition without quorum freezes.
+fn cut_off(scene: &mut Scene) {
+    scene.reality().fencing = FenceMode::Fails;
+    scene.world.fault(Fault::Cut(vec![id(2)]));
+}
+
+fn play(defect: Defect, fault: Trigger, has_gate: bool) -> Scene {
+    WITHOUT_GATE.set(!has_gate);
+    let mut scene = Bed::three().option("no-quorum-policy", "freeze").settled(1);
+    match defect {
+        Defect::Mutation(mutation) => plant(Some(mutation)),
+        Defect::Mistake(mistake) => Mistake::plant(Some(mistake)),
+    }
+    fault(&mut scene);
+    scene.run(20.0);
+    plant(None);
+    Mistake::plant(None);
+    scene
+}
+
+#[test]
+fn each_defect_ends_in_a_refused_start() {
+    for (defect, fault) in DEFECTS {
+        let violations = play(defect, fault, false).reality().violations.clone();
+        assert!(violations.iter().any(|text| text.contains("double")), "{defect:?} does no harm");
+
+        let mut scene = play(defect, fault, true);
+        assert!(!scene.world.refused.is_empty(), "{defect:?} is not refused");
+        println!("{defect:?}: refused {:?}", scene.world.refused[0]);
+        scene.world.mend();
+        scene.until("all nodes", |world| world.nodes.len() == 3 && world.is_one_ring());
+        scene.finish();
+        assert_eq!((scene.places("d").len(), scene.promoted().len()), (1, 1), "{defect:?}");
+    }
+}

@@ -1,0 +1,137 @@
+//! The start gate where the history in the CIB is wrong, and what the cluster does after a refusal.
+
+use node_daemon::subsystem::tenure::TenureRequest;
+use node_daemon::subsystem::{CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope};
+
+use crate::agents::FenceMode;
+use crate::scene::{Bed, Scene, each_seed};
+use crate::world::{Command, Fault, id, name};
+
+fn was_refused(scene: &Scene) -> bool {
+    scene.world.refused.contains(&("start".to_owned(), "d".to_owned()))
+}
+
+fn holders(scene: &Scene, viewer: NodeId) -> Vec<String> {
+    let mut holders = scene.world.nodes[&viewer].claims().holders;
+    holders.retain(|holder| holder.claims.iter().any(|claim| claim.resource == "d"));
+    holders.into_iter().map(|holder| holder.name).collect()
+}
+
+fn shut_down(scene: &mut Scene, node: NodeId) {
+    scene.world.fault(Fault::Shutdown(node));
+    scene.until("the shutdown", |world| !world.nodes.contains_key(&node));
+}
+
+/// Without probes, a cleanup makes the scheduler take `d` on node 2 for stopped. It is then wanted on node 1.
+fn forgotten_and_moved(seed: u64, is_running: bool) -> Scene {
+    let mut scene = Bed::three().option("enable-startup-probes", "false").settled(seed);
+    scene.set_option("maintenance-mode", "true");
+    scene.settle();
+    if !is_running {
+        scene.reality().dies(id(2), "d");
+    }
+    scene.world.fault(Fault::CleanUp(id(2), "d".to_owned()));
+    scene.world.fault(Fault::Admin(id(1), Command::Move("d".to_owned(), id(1))));
+    scene.settle();
+    scene.set_option("maintenance-mode", "false");
+    scene.run(1.0);
+    scene.finish();
+    assert!(was_refused(&scene));
+    assert_eq!((scene.places("d"), scene.fenced()), (vec![id(1)], vec![]));
+    scene
+}
+
+#[test]
+fn a_probe_finds_the_holder_and_it_is_stopped_first() {
+    each_seed(|seed| assert_eq!(forgotten_and_moved(seed, true).did("d", "stop"), [id(2)]));
+}
+
+#[test]
+fn a_probe_releases_a_stale_claim() {
+    each_seed(|seed| assert_eq!(forgotten_and_moved(seed, false).did("d", "stop"), []));
+}
+
+/// Node 2 has shut down in maintenance mode with `d` running, and its history is lost.
+fn left_running(seed: u64) -> Scene {
+    let mut scene = Bed::three().settled(seed);
+    scene.set_option("maintenance-mode", "true");
+    scene.settle();
+    shut_down(&mut scene, id(2));
+    scene.settle();
+    let expression = "//node_state[@id='2']/lrm".to_owned();
+    let update =
+        CibUpdate::Delete { scope: Scope::XPath { expression, multiple: false }, content: None };
+    let operation = CibOperation::Update { update, dry_run: false };
+    let request = CibRequest { token: 0, operation, client: "crm_resource".to_owned(), user: None };
+    scene.world.deliver(id(1), Room::Cib, request.into());
+    scene.settle();
+    assert_eq!((holders(&scene, id(1)), scene.fenced()), (vec![name(id(2))], vec![]));
+    scene
+}
+
+#[test]
+fn an_absent_holder_is_fenced() {
+    each_seed(|seed| {
+        let mut scene = left_running(seed);
+        scene.set_option("maintenance-mode", "false");
+        scene.until("node 2 back", |world| world.nodes.len() == 3);
+        scene.finish();
+        assert!(was_refused(&scene));
+        assert_eq!((scene.places("d").len(), scene.fenced()), (1, vec![name(id(2))]));
+    });
+}
+
+#[test]
+fn an_administrator_releases_the_claims_of_a_node_that_cannot_be_fenced() {
+    each_seed(|seed| {
+        let mut scene = left_running(seed);
+        scene.reality().fencing = FenceMode::Fails;
+        scene.set_option("maintenance-mode", "false");
+        scene.run(20.0);
+        assert_eq!(scene.places("d"), [id(2)]);
+        for resource in ["d", "s"] {
+            scene.reality().dies(id(2), resource);
+            let request = TenureRequest::Revoke { node: name(id(2)), resource: resource.into() };
+            scene.world.ask_tenures(id(3), request);
+        }
+        scene.run(1.0);
+        scene.finish();
+        assert_eq!((scene.places("d").len(), scene.promoted().len()), (1, 1));
+        assert!(scene.fenced().is_empty());
+    });
+}
+
+#[test]
+fn claims_outlive_a_restart_of_the_whole_cluster_without_a_reboot() {
+    each_seed(|seed| {
+        let mut scene = Bed::three().option("enable-startup-probes", "false").settled(seed);
+        scene.set_option("maintenance-mode", "true");
+        scene.settle();
+        (1..=3).for_each(|node| shut_down(&mut scene, id(node)));
+        scene.world.start_all();
+        scene.until("all nodes", |world| world.nodes.len() == 3);
+        scene.settle();
+        assert_eq!(holders(&scene, id(3)), [name(id(2))]);
+    });
+}
+
+#[test]
+fn ordinary_operation_is_never_refused() {
+    each_seed(|seed| {
+        let mut scene = Bed::three().meta("allow-migrate", "true").settled(seed);
+        for fault in [
+            Fault::Standby(id(2), true),
+            Fault::Standby(id(2), false),
+            Fault::Fail(id(2), "d".to_owned()),
+            Fault::Kill(id(2)),
+            Fault::Admin(id(1), Command::RefreshAll),
+            Fault::Shutdown(id(1)),
+        ] {
+            scene.world.fault(fault);
+            scene.run(15.0);
+        }
+        scene.finish();
+        assert_eq!(scene.world.refused, []);
+        assert_eq!(holders(&scene, id(2)), [name(scene.place("d"))]);
+    });
+}
