@@ -366,9 +366,8 @@ fn assert_recorded(world: &World) {
         .next()
         .map(|sim| sim.cib.document().root().to_xml())
         .unwrap_or_default();
-    // A monitor whose first result is a failure has a record of that, and keeps this one.
-    let under_way = r#"op-status="-1" interval="0""#;
-    assert!(!text.contains(under_way), "said to be under way long after its end:\n{text}");
+    let pending = r#"op-status="-1""#;
+    assert!(!text.contains(pending), "a completed operation is recorded as pending:\n{text}");
     for key in &world.acknowledged {
         assert!(text.contains(&format!("written-{key}")), "the acknowledged write {key} is lost");
     }

@@ -103,14 +103,12 @@ impl Resources {
             let known = self.places.known(place, &end.resource);
             // A controller that started after the cleanup has recorded the operation as pending again.
             if known.is_some_and(|known| known.pending.remove(&key).is_some()) && end.deleted {
-                cx.change_history(delete_all(format!(
-                    "/cib/status/node_state[@uname='{}']//lrm_rsc_op[@transition-key='{}' and @op-status='-1']",
-                    cx.name_at(place),
-                    end.key
-                )));
+                delete_pending(cx, place, &end);
             }
             return acknowledge::end(cx, place, &end);
         }
+        let known = self.places.known(place, &end.resource);
+        let was_pending = known.is_some_and(|known| known.pending.contains_key(&key));
         self.remember(place, &end, &key);
         let entries: Vec<&Entry> = end.entries.iter().collect();
         let lock = self.places.known(place, &end.resource).and_then(|known| known.lock.take());
@@ -118,6 +116,10 @@ impl Resources {
         let waits = matches!((end.action.as_str(), end.exit), ("stop", 0) | ("monitor", 7));
         let lock = lock.map(|since| if waits && cx.options.shutdown_lock { since } else { 0 });
         record(cx, place, &end.resource, &end.agent, &entries, lock);
+        // A recurring operation's failure has an entry of its own, which does not replace the pending one.
+        if was_pending && end.entries.iter().all(is_failure) {
+            delete_pending(cx, place, &end);
+        }
     }
 
     /// Keeps what a confirmation of a join will tell.
@@ -135,8 +137,7 @@ impl Resources {
             known.recurring.clear();
         }
         for entry in &end.entries {
-            let id = id_of(entry).unwrap_or_default();
-            if id.ends_with("_last_failure_0") {
+            if is_failure(entry) {
                 known.last_failure = Some(entry.clone());
             } else if once {
                 known.last = Some(entry.clone());
@@ -244,6 +245,18 @@ fn record(
     };
     let document = history_document(id, name, resource, agent, entries, lock);
     cx.change_history(modify_status(document));
+}
+
+fn is_failure(entry: &Entry) -> bool {
+    id_of(entry).is_some_and(|id| id.ends_with("_last_failure_0"))
+}
+
+fn delete_pending(cx: &mut Context, place: &ExecutorPlace, end: &OperationEnd) {
+    cx.change_history(delete_all(format!(
+        "/cib/status/node_state[@uname='{}']//lrm_rsc_op[@transition-key='{}' and @op-status='-1']",
+        cx.name_at(place),
+        end.key
+    )));
 }
 
 /// Under which key an operation is pending: a reload is recorded as a monitor until it is done.
