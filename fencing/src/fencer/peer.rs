@@ -31,6 +31,7 @@ impl Fencer {
         let owned: Vec<OperationId> = self.conducts.keys().copied().collect();
         for id in owned {
             self.conducted(now, id, |conduct, view| {
+                conduct.peers_joined(&joined);
                 match conduct.target_moved(view, &joined, &left) {
                     Next::Wait => {}
                     next => return next,

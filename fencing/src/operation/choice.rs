@@ -1,5 +1,7 @@
 //! Which peer runs the current device.
 
+use std::collections::BTreeSet;
+
 use crate::agent::Action;
 use crate::message::{Offer, QueryReply};
 use crate::name::{DeviceId, NodeName};
@@ -64,7 +66,14 @@ impl Conduct {
 
     /// Whether every fencer that was asked and is still there has answered.
     pub(super) fn all_replied(&self, view: View<'_>) -> bool {
+        let is_awaited = |node| !self.replied.contains(node) && !self.unasked.contains(node);
         self.replied.len() >= self.expected.min(view.active.len())
+            || !view.active.iter().any(is_awaited)
+    }
+
+    /// Their answers are not waited for.
+    pub(crate) fn peers_joined(&mut self, joined: &BTreeSet<NodeName>) {
+        self.unasked.extend(joined.iter().cloned());
     }
 
     /// The membership has changed. Returns whether to go on now: nobody is left to wait for.

@@ -94,6 +94,8 @@ pub struct Conduct {
     total: Option<Seconds>,
     expected: usize,
     replied: BTreeSet<NodeName>,
+    /// Fencers that joined or restarted after the query, and so may never see it.
+    unasked: BTreeSet<NodeName>,
     peers: Vec<Peer>,
     query_expired: bool,
     executing: bool,
@@ -152,6 +154,7 @@ impl Conduct {
             total: None,
             expected,
             replied: BTreeSet::new(),
+            unasked: BTreeSet::new(),
             peers: Vec::new(),
             query_expired: false,
             executing: false,

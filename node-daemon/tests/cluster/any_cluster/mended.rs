@@ -443,3 +443,13 @@ fn a_write_at_the_moment_of_a_partition_is_kept_or_saved() {
           [6302,{"Cut":[3]}],[6387,{"Write":[3,"d118a365"]}],[6719,{"Admin":[3,"Refresh"]}]]}"#,
     );
 }
+
+/// The second device of the level was not used until the query timed out.
+#[test]
+fn fencing_does_not_wait_for_a_fencer_that_has_restarted() {
+    play(
+        r#"{"seed":800762,"nodes":5,"features":["Topology"],"settings":{},"faults":[
+          [3336,{"Kill":1}],
+          [3675,{"Hang":[2,"Fencer"]}]]}"#,
+    );
+}
