@@ -80,6 +80,8 @@ pub(crate) struct Leader {
     /// The rules for claims, with the `admin_epoch` and `epoch` of the configuration that they come from.
     rules: Option<([i64; 2], Arc<StartRules>)>,
     refusals: Refusals,
+    /// Paths of the stale history that the last transition was scheduled without.
+    deleted_history: Vec<String>,
     timers: Timers<Timer>,
     /// Until when planning waits for attributes to come to the CIB.
     patience: Option<Duration>,
@@ -107,6 +109,7 @@ impl Leader {
             run: previous.and_then(|leader| leader.run),
             rules: None,
             refusals: Refusals::default(),
+            deleted_history: Vec::new(),
             timers: Timers::default(),
             patience: None,
             wanted: false,

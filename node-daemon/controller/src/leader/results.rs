@@ -179,6 +179,9 @@ impl Leader {
     }
 
     fn removed(&mut self, cx: &mut Context, path: &str, internal: bool) {
+        if internal && self.deleted_history.extract_if(.., |stale| stale == path).count() > 0 {
+            return;
+        }
         let last = path.rsplit('/').next().unwrap_or_default();
         if last.starts_with("lrm_rsc_op") {
             let node = node_name(cx, quoted(path, "node_state").unwrap_or_default());

@@ -129,7 +129,7 @@ impl Leader {
         cx.tenures.fencing_enabled = rules.fencing_enabled();
         cx.project();
         claim_feature_set(cx, &cib);
-        stale_history::delete(cx, &mut cib);
+        self.deleted_history = stale_history::delete(cx, &mut cib);
         projection::apply(cx, &mut cib);
         let input = InputFacts {
             unseen: projection::unseen_nodes(cx),

@@ -25,10 +25,10 @@ enum Stale {
     PendingArrival,
 }
 
-/// Deletes it from the CIB and from this copy.
-pub(super) fn delete(cx: &mut Context, cib: &mut Document) {
+/// Deletes it from the CIB and from this copy, and returns its paths.
+pub(super) fn delete(cx: &mut Context, cib: &mut Document) -> Vec<String> {
     let is_fenced = |node| cx.tenures.state(node) == State::Fenced && !cx.peers.is_active(node);
-    let (mut elements, mut updates): (Vec<ElementId>, _) = (Vec::new(), Vec::new());
+    let (mut elements, mut paths): (Vec<ElementId>, _) = (Vec::new(), Vec::new());
     for (stale, element) in find(cib, is_fenced) {
         let path = path_of(element);
         log::info!("controller: deleting stale history ({stale:?}): {path}");
@@ -38,12 +38,14 @@ pub(super) fn delete(cx: &mut Context, cib: &mut Document) {
             attributes::drop_all(cx, name);
         }
         elements.push(element.id());
-        updates.push(delete_all(path));
+        paths.push(path);
     }
     elements.into_iter().for_each(|element| cib.remove(element));
-    if !updates.is_empty() {
+    if !paths.is_empty() {
+        let updates = paths.iter().cloned().map(delete_all).collect();
         cx.write(updates, Call::Write { what: "stale history" });
     }
+    paths
 }
 
 /// Whether a successful `migrate_to` has no `migrate_from`. The transition that recovers the resource makes that entry
@@ -114,24 +116,36 @@ fn history_on<'d>(
     state.descendants().find(|it| it.name() == resource.name() && it.xml_id() == resource.xml_id())
 }
 
-/// Whether the source has stopped or started the resource since, and the transitions show that the target is done, too.
+/// Whether the source has a later state of the resource, and the target is done with the migration, too.
 fn is_finished(cib: &Document, migration: Element<'_>) -> Option<bool> {
     let resource = migration.parent()?;
-    let call = |entry: Element<'_>| entry.attribute("call-id")?.parse::<i32>().ok();
+    let number = |entry: Element<'_>, name| entry.attribute(name)?.parse::<i64>().ok();
+    let is_done =
+        |entry: &Element<'_>| has(*entry, "interval", "0") && has(*entry, "op-status", "0");
+    let found_stopped =
+        |entry| has(entry, "operation", "monitor") && has(entry, "rc-code", "7") && is_done(&entry);
     let later = resource.children().find(|entry| {
-        call(*entry) > call(migration)
-            && (has_succeeded(*entry, "stop") || has_succeeded(*entry, "start"))
+        number(*entry, "call-id") > number(migration, "call-id")
+            && (has_succeeded(*entry, "stop")
+                || has_succeeded(*entry, "start")
+                || found_stopped(*entry))
     })?;
     let (began, ended) = (key(migration)?, key(later)?);
     // A transition stops the source only when the target has taken over.
     if (&began.uuid, began.transition) == (&ended.uuid, ended.transition) {
         return Some(true);
     }
-    let history = history_on(cib, migration.attribute("migrate_target"), resource)?;
-    let done = history
-        .children()
-        .filter(|entry| has(*entry, "interval", "0") && has(*entry, "op-status", "0"));
-    Some(done.filter_map(key).any(|key| {
+    let history = history_on(cib, migration.attribute("migrate_target"), resource);
+    let done: Vec<_> = history.into_iter().flat_map(Element::children).filter(is_done).collect();
+    // After a probe of the source, the scheduler takes the resource for failed, wherever it runs, unless it believes
+    // that the target is still to be dealt with. A target without history is probed or fenced in any case.
+    let is_newer = |entry: &Element<'_>| {
+        number(*entry, "last-rc-change") > number(migration, "last-rc-change")
+    };
+    if found_stopped(later) && (done.is_empty() || done.iter().any(is_newer)) {
+        return Some(true);
+    }
+    Some(done.into_iter().filter_map(key).any(|key| {
         key.uuid == began.uuid && key.transition > began.transition
             || key.uuid == ended.uuid && key.transition >= ended.transition
     }))
@@ -191,6 +205,35 @@ mod tests {
         ] {
             let expected = Vec::from_iter(expected.map(|(stale, name)| (stale, name.to_owned())));
             assert_eq!(stale(state, &entry), expected, "{state} {entry}");
+        }
+    }
+
+    #[test]
+    fn a_probe_of_the_source_finishes_a_migration_unless_the_targets_history_is_older() {
+        let probe = |key, time| {
+            format!(
+                "<lrm_rsc_op operation='monitor' interval='0' op-status='0' rc-code='7' call-id='2' \
+                 transition-key='{key}' last-rc-change='{time}'/>"
+            )
+        };
+        let state = |name, entries| {
+            format!(
+                "<node_state uname='{name}'><lrm><lrm_resources><lrm_resource id='r'>{entries}</lrm_resource></lrm_resources></lrm></node_state>"
+            )
+        };
+        let migration = "<lrm_rsc_op operation='migrate_to' call-id='1' rc-code='0' migrate_target='target' \
+                         transition-key='7:3:0:u' last-rc-change='50'/>";
+        for (on_target, is_stale) in [
+            (String::new(), true),
+            (probe("1:1:7:u", 10), false),
+            (probe("1:4:7:u", 10), true),
+            (probe("1:1:7:third-dc", 60), true),
+        ] {
+            let source = state("source", migration.to_owned() + &probe("2:1:7:v", 55));
+            let text =
+                format!("<cib><status>{source}{}</status></cib>", state("target", on_target));
+            let cib = Document::parse(&text).unwrap();
+            assert_eq!(!find(&cib, |_| false).is_empty(), is_stale, "{text}");
         }
     }
 

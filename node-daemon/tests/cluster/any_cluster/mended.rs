@@ -453,3 +453,40 @@ fn fencing_does_not_wait_for_a_fencer_that_has_restarted() {
           [3675,{"Hang":[2,"Fencer"]}]]}"#,
     );
 }
+
+/// The abort interrupted the next migration, which left stale history again.
+#[test]
+fn deleting_stale_history_does_not_abort_the_transition() {
+    play(
+        r#"{"seed":800743,"nodes":3,"features":["Remote","Guest","Migration","Utilization","SlowAgents","GuestMigration"],"settings":{"no-quorum-policy":"freeze","join-finalization-timeout":"10s","shutdown-escalation":"10s","timeout":"60s","requires":"nothing","on-fail-promoted":"demote"},"faults":[
+          [9054,{"Admin":[2,{"Move":["vm",2]}]}],
+          [9057,{"Admin":[3,{"Move":["vm",1]}]}],
+          [9070,{"Crash":[3,"Cib"]}],
+          [9088,{"Start":3}],
+          [9113,{"Kill":3}],
+          [9119,{"Kill":3}],
+          [9136,{"Crash":[3,"Executor"]}],
+          [9150,{"Crash":[3,"Fencer"]}]]}"#,
+    );
+}
+
+/// The probe replaced the stop in the history, so the resource was restarted for ever.
+#[test]
+fn a_probe_of_the_source_finishes_a_migration() {
+    play(
+        r#"{"seed":800387,"nodes":6,"features":["Migration","Rules"],"settings":{"dc-deadtime":"5s","timeout":"60s","multiple-active":"stop_only","on-fail-stop":"block","on-fail-promoted":"demote"},"faults":[
+          [6009,{"Slow":["b","stop",{"before_ms":25120,"after_ms":0}]}],
+          [6009,{"Admin":[4,{"Move":["b",5]}]}],
+          [6222,{"Start":3}],
+          [6237,"Heal"],
+          [6298,{"Admin":[5,{"Move":["b",2]}]}],
+          [6417,{"Write":[3,"2e37c266"]}],
+          [6539,{"Write":[4,"1fb25a25"]}],
+          [6724,{"Standby":[3,true]}],
+          [7120,{"Admin":[6,"CleanUpAll"]}],
+          [7214,{"Slow":["b","stop",{"before_ms":36247,"after_ms":0}]}],
+          [7500,{"Kill":1}],
+          [7676,{"Pause":[5,{"secs":7,"nanos":972000000}]}],
+          [7987,{"Hang":[2,"Controller"]}]]}"#,
+    );
+}
