@@ -86,6 +86,7 @@ pub enum Requires {
     /// The same, but a node whose tenure is unknown counts as closed (`startup-fencing=false`).
     FencingOfKnownNodes,
     /// Absent nodes need no fencing, but the claims that they are known to hold count (`no-quorum-policy=freeze`).
+    /// A [`Replica`](crate::Replica) grants it only on nodes that [are current](crate::Replica::is_current).
     NoKnownClaim,
     /// Nothing: absent nodes and their claims are ignored.
     Nothing,

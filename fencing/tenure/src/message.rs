@@ -82,6 +82,11 @@ pub(crate) enum Change {
     },
     /// The sender, which is not current, has gained quorum.
     Quorate,
+    /// The target of a migration may not take the resource.
+    Decline {
+        source: NodeId,
+        id: u64,
+    },
 }
 
 impl Change {

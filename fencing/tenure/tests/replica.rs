@@ -1,7 +1,8 @@
-//! What the model check leaves out: guests, nodes without a replica, changes of the node list, and revocation.
+//! What the model check leaves out: guests, nodes without a replica, changes of the node list, revocation, and frozen
+//! partitions.
 
 use cluster_tenure::{
-    Claim, Holder, NodeId, Output, Refusal, Replica, Request, Role, State, StoredClaims,
+    Claim, Holder, NodeId, Output, Refusal, Replica, Request, Requires, Role, State, StoredClaims,
 };
 
 fn id(node: u32) -> NodeId {
@@ -174,5 +175,35 @@ fn a_resource_that_arrives_on_a_fenced_and_rebooted_target_is_claimed_there() {
         }
         group.deliver();
         assert_eq!(group.start_here("vm"), Err(refusal), "{is_result_late} {rejoins}");
+    }
+}
+
+/// The majority takes node 2 for shut down, and would start the resource after fencing node 1 alone.
+#[test]
+fn a_frozen_partition_starts_nothing_on_a_node_that_joined_it_without_quorum() {
+    let on = |node| Holder::Node(id(node));
+    let frozen = |node| {
+        let mut request = Request::new(on(node), Claim::active("vm"));
+        (request.requires, request.needs_quorum) = (Requires::NoKnownClaim, false);
+        request
+    };
+    for (has_rebooted, requester, request, answer) in [
+        (false, 2, frozen(2), Ok(())),
+        (false, 1, frozen(1).migrating_to(on(2)), Ok(())),
+        (true, 1, frozen(1), Ok(())),
+        (true, 2, frozen(2), Err(Refusal::NoQuorum)),
+        (true, 1, frozen(1).migrating_to(on(2)), Err(Refusal::NoQuorum)),
+    ] {
+        let mut group = Group::new(5, 5);
+        group.0.truncate(2);
+        if has_rebooted {
+            group.0[1] = Replica::new(id(2), &[1, 2, 3, 4, 5].map(id), StoredClaims::default());
+            group.0[1].open();
+        }
+        group.0.iter_mut().for_each(|replica| replica.install(2, &[id(1), id(2)]));
+        group.deliver();
+        group.0[requester - 1].request(0, request.clone());
+        assert_eq!(group.deliver(), Some(answer.clone()), "{has_rebooted} {request:?}");
+        assert_eq!(group.0[0].table().claims().count() > 0, answer.is_ok());
     }
 }

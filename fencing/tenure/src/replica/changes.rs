@@ -6,7 +6,7 @@
 use cluster_types::NodeId;
 
 use super::{Grant, Output, Replica};
-use crate::claim::{Claim, Holder, Refusal, Request, Role};
+use crate::claim::{Claim, Holder, Refusal, Request, Requires, Role};
 use crate::message::{Change, Content, Message};
 use crate::rule::Rule;
 use crate::table::State;
@@ -42,6 +42,13 @@ impl Replica {
             }
             Change::Request { id, request } => self.requested(from, id, request),
             Change::Accept { source, id, request } => self.accepted(source, id, &request),
+            Change::Decline { source, id } => {
+                if source == self.me
+                    && let Some(grant) = self.unaccepted.remove(&id)
+                {
+                    self.withdraw(id, grant, Refusal::NoQuorum);
+                }
+            }
             Change::Observe { holder, claim } => self.table.observe(&holder, claim),
             Change::Arrived { target, claim } => self.apply_arrived(from, &target, claim),
             Change::Release { holder, claim, began } => {
@@ -90,7 +97,11 @@ impl Replica {
             _ => None,
         };
         if target == Some(self.me) {
-            self.submit(Change::Accept { source: from, id, request: request.clone() });
+            self.submit(if self.may_run_unnoticed(&request) {
+                Change::Decline { source: from, id }
+            } else {
+                Change::Accept { source: from, id, request: request.clone() }
+            });
         }
         if from == self.me {
             let grant = Grant { request, at: self.table.clock, new_claims };
@@ -122,7 +133,16 @@ impl Replica {
         if request.needs_quorum && !self.has_quorum() && Rule::Quorum.applies() {
             return Err(Refusal::NoQuorum);
         }
+        if self.may_run_unnoticed(request) {
+            return Err(Refusal::NoQuorum);
+        }
         self.table.check_barrier(request.requires, &self.nodes, self.members())
+    }
+
+    /// The quorate partition may take a node that is not current for closed or fenced, and start the resource without
+    /// fencing it.
+    fn may_run_unnoticed(&self, request: &Request) -> bool {
+        request.requires == Requires::NoKnownClaim && !self.is_current
     }
 
     fn decide(&mut self, id: u64, grant: Grant) {

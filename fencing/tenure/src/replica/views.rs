@@ -183,7 +183,7 @@ impl Replica {
                 Change::Request { id, .. } => {
                     self.outputs.push_back(Output::Refused(id, Refusal::MembershipChanged));
                 }
-                Change::Accept { .. } | Change::Quorate => {}
+                Change::Accept { .. } | Change::Decline { .. } | Change::Quorate => {}
                 fact => self.pending.push_back(fact),
             }
         }

@@ -490,3 +490,17 @@ fn a_probe_of_the_source_finishes_a_migration() {
           [7987,{"Hang":[2,"Controller"]}]]}"#,
     );
 }
+
+/// The majority knew node 6 as shut down, did not fence it, and started `c` a second time.
+#[test]
+fn a_frozen_partition_moves_nothing_to_a_node_that_has_just_started() {
+    play(
+        r#"{"seed":804433,"nodes":7,"features":[],"settings":{"no-quorum-policy":"freeze","dc-deadtime":"2s","timeout":"60s"},"faults":[
+          [3024,{"Shutdown":6}],
+          [4524,{"Slow":["b","start",{"before_ms":18184,"after_ms":10496}]}],
+          [4524,{"Admin":[5,{"Move":["b",4]}]}],
+          [4611,{"Admin":[2,{"Move":["b",3]}]}],
+          [4889,{"Cut":[6,3]}],
+          [5923,{"Kill":4}]]}"#,
+    );
+}
