@@ -119,12 +119,20 @@ fn make_peace(story: &Story, world: &mut World) {
     if story.shape.has(Feature::Ticket) {
         world.fault(Fault::Ticket(id(1), true));
     }
-    if needs_refresh(story, world) {
+    let is_refreshed = needs_refresh(story, world);
+    if is_refreshed {
         world.fault(Fault::Admin(id(1), Command::RefreshAll));
     }
     // Longer than the interval of any monitor.
     let connections = story.shape.has(Feature::Guest) || story.shape.has(Feature::Bundle);
-    whole_and_quiet(world, Duration::from_secs(if connections { 62 } else { 12 }));
+    let interval = Duration::from_secs(if connections { 62 } else { 12 });
+    whole_and_quiet(world, interval);
+    // A hanging monitor may have timed out only now.
+    let has_hung = story.faults.iter().any(|(_, fault)| matches!(fault, Fault::Endless(..)));
+    if has_hung && !is_refreshed && needs_refresh(story, world) {
+        world.fault(Fault::Admin(id(1), Command::RefreshAll));
+        whole_and_quiet(world, interval);
+    }
 }
 
 /// Returns whether the story has any.

@@ -545,14 +545,25 @@ impl World {
         }
     }
 
+    /// Of the node's ring. Its own replica may lag behind the one that the DC has decided on.
+    fn newest_cib_near(&self, node: NodeId) -> Option<&cib_model::Document> {
+        let members = &self.nodes.get(&node)?.messaging.membership().members;
+        let sims = members.iter().chain([&node]).filter_map(|member| self.nodes.get(member));
+        let cibs = sims.map(|sim| sim.cib.document());
+        cibs.max_by_key(|cib| {
+            cib.root().attribute("epoch").and_then(|text| text.parse::<u64>().ok())
+        })
+    }
+
     /// A subsystem has ended: in order, so that it is started again, or so that the node ends.
     fn ended(&mut self, node: NodeId, room: Room, ending: Ending) {
         self.note(format!("{room} of {node} ended: {ending:?}"));
         if room == Room::Controller && ending == Ending::Done {
             let time = self.time();
+            let left = self.newest_cib_near(node).map_or_else(Vec::new, |cib| {
+                self.reality.lock().unwrap().left_behind(self.now, node, cib)
+            });
             if let Some(sim) = self.nodes.get_mut(&node) {
-                let left =
-                    self.reality.lock().unwrap().left_behind(self.now, node, sim.cib.document());
                 if !left.is_empty() && !self.services_stay && !self.escalated.contains(&node) {
                     let text = format!("{:?}: node {node} left with {left:?} active", self.now);
                     self.reality.lock().unwrap().violations.push(text);
