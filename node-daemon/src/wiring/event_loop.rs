@@ -14,7 +14,6 @@ use mio::{Events, Poll, Registry, Token, Waker};
 
 use super::Clock;
 use super::absence::{self, Absence};
-use super::memory::Trimming;
 use super::pulse::FAREWELL;
 
 /// Wakes the loop when mail arrives.
@@ -64,7 +63,6 @@ pub struct EventLoop {
     mailbox: Mailbox,
     incoming: Option<Incoming>,
     absence: Option<Absence>,
-    trimming: Option<Trimming>,
 }
 
 /// Where a subsystem's envelopes come from.
@@ -110,14 +108,7 @@ impl EventLoop {
         let poll = Poll::new()?;
         let waker = Arc::new(Waker::new(poll.registry(), MAIL)?);
         let (mailbox, inbox) = Mailbox::new(Some(waker));
-        Ok(EventLoop {
-            poll,
-            inbox,
-            mailbox: mailbox.drained(),
-            incoming: None,
-            absence: None,
-            trimming: None,
-        })
+        Ok(EventLoop { poll, inbox, mailbox: mailbox.drained(), incoming: None, absence: None })
     }
 
     /// Takes envelopes from messaging, too.
@@ -134,12 +125,6 @@ impl EventLoop {
     #[must_use]
     pub(super) fn minding_absence(self, limit: Duration) -> EventLoop {
         EventLoop { absence: Some(Absence::longer_than(limit)), ..self }
-    }
-
-    /// Memory that its subsystem has freed goes back to the system.
-    #[must_use]
-    pub(super) fn trimming(self) -> EventLoop {
-        EventLoop { trimming: Some(Trimming::new()), ..self }
     }
 
     /// Where to send what is for the subsystem.
@@ -163,7 +148,7 @@ impl EventLoop {
         outbox: &dyn Outbox,
         mut subsystem: S,
     ) -> io::Result<Ending> {
-        let EventLoop { mut poll, inbox, mailbox, incoming, mut absence, mut trimming } = self;
+        let EventLoop { mut poll, inbox, mailbox, incoming, mut absence } = self;
         // In a process of its own nobody may have another mailbox: its end must not look like the end of all mail.
         let _own = incoming.is_some().then_some(mailbox);
         let mut sources = Sources { inbox, incoming };
@@ -218,10 +203,6 @@ impl EventLoop {
                         if let Body::HealthQuestion(asked) = envelope.body {
                             let asker = envelope.from.room;
                             outbox.post(health(from, asker, asked.round, subsystem.is_fit()));
-                            // The question comes once a second, also at rest.
-                            if let Some(trimming) = &mut trimming {
-                                trimming.look(clock.now().elapsed);
-                            }
                             continue;
                         }
                         subsystem.handle(clock.now(), *envelope, &mut out);

@@ -5,14 +5,10 @@
 //! messaging alone: all run the same file, whose pages they share, and none of them outlives messaging for
 //! long. So the program is in memory once, and does not count as resident in every process.
 
-mod trimming;
-
 use std::io;
 
 use rustix::mm::{MlockAllFlags, mlockall};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-
-pub(super) use trimming::Trimming;
 
 /// What a process keeps in memory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -76,9 +76,6 @@ pub fn run(
     let (me, name) = (node.id, node.name.as_str());
     let seed = fastrand::u64(..);
     precedence::take(room, node);
-    // A small cluster is faster if it keeps what it has freed.
-    let is_large = node.node_names().len() > cluster_mailbox::SMALL_CLUSTER;
-    let inside = if is_large { inside.trimming() } else { inside };
     let inside = match room {
         // The others only answer.
         Room::Controller | Room::Executor | Room::Fencer => {
