@@ -172,8 +172,6 @@ fn keys_of_the_map_are_set_watched_and_deleted_and_some_are_nobodys_to_change() 
         ("-s my.key u8 6", "modify> my.key (u8) = 6"),
         ("-d my.key", "delete> my.key (u8) = 6"),
     ] {
-        // It looks at its own times, but not before it has said so.
-        std::thread::sleep(std::time::Duration::from_millis(300));
         assert!(tool(line).status().unwrap().success());
         assert_eq!(lines.next().unwrap().unwrap(), told);
     }

@@ -247,8 +247,10 @@ fn watch(wanted: &[String], exact: bool, style: Style, look: impl Fn() -> Option
             keys
         })
     };
+    // Read first: a script may change a key as soon as it sees the prompt.
+    let before = look();
     println!("Type \"q\" to finish");
-    let Some(mut before) = look() else { return printed(String::new()) };
+    let Some(mut before) = before else { return printed(String::new()) };
     while entered.recv_timeout(LOOK_AGAIN) == Err(RecvTimeoutError::Timeout) {
         let Some(now) = look() else {
             return failed("The node has ended");
