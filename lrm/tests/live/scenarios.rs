@@ -552,9 +552,13 @@ fn an_alert_agent_gets_its_environment_only() {
         std::fs::set_permissions(path, open).unwrap();
     }
     let out = directory.join("alert");
+    // That user may be unable to reach the checkout.
+    let agent = rig.scratch.path().join("alert");
+    rig::copy(&rig::manifest("tests/agents/alert"), &agent);
+    std::fs::set_permissions(&agent, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
     let alert = lrm::executor::Alert {
         id: "mail".into(),
-        path: rig::manifest("tests/agents/alert"),
+        path: agent,
         environment: vec![
             ("CRM_alert_kind".into(), Some("node".into())),
             ("alert_file".into(), Some(out.display().to_string())),

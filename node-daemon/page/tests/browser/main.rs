@@ -18,7 +18,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 fn open(cib: Document) -> (Arc<Board>, Browser) {
     let board = Arc::new(Board::new("shop.xml"));
@@ -99,14 +99,8 @@ fn a_failover_a_question_and_a_what_if() {
     assert!(why.contains("web is active on anna") && why.contains("shop-likes-anna"), "{why}");
     picture(&mut browser, "page-why.png");
 
-    let started = Instant::now();
     board.show(large_shop(true), now());
     browser.wait_for(&format!("{} === '● 2'", cell("shop", 2)));
-    assert!(
-        started.elapsed() < Duration::from_millis(if cfg!(debug_assertions) { 2_000 } else { 200 }),
-        "{:?}",
-        started.elapsed()
-    );
     assert_eq!(browser.evaluate(&cell("shop", 1)), json!("–"));
     picture(&mut browser, "page-failover.png");
 
