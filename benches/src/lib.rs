@@ -1,4 +1,6 @@
-//! Inputs for measuring Understudy.
+//! Inputs for measuring Understudy. Internal to the benchmarks.
+
+#![doc(hidden)]
 
 pub mod cluster;
 pub mod executor;

@@ -92,6 +92,7 @@ pub mod operation;
 
 pub mod manager;
 
+#[deprecated(since = "0.2.0", note = "use `cib_model::manager`, which is what a node runs")]
 pub mod replica;
 
 pub mod attribute_table;

@@ -113,12 +113,14 @@
 #![forbid(unsafe_code)]
 
 pub mod identity;
+#[doc(hidden)]
 pub mod packing;
 mod time;
 pub mod wire;
 
 mod environment;
 pub mod membership;
+#[doc(hidden)]
 pub mod mutation;
 mod operational;
 mod ordering;

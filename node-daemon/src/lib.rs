@@ -1,14 +1,17 @@
-//! A cluster node, wired from Understudy's libraries.
+//! The library half of the `node-daemon` binary: it starts a node's subsystems (`supervisor`), runs each in an event
+//! loop (`wiring`), and logs.
 //!
-//! A node is a handful of *subsystems*, each one a state machine with a mailbox ([`subsystem`]). They
-//! talk in envelopes that name a subsystem and a node; how an envelope travels is decided by the
-//! [`wiring`] and is invisible to them. The code that is simulated in `tests/cluster` is the code that
-//! runs.
+//! **Internal to the binary.** Released items keep working, but none is supported for new programs. To build a daemon,
+//! use `cluster-member` or `cluster-failover`; to talk to a node, `cluster-client`. These paths have moved:
 //!
-//! This crate starts them ([`supervisor`]), runs each in a loop ([`wiring`]), connects the nodes ([`messaging`]) and
-//! logs. The subsystems themselves are crates: [`cluster_subsystems`] and [`cluster_controller`]. Their modules are here,
-//! too, for programs that were written when they were parts of this one.
+//! | path | replacement |
+//! |---|---|
+//! | `subsystem` | [`cluster_mailbox`] |
+//! | `controller` | [`cluster_controller`] |
+//! | `attributes`, `cib`, `executor`, `fencer`, `scheduler` | [`cluster_subsystems`] |
+//! | `ipc` | [`cluster_ipc`] |
 
+#![doc(hidden)]
 #![deny(unsafe_code)]
 
 pub use cluster_mailbox as subsystem;
@@ -31,5 +34,4 @@ pub mod remote;
 
 pub use cluster_tools::demo;
 
-#[cfg_attr(not(feature = "mutations"), doc(hidden))]
 pub use cluster_mailbox::mutation;

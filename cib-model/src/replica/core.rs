@@ -226,7 +226,6 @@ pub struct Replica {
 
 impl Replica {
     /// A replica with an empty CIB. It serves requests after [`Input::Loaded`].
-    #[deprecated(note = "use `cib_model::manager::Manager`, which is what a node runs")]
     pub fn new(settings: Settings) -> Replica {
         let cib = empty_cib(settings.new_schema, &settings.feature_set, 0);
         let role = if settings.stand_alone { Role::Primary } else { Role::Secondary };

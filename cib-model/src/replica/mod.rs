@@ -10,6 +10,8 @@
 //! Bounds: outputs of one input are at most one for each client that is notified, and a few more. A
 //! replica keeps nothing of a request while it travels.
 
+#![allow(deprecated, reason = "the module uses its own items")]
+
 mod command;
 mod core;
 mod loading;

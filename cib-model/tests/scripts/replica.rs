@@ -1,4 +1,5 @@
 //! Replicas of the CIB, by scripts of what happens in a cluster of three.
+#![expect(deprecated, reason = "released programs use it")]
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -18,7 +19,6 @@ struct Cluster {
     order: VecDeque<(String, Option<String>, Wire)>,
 }
 
-#[expect(deprecated, reason = "released programs use it")]
 fn fresh() -> Cluster {
     let replica = |name: &'static str| {
         let mut settings = Settings::new(name, "3.20.5");

@@ -1,9 +1,11 @@
 //! What a cluster node is configured with: its `corosync.conf`, where its things are, and what an administrator may
 //! change while it runs.
 //!
-//! [`settings`] reads the file, [`advice`] says what can be done about one with which no node starts. [`reload`] reads
-//! it again, [`keys`] change one by one, and [`orders`] is the socket at which a running node is told to.
-//! [`directories`] are where the node keeps what others look for, [`understood`] is what the command lines there take.
+//! **Internal to `node-daemon`.** Released items keep working, but none is supported for new programs.
+//!
+//! `settings` reads the file, `advice` says what can be done about one with which no node starts. `reload` reads
+//! it again, `keys` change one by one, and `orders` is the socket at which a running node is told to.
+//! `directories` are where the node keeps what others look for, `understood` is what the command lines there take.
 //!
 //! # Example
 //! `examples/votes.rs` tells who has how many votes.
@@ -16,6 +18,7 @@
 //! assert_eq!(serde_json::to_string(&order).unwrap(), r#"{"Votes":{"node":"alice","votes":2}}"#);
 //! ```
 
+#![doc(hidden)]
 #![forbid(unsafe_code)]
 
 pub mod settings;

@@ -75,7 +75,7 @@ use std::time::Duration;
 /// The release of Pacemaker that programs are to take this for: they compare versions.
 pub const PACEMAKER: &str = "3.0.1";
 
-/// Most nodes of a small cluster. A larger one joins, elects and keeps memory in ways of its own.
+/// Most nodes of a small cluster. A larger one joins, elects and stores histories differently.
 pub const SMALL_CLUSTER: usize = 16;
 
 /// An envelope: who sends what to whom.

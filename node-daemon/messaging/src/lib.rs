@@ -1,11 +1,13 @@
 //! What the subsystems of a cluster's nodes say to each other, in one order, and quorum's verdict on each ring.
 //!
+//! **Internal to `node-daemon`.** Released items keep working, but none is supported for new programs.
+//!
 //! Each kind of subsystem that speaks between nodes has a process group. Whatever it sends to all or to
 //! one other node travels in that group, in one total order; its views say on which nodes it runs. The
 //! votes have a group of their own, and so have the tenures and claims that decide whether a resource may start.
 //!
-//! [`Messaging`] does no I/O: the owner of the [`cpg::node::Node`] (a driver, or a simulation) hands it the
-//! node's events and lends it the node to send. [`report_socket`] shows the state of a running node to command lines.
+//! `Messaging` does no I/O: the owner of the [`cpg::node::Node`] (a driver, or a simulation) hands it the
+//! node's events and lends it the node to send. `report_socket` shows the state of a running node to command lines.
 //!
 //! ```
 //! use cluster_mailbox::{NodeId, Now, Room};
@@ -49,6 +51,7 @@
 //! # }
 //! ```
 
+#![doc(hidden)]
 #![forbid(unsafe_code)]
 
 mod device;

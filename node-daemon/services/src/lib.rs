@@ -31,7 +31,7 @@
 //! Not offered: buffers that clients share with the daemon to send without a copy (old load tests alone use them).
 //!
 //! The modules in the order in which data flows: [`access`] is who may connect; [`services`] dispatches requests to
-//! [`map`], [`configuration`], [`groups`], [`quorum`] and [`votes`], each with its messages and its clients;
+//! [`map`], [`configuration`], `groups`, [`quorum`] and `votes`, each with its messages and its clients;
 //! results have a [`Code`].
 
 #![forbid(unsafe_code)]
@@ -44,10 +44,12 @@ pub mod map;
 
 pub mod configuration;
 
+#[doc(hidden)]
 pub mod groups;
 
 pub mod quorum;
 
+#[doc(hidden)]
 pub mod votes;
 
 mod code;

@@ -29,22 +29,22 @@ mod earlier {
     pub use super::report_socket as window;
     pub use cluster_transport::{Mailboxes as Postmaster, Outbox as Post};
 
-    /// See [`event_loop`](super::event_loop).
+    #[deprecated(since = "0.2.0", note = "use `node_daemon::wiring::event_loop`")]
     pub mod room {
         pub use crate::wiring::event_loop::{EventLoop as Room, FIRST_TOKEN, Resident};
     }
 
-    /// See [`cluster_transport::socket`].
+    #[deprecated(since = "0.2.0", note = "use `cluster_transport::socket`")]
     pub mod hub {
         pub use cluster_transport::socket::{News, SOCKET, SubsystemSocket as Hub, marker, socket};
     }
 
-    /// See [`cluster_transport::outgoing`].
+    #[deprecated(since = "0.2.0", note = "use `cluster_transport::outgoing`")]
     pub mod line {
         pub use cluster_transport::outgoing::{MAX_WAITING, MAX_WAITING_BYTES, Outgoing as Line};
     }
 
-    /// See [`cluster_transport::mailbox`].
+    #[deprecated(since = "0.2.0", note = "use `cluster_transport::mailbox`")]
     pub mod post {
         pub use cluster_transport::mailbox::{
             Gathering, Gone, Inbox, Mail, Mailbox, Mailboxes as Postmaster, Outbox as Post, Queue,

@@ -2,9 +2,8 @@
 //! call, and those of Understudy.
 //!
 //! [`TOOLS`] work on the node's daemons through [`cluster_ipc`], so on those of Pacemaker, too, or, where that makes
-//! sense, on the file that `CIB_file` names. [`simulate`] and [`survey`] plan offline. [`check`] and [`keygen`] prepare a
-//! node, [`install`] installs the program that the command lines are in, [`moving`] exchanges the stack under running
-//! services. [`ring`] shows the ring of a running node and changes its votes.
+//! sense, on the file that `CIB_file` names. [`run`] runs one by name. The subcommands of `node-daemon` are in this crate
+//! too, but only their command lines are supported.
 //!
 //! # Example
 //! A program that is the tool by whose name it is called; `examples/tool.rs` is one that takes the name as its first
@@ -20,6 +19,7 @@
 
 mod access_view;
 mod attrd_updater;
+#[doc(hidden)]
 pub mod check;
 mod cibadmin;
 mod cibsecret;
@@ -39,23 +39,31 @@ mod crm_shadow;
 mod crm_ticket;
 mod crm_verify;
 mod crmadmin;
+#[doc(hidden)]
 pub mod demo;
 mod exit;
 mod fencing_events;
+#[doc(hidden)]
 pub mod install;
 mod iso8601;
+#[doc(hidden)]
 pub mod keygen;
+#[doc(hidden)]
 pub mod moving;
 mod node;
 mod options;
 mod output;
 mod pacemakerd;
+#[doc(hidden)]
 pub mod page;
 mod patch_text;
+#[doc(hidden)]
 pub mod ring;
+#[doc(hidden)]
 pub mod simulate;
 mod source;
 mod stonith_admin;
+#[doc(hidden)]
 pub mod survey;
 mod validity;
 
@@ -64,6 +72,7 @@ use std::process::ExitCode;
 
 use cib_model::Document;
 use clap::Command;
+#[doc(hidden)]
 pub use options::daemons;
 
 /// A classic command line, which this program is when it is called through a link of that name.
@@ -106,6 +115,7 @@ pub const TOOLS: &[Tool] = &[
 ];
 
 /// The names of all tools with their options, as [`install`] takes them.
+#[doc(hidden)]
 pub fn links() -> Vec<install::Link> {
     let tools = TOOLS.iter().map(|tool| (tool.name, Some((tool.command)())));
     let of_ring = ring::classic::TOOLS.map(|name| (name, None));

@@ -1,9 +1,11 @@
 //! How envelopes travel between the subsystems of one node: through mailboxes within a process, and through a Unix socket
 //! between processes.
 //!
-//! [`Mailboxes`] know who is where. The process that speaks with the other nodes has them, and opens the [`socket`] of
-//! the node. A subsystem that is a process of its own makes a [`connection`]: it sends through its [`outgoing`] half and
-//! reads what is [`incoming`]. What is for other nodes arrives as [`Mail`] for messaging.
+//! **Internal to `node-daemon`.** Released items keep working, but none is supported for new programs.
+//!
+//! `Mailboxes` know who is where. The process that speaks with the other nodes has them, and opens the `socket` of
+//! the node. A subsystem that is a process of its own makes a `connection`: it sends through its `outgoing` half and
+//! reads what is `incoming`. What is for other nodes arrives as `Mail` for messaging.
 //!
 //! # Example
 //! ```
@@ -20,6 +22,7 @@
 //! assert_eq!(envelope.from, from);
 //! ```
 
+#![doc(hidden)]
 #![forbid(unsafe_code)]
 
 pub mod mailbox;

@@ -28,6 +28,7 @@ pub struct Selection {
 
 impl Selection {
     /// Finds the selected nodes and resources.
+    #[doc(hidden)]
     pub fn of(cluster: &Cluster<'_>, filter: Filter<'_>) -> Selection {
         let named = filter.resource.map(|name| matching_or_tagged(cluster, name));
         Selection {
@@ -38,16 +39,19 @@ impl Selection {
     }
 
     /// Is the node selected?
+    #[doc(hidden)]
     pub fn has_node(&self, node: NodeId) -> bool {
         self.nodes.as_ref().is_none_or(|nodes| nodes.contains(&node))
     }
 
     /// Is the resource, or a part of it, selected?
+    #[doc(hidden)]
     pub fn has_resource(&self, resource: ResourceId) -> bool {
         self.resources.as_ref().is_none_or(|resources| resources.contains(&resource))
     }
 
     /// Is what was recorded of the resource selected? Instances and replicas are recorded under one name.
+    #[doc(hidden)]
     pub fn has_history(&self, cluster: &Cluster<'_>, r: ResourceId) -> bool {
         let top = cluster.outermost(r);
         let several =
@@ -56,6 +60,7 @@ impl Selection {
     }
 
     /// What listings show of the cluster.
+    #[doc(hidden)]
     pub fn narrow<'d>(&self, cluster: &Cluster<'d>) -> Excerpt<'d> {
         let fails = |r: ResourceId| self.resources.is_none() || self.named.contains(&r);
         // Masked probes stay: they say why a resource is stopped, and are not listed as failures.

@@ -156,6 +156,7 @@ pub struct PrimitiveStatus {
 
 impl Snapshot {
     /// Takes a snapshot of a cluster. With `pending`, operations under way are included.
+    #[doc(hidden)]
     pub fn of(cluster: &Cluster<'_>, pending: bool) -> Snapshot {
         Snapshot {
             nodes: cluster.node_order.iter().map(|n| node(cluster, *n)).collect(),

@@ -53,6 +53,7 @@ pub struct Summary {
 
 impl Summary {
     /// Summarises a settled graph.
+    #[doc(hidden)]
     pub fn of(graph: &Graph<'_, '_>) -> Summary {
         let mut summary = Summary { nodes: node_lines(graph), resources: Vec::new() };
         for top in graph.order() {

@@ -1,5 +1,6 @@
 //! The CIB manager of a node: [`cib_model::manager`], connected to a mailbox and to a [`Store`].
 
+#[doc(hidden)]
 pub mod apply;
 mod backlog;
 mod directory;

@@ -315,6 +315,7 @@ impl<D: Directory> CibFiles<D> {
     }
 
     /// The record of changes that were acknowledged without a majority, if there is one.
+    #[doc(hidden)]
     pub fn read_local_changes(&self) -> Option<Document> {
         let error =
             match self.directory.read(LOCAL_CHANGES).map(|text| Document::parse_bytes(&text)) {
@@ -334,6 +335,7 @@ impl<D: Directory> CibFiles<D> {
     ///
     /// # Errors
     /// When the result is not certain to be durable. The operation can be repeated.
+    #[doc(hidden)]
     pub fn write_local_changes(&self, operation: &LocalChanges) -> io::Result<()> {
         let replace = |name: &str, text: &str| {
             self.write("cib.local.new", text)?;

@@ -2,6 +2,7 @@
 
 mod agents;
 mod boot_mark;
+#[doc(hidden)]
 pub mod configuration;
 mod request;
 #[cfg(test)]

@@ -4,6 +4,7 @@
 pub mod inputs;
 mod parting;
 
+#[doc(hidden)]
 pub use policy_engine::transition::read as graph;
 
 use std::time::Duration;

@@ -51,6 +51,7 @@ fn of_node(cluster: &Cluster<'_>, node: NodeId) -> Vec<Entry> {
 }
 
 /// The value that a `ping` resource active on the node writes if all hosts answer.
+#[doc(hidden)]
 pub fn expected(cluster: &Cluster<'_>, node: NodeId, attribute: &str) -> Option<i64> {
     for r in cluster.node(node).active.clone() {
         let res = cluster.resource(r);

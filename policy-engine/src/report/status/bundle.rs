@@ -9,6 +9,7 @@ use crate::model::ids::ResourceId;
 use crate::report::text::Entry;
 
 /// Existing parts of a bundle, replica by replica.
+#[doc(hidden)]
 pub fn parts(cluster: &Cluster<'_>, b: ResourceId) -> Vec<ResourceId> {
     let Some(bundle) = cluster.resource(b).as_bundle() else {
         return Vec::new();

@@ -104,11 +104,13 @@ impl Display {
 }
 
 /// The sections of a status listing, separated by empty lines.
+#[doc(hidden)]
 pub fn listing(cluster: &Cluster<'_>, display: &Display) -> Vec<Entry> {
     selected(cluster, display, &Selection::default())
 }
 
 /// As [`listing`], for a cluster that was limited to a selection.
+#[doc(hidden)]
 pub fn selected(cluster: &Cluster<'_>, display: &Display, selection: &Selection) -> Vec<Entry> {
     let sections = [
         Some(nodes::section(cluster, display, selection)),

@@ -8,6 +8,7 @@ use crate::model::role::Role;
 use crate::report::tables;
 
 /// The role that is shown. In a promotable clone, Started means Unpromoted.
+#[doc(hidden)]
 pub fn displayable_role(cluster: &Cluster<'_>, r: ResourceId) -> Role {
     let role = cluster.resource(r).current_role;
     let promotable = cluster.resource(cluster.top(r)).flags.promotable;
@@ -15,6 +16,7 @@ pub fn displayable_role(cluster: &Cluster<'_>, r: ResourceId) -> Role {
 }
 
 /// The line of a primitive, with its own name and location.
+#[doc(hidden)]
 pub fn line(cluster: &Cluster<'_>, r: ResourceId, display: &Display) -> String {
     let res = cluster.resource(r);
     let mut node = cluster.current_node(r);
@@ -82,6 +84,7 @@ pub fn line_as(
 }
 
 /// `class:provider:type`.
+#[doc(hidden)]
 pub fn agent_text(cluster: &Cluster<'_>, r: ResourceId) -> String {
     let res = cluster.resource(r);
     let known =
@@ -94,6 +97,7 @@ pub fn agent_text(cluster: &Cluster<'_>, r: ResourceId) -> String {
 }
 
 /// The word for an operation under way, such as `Starting`.
+#[doc(hidden)]
 pub fn pending_word(cluster: &Cluster<'_>, r: ResourceId) -> Option<&'static str> {
     match cluster.resource(r).pending?.task {
         "start" => Some("Starting"),
