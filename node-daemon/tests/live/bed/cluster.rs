@@ -60,17 +60,7 @@ impl Bed {
 
     /// A cluster that runs and has settled.
     pub fn settled(self) -> Cluster {
-        let mut cluster = self.dark();
-        for node in cluster.nodes() {
-            node.launch().unwrap();
-        }
-        cluster.until("all is started", |status| {
-            let promotable = !status.active.contains_key("s") || status.promoted("s").len() == 1;
-            status.active.contains_key("F") && status.active.contains_key("d") && promotable
-        });
-        cluster.settle();
-        cluster.mark();
-        cluster
+        self.dark().started_up()
     }
 
     fn build(self, turn: MutexGuard<'static, ()>) -> std::io::Result<Cluster> {
@@ -124,6 +114,30 @@ impl Bed {
 }
 
 impl Cluster {
+    /// Launches all daemons, and waits until the cluster has settled.
+    pub fn started_up(mut self) -> Cluster {
+        for node in self.nodes() {
+            node.launch().unwrap();
+        }
+        self.until("all is started", |status| {
+            let promotable = !status.active.contains_key("s") || status.promoted("s").len() == 1;
+            status.active.contains_key("F") && status.active.contains_key("d") && promotable
+        });
+        self.settle();
+        self.mark();
+        self
+    }
+
+    /// Gives one node another binary, for its daemon and its CLI tools.
+    pub fn install(&self, name: &str, binary: &Path) {
+        let bin = self.shared.folder.join(name).join("bin");
+        let _ = fs::remove_dir_all(&bin);
+        fs::create_dir(&bin).unwrap();
+        for tool in TOOLS {
+            symlink(binary, bin.join(tool)).unwrap();
+        }
+    }
+
     fn switch_on(&mut self, number: usize) -> std::io::Result<Arc<Node>> {
         self.generation += 1;
         let port = format!("p{number}g{}", self.generation);

@@ -82,7 +82,8 @@ impl Node {
             Some(_) => PathBuf::from("/run"),
             None => self.home.join("run"),
         };
-        let path = format!("{folder}/bin:/usr/sbin:/usr/bin:/sbin:/bin");
+        let home = self.home.display();
+        let path = format!("{home}/bin:{folder}/bin:/usr/sbin:/usr/bin:/sbin:/bin");
         command.env_clear().envs([("PATH", path.as_str()), ("LC_ALL", "C"), ("TZ", "UTC")]);
         command.env(MARK, &self.home).env("BED_RUN", run).env("BED_NODE", &self.name);
         command.env("PCMK_authkey_location", self.shared.folder.join("authkey"));

@@ -11,3 +11,4 @@ mod partition;
 mod remote;
 mod start;
 mod subsystem;
+mod upgrade;
