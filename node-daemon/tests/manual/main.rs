@@ -1,0 +1,139 @@
+//! Every listing in the manual is checked according to its language.
+//!
+//! | language | check |
+//! |---|---|
+//! | `rust` | it is an excerpt of a file that is compiled; `own-daemon.md` has whole examples |
+//! | `sh`, `console` | each command succeeds and prints the lines shown, unless it is in one of the two lists below |
+//! | `xml` | it is saved as `shop.xml` for the commands that follow |
+//! | `text` | none: diagrams, log lines and sample output |
+
+mod pages;
+mod terminal;
+
+use std::fs;
+
+use pages::{Command, Listing};
+use terminal::Terminal;
+
+/// Each has a test of its own that runs it.
+const WHOLE_EXAMPLES: [&str; 3] = [
+    "node-daemon/member/examples/lease.rs",
+    "node-daemon/member/examples/store.rs",
+    "node-daemon/failover/examples/failover.rs",
+];
+
+const EXCERPTED: [&str; 2] = ["policy-engine/examples/plan.rs", "policy-engine/src/plan/mod.rs"];
+
+/// These change the host, need a running node or its files, or do not exit. Only their arguments are checked.
+const PARSED_ONLY: [&str; 10] = [
+    "node-daemon check",
+    "node-daemon claims",
+    "node-daemon demo",
+    "node-daemon install",
+    "node-daemon keygen",
+    "node-daemon page",
+    "node-daemon release",
+    "node-daemon run",
+    "node-daemon simulate /var/lib/",
+    "pacemakerd",
+];
+
+/// Other programs. The web UI's tests send the request that `curl` does.
+const NOT_RUN: [&str; 9] =
+    [".ci/", "apt", "cargo", "curl", "git", "node-daemon/debian/", "scp", "ssh", "systemctl"];
+
+fn source(file: &str) -> String {
+    fs::read_to_string(pages::root().join(file)).unwrap()
+}
+
+fn check_rust(listing: &Listing) -> Result<(), String> {
+    let unindented = |text: &str| text.lines().map(str::trim).collect::<Vec<_>>().join("\n");
+    let is_whole = |file: &&str| source(file).split_once("\n\n").unwrap().1 == listing.text;
+    let is_excerpt = |file: &&str| unindented(&source(file)).contains(&unindented(&listing.text));
+    if WHOLE_EXAMPLES.iter().any(is_whole) || EXCERPTED.iter().any(is_excerpt) {
+        return Ok(());
+    }
+    Err("no compiled file has this code".to_owned())
+}
+
+/// The manual may leave out lines, but not change or reorder them.
+fn check_output(shown: &[String], output: &str) -> Result<(), String> {
+    let mut lines = output.lines().map(str::trim_end);
+    let mut shown = shown.iter().filter(|line| line.trim() != "...");
+    match shown.find(|wanted| !lines.any(|line| line == *wanted)) {
+        Some(missing) => Err(format!("`{missing}` is missing in\n{output}")),
+        None => Ok(()),
+    }
+}
+
+fn check_command(terminal: &Terminal, command: &Command) -> Result<(), String> {
+    let line = command
+        .line
+        .replace("cargo run -p node-daemon --", "node-daemon")
+        .replace("cargo run -p policy-engine --example plan --", "example-plan")
+        .replace("~/.cargo/bin/", "");
+    let is_in = |list: &[&str]| list.iter().any(|prefix| line.starts_with(prefix));
+    let sets_variable = line.split(' ').next().is_some_and(|word| word.contains('='));
+    if is_in(&NOT_RUN) || sets_variable && line.contains(" cargo ") {
+        return Ok(());
+    }
+    if is_in(&PARSED_ONLY) {
+        let without_redirection = line.split('>').next().unwrap();
+        return terminal.run(&format!("{without_redirection} --help")).map(drop);
+    }
+    let output = terminal.run(&line)?;
+    let should_plan = line.starts_with("node-daemon simulate") && !line.contains("--explain");
+    if should_plan && !output.contains("Transition Summary:") {
+        return Err(format!("no transition in\n{output}"));
+    }
+    if line.starts_with("cibadmin") || line.starts_with("crm_resource") {
+        terminal.settle();
+    }
+    check_output(&command.shown, &output)
+}
+
+fn check(terminal: &Terminal, listing: &Listing) -> Result<(), String> {
+    match listing.language.as_str() {
+        "rust" => check_rust(listing),
+        "sh" | "console" => listing.commands().iter().try_for_each(|command| {
+            check_command(terminal, command).map_err(|error| format!("{}: {error}", command.line))
+        }),
+        "xml" => {
+            terminal.save("shop.xml", &listing.text);
+            Ok(())
+        }
+        "text" => Ok(()),
+        other => Err(format!("no check for the language `{other}`")),
+    }
+}
+
+#[test]
+fn every_listing_compiles_or_runs() {
+    let (mut count, mut errors) = (0, Vec::new());
+    for page in pages::all() {
+        let terminal = Terminal::new();
+        for listing in pages::listings(&page) {
+            count += 1;
+            errors.extend(
+                check(&terminal, &listing).err().map(|error| format!("{}: {error}", listing.place)),
+            );
+        }
+    }
+    assert!(count > 0, "no listing was found");
+    assert!(errors.is_empty(), "{}", errors.join("\n\n"));
+}
+
+#[test]
+fn wrong_listings_are_reported() {
+    for (language, text) in [
+        ("rust", "let plan = policy_engine::plan(cib)?;\n"),
+        ("sh", "node-daemon simulate -L -f anna\n"),
+        ("sh", "node-daemon install --no-such-option\n"),
+        ("console", "$ node-daemon survey shop.xml\nnothing is lost\n"),
+        ("", "crm_mon -1\n"),
+    ] {
+        let listing =
+            Listing { place: String::new(), language: language.into(), text: text.into() };
+        assert!(check(&Terminal::new(), &listing).is_err(), "{text}");
+    }
+}
