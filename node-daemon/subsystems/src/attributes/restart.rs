@@ -3,6 +3,7 @@
 //! A manager saves a snapshot of its node's values, from which its successor starts. Meanwhile the other managers leave
 //! that node's values in the CIB, so the DC sees no change.
 
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use cib_model::Document;
@@ -18,8 +19,11 @@ const PROTOCOL: &str = "#attrd-protocol";
 const PAUSE_PER_VALUE: Duration = Duration::from_micros(1);
 const PAUSE_PER_SAVED_VALUE: Duration = Duration::from_micros(20);
 
+type Save = Box<dyn FnMut(&Document) + Send>;
+
 pub(super) struct Snapshots {
-    save: Box<dyn FnMut(&Document) + Send>,
+    /// Never locked: the mutex keeps [`Attributes`] `Sync` and unwind safe, as it was released.
+    save: Mutex<Save>,
     saved: Vec<Update>,
     is_stale: bool,
     not_before: Duration,
@@ -28,6 +32,7 @@ pub(super) struct Snapshots {
 impl Attributes {
     /// Makes this node's values survive a restart of the manager. `save` gets a snapshot when they change, and must
     /// not block. `previous` is the last one saved since the node's messaging started.
+    #[doc(hidden)]
     #[must_use]
     pub fn with_snapshots(
         mut self,
@@ -37,7 +42,7 @@ impl Attributes {
         let previous = previous.and_then(|snapshot| Message::read(snapshot.root()).ok());
         let saved = previous.map(|message| message.parts).unwrap_or_default();
         self.is_restored = !saved.is_empty();
-        let (save, not_before) = (Box::new(save), Duration::ZERO);
+        let (save, not_before) = (Mutex::new(Box::new(save) as Save), Duration::ZERO);
         self.snapshots = Some(Snapshots { save, saved, is_stale: false, not_before });
         self
     }
@@ -113,7 +118,8 @@ impl Attributes {
         (snapshots.is_stale, snapshots.not_before) = (false, now.elapsed + pause);
         if parts != snapshots.saved {
             let message = Message { parts, ..Message::new(Task::SyncResponse) };
-            (snapshots.save)(&message.to_document(&self.name));
+            let save = snapshots.save.get_mut().unwrap_or_else(PoisonError::into_inner);
+            save(&message.to_document(&self.name));
             snapshots.saved = message.parts;
         }
     }
