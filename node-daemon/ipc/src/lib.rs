@@ -4,9 +4,9 @@
 //! a new program a client of the old daemons. The crate knows how a connection begins, how messages travel and who
 //! is at the other end; what is said is up to those who use it.
 //!
-//! The modules in the order in which data flows: an [`endpoint`] is what a client connects to; the `handshake`
+//! The modules in the order in which data flows: an [`endpoint`] is what a client connects to; the [`handshake`]
 //! settles sizes and names; [`identity`] is who the kernel says the client is. A [`frame`] is one message of text,
-//! `parts` make whole texts of frames. [`server`] and [`client`] are the two ends on real sockets.
+//! [`parts`] make whole texts of frames. [`server`] and [`client`] are the two ends on real sockets.
 //!
 //! Messages travel through datagram sockets, or through `ring`s in memory that both ends share, which is faster and
 //! what clients of corosync's services expect. [`ring_client`] is a client of these.
@@ -28,7 +28,6 @@
 
 pub mod endpoint;
 
-#[doc(hidden)]
 pub mod handshake;
 
 pub mod identity;
@@ -37,7 +36,6 @@ mod packet;
 
 pub mod frame;
 
-#[doc(hidden)]
 pub mod parts;
 
 mod memory;
