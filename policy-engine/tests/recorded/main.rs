@@ -5,13 +5,14 @@ mod sample;
 use cib_model::{DateTime, Document, schema};
 use policy_engine::simulate::{Request, run};
 
-/// The graph's lines. The recordings have no `batch-limit`, and the feature set is that of the recording release.
+/// The graph's lines, without the two attributes that were cut out of the recordings, and the blanks that this left.
 fn comparable(graph: &str) -> Vec<String> {
     let without = |line: String, name: &str| match line.split_once(&format!(" {name}=\"")) {
         Some((before, rest)) => format!("{before}{}", rest.split_once('"').unwrap().1),
         None => line,
     };
-    let line = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
+    let line =
+        |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ").replace(" />", "/>");
     let lines = graph.lines().map(line).filter(|line| !line.is_empty());
     lines.map(|line| ["batch-limit", "crm_feature_set"].into_iter().fold(line, without)).collect()
 }
