@@ -227,6 +227,17 @@ pub fn fail(work: &Work, matches: &ArgMatches, resource: &str, out: &mut Output)
     }
 }
 
+/// The key and node of each pending operation on a member. The scheduler does not schedule these again.
+fn in_flight(cib: &Document) -> Vec<(&str, &str)> {
+    let states = cib.root().child("status").into_iter().flat_map(Element::children);
+    let members = states.filter(|state| !matches!(state.attribute("in_ccm"), Some("0" | "false")));
+    let entries = members.flat_map(|state| state.descendants().map(move |entry| (state, entry)));
+    entries
+        .filter(|(_, entry)| entry.attribute("op-status") == Some("-1"))
+        .filter_map(|(state, entry)| entry.attribute("operation_key").zip(state.attribute("uname")))
+        .collect()
+}
+
 /// `--wait`
 pub fn wait(work: &mut Work, matches: &ArgMatches, out: &mut Output) -> u8 {
     let seconds = text(matches, "timeout").and_then(|t| t.trim_end_matches('s').parse().ok());
@@ -249,7 +260,8 @@ pub fn wait(work: &mut Work, matches: &ArgMatches, out: &mut Output) -> u8 {
             .map(|synapse| &synapse.action.head)
             .filter(|head| head.kind != ActionKind::Pseudo && head.operation != "notify")
             .collect();
-        if pending.is_empty() {
+        let in_flight = if work.source.is_live() { in_flight(&current) } else { Vec::new() };
+        if pending.is_empty() && in_flight.is_empty() {
             return exit::OK;
         }
         if Instant::now() > end {
@@ -261,6 +273,9 @@ pub fn wait(work: &mut Work, matches: &ArgMatches, out: &mut Output) -> u8 {
                     .map(|(name, _)| format!("\ton {name}"))
                     .unwrap_or_default();
                 out.error(format!("\tAction {}: {}{on}", action.id, action.operation_key));
+            }
+            for (operation, node) in in_flight {
+                out.error(format!("\tIn flight: {operation}\ton {node}"));
             }
             return failed(out, exit::text(exit::TIMEOUT), exit::TIMEOUT);
         }
