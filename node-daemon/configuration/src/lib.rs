@@ -5,7 +5,7 @@
 //!
 //! `settings` reads the file, `advice` says what can be done about one with which no node starts. `reload` reads
 //! it again, `keys` change one by one, and `orders` is the socket at which a running node is told to.
-//! `directories` are where the node keeps what others look for, `understood` is what the command lines there take.
+//! `directories` has the node's paths, and `understood` the feature set and schema that the installed CLI tools accept.
 //!
 //! # Example
 //! `examples/votes.rs` tells who has how many votes.

@@ -7,7 +7,7 @@
 //! votes have a group of their own, and so have the tenures and claims that decide whether a resource may start.
 //!
 //! `Messaging` does no I/O: the owner of the [`cpg::node::Node`] (a driver, or a simulation) hands it the
-//! node's events and lends it the node to send. `report_socket` shows the state of a running node to command lines.
+//! node's events and lends it the node to send. `report_socket` shows the state of a running node to CLI tools.
 //!
 //! ```
 //! use cluster_mailbox::{NodeId, Now, Room};

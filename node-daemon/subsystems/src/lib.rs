@@ -3,7 +3,7 @@
 //! Each is a [`Subsystem`](cluster_mailbox::Subsystem): it takes envelopes and says what it wants sent. So all of them,
 //! of many nodes, can run in one thread on virtual time, or each in a process of its own.
 //!
-//! The modules in the order in which data flows: `clients` (internal) are the command lines and agents of a node; the [`cib`]
+//! The modules in the order in which data flows: `clients` (internal) serves the CLI tools and agents of a node; the [`cib`]
 //! manager holds the replica of configuration and status, [`attributes`] the transient node attributes; the
 //! [`scheduler`] plans; [`executor`] and [`fencer`] act on the world. A `remote_node` (internal) has an executor and no more.
 //! What they need of the world is behind traits: [`cib::Store`] is the disk, [`executor::LocalExecutor`] runs agents,

@@ -3,7 +3,7 @@
 //!
 //! [`TOOLS`] work on the node's daemons through [`cluster_ipc`], so on those of Pacemaker, too, or, where that makes
 //! sense, on the file that `CIB_file` names. [`run`] runs one by name. The subcommands of `node-daemon` are in this crate
-//! too, but only their command lines are supported.
+//! too, but their Rust API is internal.
 //!
 //! # Example
 //! A program that is the tool by whose name it is called; `examples/tool.rs` is one that takes the name as its first
