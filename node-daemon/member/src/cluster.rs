@@ -67,14 +67,16 @@ impl Cluster {
         Cluster { secret: secret.to_owned(), nodes: Vec::new(), token: TOKEN }
     }
 
-    /// With one more node, which listens at this UDP address.
+    /// With one more node, which listens at this address: on UDP as a [`Member`](crate::Member), on TCP as a
+    /// [`durable::Node`](crate::durable::Node).
     #[must_use]
     pub fn node(mut self, id: u32, address: SocketAddr) -> Cluster {
         self.nodes.push((id, address));
         self
     }
 
-    /// With another time in which a silent node is noticed; 1 s unless set.
+    /// Sets the failure timeout, after which a silent node counts as dead; 1 s unless set.
+    #[doc(alias = "timeout")]
     #[must_use]
     pub fn token(mut self, timeout: Duration) -> Cluster {
         self.token = timeout;
@@ -117,6 +119,20 @@ impl Cluster {
         }
         self.votes(me)?;
         Ok(self.endpoint(me)?.check()?)
+    }
+
+    pub(crate) fn sorted_nodes(&self) -> Vec<(u32, SocketAddr)> {
+        let mut nodes = self.nodes.clone();
+        nodes.sort_unstable();
+        nodes
+    }
+
+    pub(crate) fn secret(&self) -> &[u8] {
+        &self.secret
+    }
+
+    pub(crate) fn timeout(&self) -> Duration {
+        self.token
     }
 
     fn id(&self, number: u32) -> Result<NodeId, Unusable> {

@@ -53,6 +53,7 @@
 
 pub mod assembly;
 pub mod cluster;
+pub mod durable;
 pub mod member;
 pub mod replica;
 pub mod replication;

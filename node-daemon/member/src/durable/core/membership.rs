@@ -1,0 +1,94 @@
+//! The leader's steps from the present Raft configuration to the wanted nodes.
+
+use super::Core;
+use crate::durable::message::to_bytes;
+use crate::durable::request::Request;
+use crate::durable::roster::{Change, Instance, Step, Wanted};
+use crate::durable::{RequestError, Role, StateMachine};
+
+/// A learner becomes a voter when it lacks at most this many committed entries.
+const PROMOTION_LAG: u64 = 64;
+
+impl<S: StateMachine> Core<S> {
+    pub(super) fn was_removed(&self) -> bool {
+        self.is_removed || (self.applied() > 0 && !self.roster().members.contains_key(&self.me))
+    }
+
+    /// Why a request is not even queued.
+    pub(super) fn refusal(&self, request: &Request<S::Output>) -> Option<RequestError> {
+        if self.was_removed() {
+            return Some(RequestError::Removed);
+        }
+        let Request::Change(Change::Replace(node, address), _) = request else { return None };
+        let wanted = self.roster().wanted.get(node)?;
+        let is_healthy = wanted.address == *address
+            && self.roster().role(*node) == Some(Role::Voter)
+            && (*node == self.me.node()
+                || self.peer(*node).is_some_and(|(latest, _)| wanted.instance == Some(latest)));
+        is_healthy.then(|| {
+            RequestError::Refused(format!("node {node} is reachable and has its state directory"))
+        })
+    }
+
+    /// The last index that the leader knows a member to have.
+    pub(super) fn matched(&self, member: Instance) -> u64 {
+        self.raft.raft.prs().get(member.0).map_or(0, |progress| progress.matched)
+    }
+
+    /// Whether a majority of the other voters is reachable.
+    pub(super) fn has_quorum_without(&self, leaver: Instance) -> bool {
+        let others = || self.roster().voters().filter(|voter| *voter != leaver);
+        2 * others().filter(|voter| self.is_reachable(*voter)).count() > others().count()
+    }
+
+    pub(super) fn reconcile(&mut self) {
+        // The lease implies that the roster is current.
+        if self.lease().is_none() || self.raft.raft.has_pending_conf() {
+            return;
+        }
+        let joining = self.roster().wanted.iter().filter_map(|(node, one)| self.join(*node, one));
+        let leaving = self.roster().members.keys().filter(|member| self.may_go(**member));
+        let Some(step) = joining.chain(leaving.map(|member| Step::Remove(*member))).next() else {
+            return;
+        };
+        if step == Step::Remove(self.me) {
+            return self.resign();
+        }
+        if let Err(error) = self.raft.propose_conf_change(to_bytes(&step), step.conf_change()) {
+            log::debug!("member: postponed {step:?}: {error}");
+        }
+    }
+
+    fn join(&self, node: u32, wanted: &Wanted) -> Option<Step> {
+        match wanted.instance {
+            Some(voter) if self.roster().votes(voter) => None,
+            Some(learner) if self.is_reachable(learner) => {
+                let needed = self.raft.raft.raft_log.committed.saturating_sub(PROMOTION_LAG);
+                (self.matched(learner) > needed).then_some(Step::Promote(learner))
+            }
+            // A learner has no vote to lose, so a new state directory may take its place.
+            _ => {
+                let (instance, peer) = self.peer(node)?;
+                let is_new =
+                    peer.cluster.is_none() && !self.roster().members.contains_key(&instance);
+                (is_new && peer.listens_at(node, wanted.address))
+                    .then_some(Step::AddLearner(instance, wanted.address))
+            }
+        }
+    }
+
+    fn may_go(&self, member: Instance) -> bool {
+        let roster = self.roster();
+        if roster.is_wanted(member) {
+            return false;
+        }
+        if !roster.votes(member) {
+            return true;
+        }
+        // A voter that is replaced stays until its replacement votes.
+        let is_replaced = |wanted: &Wanted| wanted.instance.is_some_and(|new| roster.votes(new));
+        roster.wanted.get(&member.node()).is_none_or(is_replaced)
+            && self.has_quorum_without(member)
+            && (member != self.me || self.successor().is_some())
+    }
+}

@@ -1,0 +1,186 @@
+//! Messages between nodes, and the entries of the log. Both are postcard, so fields and variants keep their order.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use bytes::Bytes;
+use raft::eraftpb::{self, EntryType, MessageType};
+use serde::{Deserialize, Serialize};
+
+use super::roster::{Change, Instance};
+
+/// Drawn when a cluster is created. It separates clusters that share a key.
+pub(super) type ClusterId = u64;
+
+pub(super) fn to_bytes(value: &impl Serialize) -> Vec<u8> {
+    postcard::to_stdvec(value).expect("our own types are serializable")
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Message {
+    /// `None` from a node whose state directory belongs to no cluster yet.
+    pub cluster: Option<ClusterId>,
+    pub body: Body,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Body {
+    Hello(Hello),
+    Raft(RaftMessage),
+    /// An encoded [`Batch`] for the leader to append.
+    Propose(Bytes),
+    /// `sent` is on the leader's clock.
+    LeaseRequest {
+        term: u64,
+        sent: Duration,
+    },
+    /// The sender votes for nobody until `duration` after it received the request.
+    LeaseGrant {
+        term: u64,
+        sent: Duration,
+        duration: Duration,
+    },
+}
+
+/// Sent to all connected nodes at each heartbeat, members or not.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Hello {
+    /// The nodes that the sender was started with, ascending.
+    pub listed: Vec<(u32, SocketAddr)>,
+    pub applied: u64,
+    /// The members as of `applied`.
+    pub members: Vec<Instance>,
+}
+
+/// The content of a normal log entry: consecutive requests of one process.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Batch {
+    pub from: Instance,
+    /// How often the sender has opened its state directory.
+    pub boot: u64,
+    /// The sender no longer waits for requests below this number.
+    pub floor: u64,
+    /// The number of the first operation.
+    pub first: u64,
+    pub operations: Vec<Operation>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) enum Operation {
+    /// The user's command as CBOR.
+    Command(Bytes),
+    Change(Change),
+}
+
+/// A log entry. Its index follows from its position.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Entry {
+    term: u64,
+    /// The content is a `Step`. Otherwise it is a [`Batch`], or empty at the start of a term.
+    is_step: bool,
+    content: Bytes,
+}
+
+impl From<&eraftpb::Entry> for Entry {
+    fn from(entry: &eraftpb::Entry) -> Entry {
+        let is_step = entry.entry_type == EntryType::EntryConfChange;
+        let content = if is_step { &entry.context } else { &entry.data };
+        Entry { term: entry.term, is_step, content: content.clone() }
+    }
+}
+
+impl Entry {
+    pub fn at(self, index: u64) -> eraftpb::Entry {
+        let entry = eraftpb::Entry { term: self.term, index, ..Default::default() };
+        if self.is_step {
+            let entry_type = EntryType::EntryConfChange;
+            eraftpb::Entry { entry_type, context: self.content, ..entry }
+        } else {
+            eraftpb::Entry { data: self.content, ..entry }
+        }
+    }
+}
+
+/// The replicated state as of one entry.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Snapshot {
+    pub index: u64,
+    pub term: u64,
+    pub data: Bytes,
+}
+
+/// The Raft messages that travel. The position is the code on the wire.
+const KINDS: [MessageType; 12] = [
+    MessageType::MsgAppend,
+    MessageType::MsgAppendResponse,
+    MessageType::MsgRequestPreVote,
+    MessageType::MsgRequestPreVoteResponse,
+    MessageType::MsgRequestVote,
+    MessageType::MsgRequestVoteResponse,
+    MessageType::MsgSnapshot,
+    MessageType::MsgHeartbeat,
+    MessageType::MsgHeartbeatResponse,
+    MessageType::MsgTimeoutNow,
+    MessageType::MsgReadIndex,
+    MessageType::MsgReadIndexResp,
+];
+
+/// Our own form of a Raft message, so that no format depends on the library and no input reaches its protobuf parser.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct RaftMessage {
+    kind: u8,
+    term: u64,
+    log_term: u64,
+    index: u64,
+    commit: u64,
+    commit_term: u64,
+    reject: bool,
+    reject_hint: u64,
+    context: Bytes,
+    entries: Vec<Entry>,
+    pub snapshot: Option<Snapshot>,
+}
+
+impl RaftMessage {
+    /// Without the snapshot, which the caller adds.
+    pub fn new(message: &eraftpb::Message) -> Option<RaftMessage> {
+        Some(RaftMessage {
+            kind: KINDS.iter().position(|kind| *kind == message.msg_type)? as u8,
+            term: message.term,
+            log_term: message.log_term,
+            index: message.index,
+            commit: message.commit,
+            commit_term: message.commit_term,
+            reject: message.reject,
+            reject_hint: message.reject_hint,
+            context: message.context.clone(),
+            entries: message.entries.iter().map(Entry::from).collect(),
+            snapshot: None,
+        })
+    }
+
+    /// Without the snapshot, which the caller adds. `None` if the message is malformed.
+    pub fn into_raft(self, from: Instance, to: Instance) -> Option<eraftpb::Message> {
+        let msg_type = *KINDS.get(usize::from(self.kind))?;
+        if msg_type == MessageType::MsgReadIndex && self.entries.is_empty() {
+            return None;
+        }
+        let last = self.index.checked_add(self.entries.len() as u64)?;
+        let indices = (self.index..last).map(|before| before + 1);
+        Some(eraftpb::Message {
+            msg_type,
+            from: from.0,
+            to: to.0,
+            term: self.term,
+            log_term: self.log_term,
+            index: self.index,
+            commit: self.commit,
+            commit_term: self.commit_term,
+            reject: self.reject,
+            reject_hint: self.reject_hint,
+            context: self.context,
+            entries: self.entries.into_iter().zip(indices).map(|(one, at)| one.at(at)).collect(),
+            ..Default::default()
+        })
+    }
+}

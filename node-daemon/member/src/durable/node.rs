@@ -1,0 +1,277 @@
+//! A node on sockets, a clock and a disk, driven by the caller's thread.
+
+use std::net::SocketAddr;
+use std::ops::Deref;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
+use std::path::Path;
+use std::time::Duration;
+
+use ring::rand::SystemRandom;
+use rustix::time::{ClockId, clock_gettime};
+
+use super::core::{Core, Settings};
+use super::machine::encode_command;
+use super::request::Request;
+use super::roster::{Change, MAX_NODES};
+use super::storage::Directory;
+use super::transport::{self, Transport};
+use super::{Error, Event, FencingToken, Pending, RequestError, StateMachine, Status, replicated};
+use crate::{Cluster, Unusable};
+
+/// Least bytes of log between two snapshots. Each node adds up to half, so that they do not all write one at once.
+const COMPACTION: usize = 8 << 20;
+
+/// A lease must expire while the host is suspended, which `Instant` does not count.
+pub(super) fn now() -> Duration {
+    Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default()
+}
+
+/// One node of a cluster, with its copy of the state.
+///
+/// Call [`Node::turn`] at least every tenth of the failure timeout ([`Cluster::token`]); it blocks while it syncs the
+/// log. In an event loop, wait for the descriptor or [`Node::timeout`], then call `turn` with a time of zero.
+pub struct Node<S: StateMachine> {
+    pub(super) core: Core<S>,
+    pub(super) transport: Transport,
+    disk: Directory,
+    next_maintenance: Duration,
+    has_requests: bool,
+    failure: Option<Error>,
+}
+
+impl<S: StateMachine> Node<S> {
+    /// Opens node `me`, which listens on TCP at its address in `cluster` and keeps its log in `directory`.
+    ///
+    /// A new cluster is created once all nodes of `cluster` run, with the `initial` state of the lowest id. After that
+    /// the state and the membership come from the log.
+    ///
+    /// # Errors
+    /// When `cluster` is invalid, the address or the directory is in use, or the log cannot be read or written.
+    pub fn open(
+        cluster: &Cluster,
+        me: u32,
+        directory: impl AsRef<Path>,
+        initial: S,
+    ) -> Result<Node<S>, Error> {
+        cluster.check(me)?;
+        let listed = cluster.sorted_nodes();
+        if listed.len() > MAX_NODES {
+            return Err(Unusable::Votes(format!("a cluster has at most {MAX_NODES} nodes")).into());
+        }
+        let own = listed.iter().find(|(id, _)| *id == me).expect("the check found this node");
+        let mut disk = Directory::open(directory.as_ref())?;
+        let listener = transport::listen(own.1)?;
+        let seed = ring::rand::generate(&SystemRandom::new())
+            .map(|bytes| u64::from_le_bytes(bytes.expose()))
+            .map_err(|_| Error::system(std::io::Error::other("no random numbers")))?;
+        let (timeout, compaction) =
+            (cluster.timeout(), COMPACTION + seed as usize % (COMPACTION / 2));
+        let settings = Settings { id: me, listed, timeout, compaction, seed };
+        let core = Core::open(settings, &mut disk, initial, now())?;
+        let transport = Transport::new(listener, cluster.secret(), core.instance(), timeout)
+            .map_err(Error::system)?;
+        let mut node = Node {
+            core,
+            transport,
+            disk,
+            next_maintenance: Duration::ZERO,
+            has_requests: false,
+            failure: None,
+        };
+        // This replays the log.
+        node.turn(Some(Duration::ZERO))?;
+        Ok(node)
+    }
+
+    /// The id of this node.
+    pub fn id(&self) -> u32 {
+        self.core.instance().node()
+    }
+
+    /// The failure timeout that the node was opened with: [`Cluster::token`].
+    pub fn failure_timeout(&self) -> Duration {
+        self.core.failure_timeout()
+    }
+
+    /// Sets how long a request may take; 10 s by default. With `Duration::MAX` requests wait for ever.
+    pub fn set_request_timeout(&mut self, timeout: Duration) {
+        self.core.request_timeout = timeout;
+    }
+
+    /// The longest time to wait for the descriptor before the next [`Node::turn`].
+    pub fn timeout(&self) -> Duration {
+        if self.has_requests || self.transport.has_unread() {
+            return Duration::ZERO;
+        }
+        self.core.deadline().min(self.next_maintenance).saturating_sub(now())
+    }
+
+    /// Waits until something happens or `longest` has passed, and handles it.
+    ///
+    /// # Errors
+    /// When the node cannot go on, for example because the disk is full. All requests and later calls then fail too.
+    pub fn turn(&mut self, longest: Option<Duration>) -> Result<(), Error> {
+        self.wait_for_input(longest)?;
+        self.process()
+    }
+
+    pub(super) fn wait_for_input(&mut self, longest: Option<Duration>) -> Result<(), Error> {
+        self.unless_failed(|node| {
+            let wait = node.timeout().min(longest.unwrap_or(Duration::MAX));
+            node.transport.wait(wait).map_err(Error::system)
+        })
+    }
+
+    pub(super) fn process(&mut self) -> Result<(), Error> {
+        self.unless_failed(|node| {
+            let messages = node.transport.receive(now());
+            let now = now();
+            for (from, message) in messages {
+                node.core.receive(now, from, &message)?;
+            }
+            if now >= node.next_maintenance {
+                node.next_maintenance = now + node.core.failure_timeout() / 10;
+                node.transport.maintain(now, &node.core.addresses());
+            }
+            node.has_requests = false;
+            node.core.process(now, &mut node.transport, &mut node.disk)?;
+            node.transport.warnings.drain(..).for_each(|warning| node.core.warn(warning));
+            Ok(())
+        })
+    }
+
+    fn unless_failed(
+        &mut self,
+        action: impl FnOnce(&mut Self) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        if self.failure.is_none()
+            && let Err(error) = action(self)
+        {
+            log::error!("member: {error}; the node has stopped");
+            self.core.fail_requests(&RequestError::Failed(error.clone()));
+            self.failure = Some(error);
+        }
+        self.failure.clone().map_or(Ok(()), Err)
+    }
+
+    pub(super) fn submit<T>(&mut self, (request, pending): (Request<S::Output>, T)) -> T {
+        match &self.failure {
+            Some(error) => request.fail(RequestError::Failed(error.clone())),
+            None => self.core.submit(now(), request),
+        }
+        self.has_requests = true;
+        pending
+    }
+
+    /// Submits a command. The result is that of [`StateMachine::apply`], once a majority has the command on disk.
+    ///
+    /// Commands of one node are applied in the order of submission, and each at most once.
+    pub fn propose(&mut self, command: &S::Command) -> Pending<S::Output> {
+        match encode_command::<S>(command) {
+            Ok(bytes) => self.submit(Request::command(bytes)),
+            Err(error) => Pending::failed(error),
+        }
+    }
+
+    /// Completes when [`Node::state`] has every command that was acknowledged anywhere before this call.
+    pub fn barrier(&mut self) -> Pending<()> {
+        self.submit(Request::barrier())
+    }
+
+    /// Adds a node. Start it with an empty directory; the request completes when it has caught up and votes.
+    ///
+    /// After a timeout the cluster keeps waiting for the node, until it is removed.
+    pub fn add_node(&mut self, id: u32, address: SocketAddr) -> Pending<()> {
+        self.submit(Request::change(Change::Add(id, address)))
+    }
+
+    /// Gives a node's place to a process with an empty directory, at the same address or another.
+    pub fn replace_node(&mut self, id: u32, address: SocketAddr) -> Pending<()> {
+        self.submit(Request::change(Change::Replace(id, address)))
+    }
+
+    /// Removes a node, which may be dead, the leader, or this one. The removal waits while it would lose quorum.
+    pub fn remove_node(&mut self, id: u32) -> Pending<()> {
+        self.submit(Request::change(Change::Remove(id)))
+    }
+
+    /// Takes turns until a request of this node has its result.
+    ///
+    /// # Errors
+    /// Those of the request.
+    ///
+    /// # Panics
+    /// If the result was already taken.
+    pub fn wait<T>(&mut self, mut pending: Pending<T>) -> Result<T, RequestError> {
+        pending.assert_not_taken();
+        loop {
+            if let Some(result) = pending.take() {
+                return result;
+            }
+            if let Err(error) = self.turn(None) {
+                return pending.take().unwrap_or(Err(RequestError::Failed(error)));
+            }
+        }
+    }
+
+    /// A linearizable read: waits for a [`Node::barrier`], then calls `read`.
+    ///
+    /// # Errors
+    /// When no leader confirms the read within the request timeout.
+    pub fn read<T>(&mut self, read: impl FnOnce(&S) -> T) -> Result<T, RequestError> {
+        let barrier = self.barrier();
+        self.wait(barrier)?;
+        Ok(read(&self.state()))
+    }
+
+    /// This node's copy of the state. It can be stale by any amount; see [`Node::read`].
+    pub fn state(&self) -> impl Deref<Target = S> {
+        replicated::read(&self.core.replicated.state)
+    }
+
+    /// The fencing token, if this node is the leader at this instant. No two nodes have one at the same time.
+    ///
+    /// The leader's state has every command that was acknowledged before its election.
+    pub fn leadership(&self) -> Option<FencingToken> {
+        self.core.lease().filter(|_| self.failure.is_none())?.token_at(now())
+    }
+
+    /// Gives up leadership at once, and hands it to another node during the next turns.
+    pub fn step_down(&mut self) {
+        self.core.resign();
+    }
+
+    /// The cluster as of the last turn.
+    pub fn status(&self) -> &Status {
+        self.core.status()
+    }
+
+    /// The next event. The node keeps the last 1,024.
+    pub fn next_event(&mut self) -> Option<Event> {
+        self.core.next_event()
+    }
+
+    /// Stops the node, which stays a member. A leader first hands over, so that the others need no timeout.
+    ///
+    /// # Errors
+    /// As [`Node::turn`].
+    pub fn shutdown(mut self) -> Result<(), Error> {
+        self.step_down();
+        while self.core.is_resigning() {
+            self.turn(None)?;
+        }
+        Ok(())
+    }
+}
+
+impl<S: StateMachine> AsFd for Node<S> {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.transport.registry().as_fd()
+    }
+}
+
+impl<S: StateMachine> AsRawFd for Node<S> {
+    fn as_raw_fd(&self) -> RawFd {
+        self.as_fd().as_raw_fd()
+    }
+}

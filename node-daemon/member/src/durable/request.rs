@@ -1,0 +1,272 @@
+//! This node's requests in flight, and their results.
+
+use std::collections::VecDeque;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_channel::oneshot;
+
+use super::RequestError;
+use super::message::Operation;
+use super::replicated::Outcome;
+use super::roster::{Change, Roster};
+
+const MAX_REQUESTS: usize = 4096;
+const MAX_BYTES: usize = 64 << 20;
+/// A batch ends with the command that exceeds this size.
+const BATCH_BYTES: usize = 256 << 10;
+
+/// The result of a request, once the node has it: poll [`Pending::take`], pass it to `wait`, or `.await` it.
+///
+/// Dropping it does not cancel the request.
+#[derive(Debug)]
+#[must_use = "a request can fail"]
+pub struct Pending<T>(Option<oneshot::Receiver<Result<T, RequestError>>>);
+
+impl<T> Pending<T> {
+    /// The result, or `None` while the request is in flight and after the result was taken.
+    pub fn take(&mut self) -> Option<Result<T, RequestError>> {
+        let result = self.0.as_mut()?.try_recv().unwrap_or(Some(Err(RequestError::Shutdown)))?;
+        self.0 = None;
+        Some(result)
+    }
+
+    pub(super) fn assert_not_taken(&self) {
+        assert!(self.0.is_some(), "the result of this request was already taken");
+    }
+
+    pub(super) fn failed(error: RequestError) -> Pending<T> {
+        let (reply, pending) = Reply::new();
+        reply.send(Err(error));
+        pending
+    }
+}
+
+impl<T> Future for Pending<T> {
+    type Output = Result<T, RequestError>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        let receiver = self.0.as_mut().expect("the result of this request was already taken");
+        Pin::new(receiver).poll(context).map(|sent| sent.unwrap_or(Err(RequestError::Shutdown)))
+    }
+}
+
+pub(super) struct Reply<T>(oneshot::Sender<Result<T, RequestError>>);
+
+impl<T> Reply<T> {
+    pub fn new() -> (Reply<T>, Pending<T>) {
+        let (sender, receiver) = oneshot::channel();
+        (Reply(sender), Pending(Some(receiver)))
+    }
+
+    fn send(self, result: Result<T, RequestError>) {
+        // The requester may have lost interest.
+        drop(self.0.send(result));
+    }
+}
+
+pub(super) enum Request<T> {
+    Command(Bytes, Reply<T>),
+    Change(Change, Reply<()>),
+    Barrier(Reply<()>),
+}
+
+impl<T> Request<T> {
+    pub fn command(bytes: Bytes) -> (Request<T>, Pending<T>) {
+        let (reply, pending) = Reply::new();
+        (Request::Command(bytes, reply), pending)
+    }
+
+    pub fn change(change: Change) -> (Request<T>, Pending<()>) {
+        let (reply, pending) = Reply::new();
+        (Request::Change(change, reply), pending)
+    }
+
+    pub fn barrier() -> (Request<T>, Pending<()>) {
+        let (reply, pending) = Reply::new();
+        (Request::Barrier(reply), pending)
+    }
+
+    pub fn fail(self, error: RequestError) {
+        match self {
+            Request::Command(_, reply) => reply.send(Err(error)),
+            Request::Change(_, reply) | Request::Barrier(reply) => reply.send(Err(error)),
+        }
+    }
+
+    fn size(&self) -> usize {
+        if let Request::Command(bytes, _) = self { bytes.len() } else { 0 }
+    }
+
+    fn operation(&self) -> Option<Operation> {
+        match self {
+            Request::Command(bytes, _) => Some(Operation::Command(bytes.clone())),
+            Request::Change(change, _) => Some(Operation::Change(*change)),
+            Request::Barrier(_) => None,
+        }
+    }
+}
+
+struct Barrier {
+    reply: Reply<()>,
+    since: Duration,
+    /// The first read-index query that is sent after the barrier was requested.
+    query: u64,
+    index: Option<u64>,
+}
+
+/// Requests are kept with the time of their submission.
+pub(super) struct Requests<T> {
+    /// Commands and changes that are not yet applied. They are numbered from `first`.
+    writes: VecDeque<(Duration, Request<T>)>,
+    first: u64,
+    /// How many of `writes` the present leader was sent.
+    sent: usize,
+    bytes: usize,
+    /// Changes that were accepted, until the Raft configuration shows them.
+    changes: Vec<(Duration, Change, Reply<()>)>,
+    barriers: VecDeque<Barrier>,
+    next_query: u64,
+}
+
+impl<T> Requests<T> {
+    pub fn new() -> Requests<T> {
+        let (writes, changes, barriers) = Default::default();
+        Requests { writes, first: 1, sent: 0, bytes: 0, changes, barriers, next_query: 1 }
+    }
+
+    pub fn push(&mut self, now: Duration, request: Request<T>) {
+        let count = self.writes.len() + self.changes.len() + self.barriers.len();
+        if count >= MAX_REQUESTS || self.bytes + request.size() > MAX_BYTES {
+            return request.fail(RequestError::Busy);
+        }
+        if let Request::Barrier(reply) = request {
+            let query = self.next_query;
+            return self.barriers.push_back(Barrier { reply, since: now, query, index: None });
+        }
+        self.bytes += request.size();
+        self.writes.push_back((now, request));
+    }
+
+    /// The number of the oldest write that is still awaited.
+    pub fn floor(&self) -> u64 {
+        self.first
+    }
+
+    pub fn has_sent_writes(&self) -> bool {
+        self.sent > 0
+    }
+
+    pub fn resend(&mut self) {
+        self.sent = 0;
+    }
+
+    /// The next unsent operations and the number of the first.
+    pub fn next_batch(&mut self) -> Option<(u64, Vec<Operation>)> {
+        let (mut operations, mut size) = (Vec::new(), 0);
+        for (_, request) in self.writes.range(self.sent..) {
+            operations.extend(request.operation());
+            size += request.size();
+            if size >= BATCH_BYTES {
+                break;
+            }
+        }
+        let first = self.first + self.sent as u64;
+        self.sent += operations.len();
+        (!operations.is_empty()).then_some((first, operations))
+    }
+
+    fn pop_write(&mut self) -> Option<(Duration, Request<T>)> {
+        let write = self.writes.pop_front()?;
+        self.first += 1;
+        self.sent = self.sent.saturating_sub(1);
+        self.bytes -= write.1.size();
+        Some(write)
+    }
+
+    pub fn applied(&mut self, number: u64, outcome: Outcome<T>) {
+        // A lower number has timed out.
+        if number != self.first {
+            return;
+        }
+        match (self.pop_write(), outcome) {
+            (Some((_, Request::Command(_, reply))), Outcome::Command(output)) => {
+                reply.send(Ok(output));
+            }
+            (Some((since, Request::Change(change, reply))), Outcome::Change(result)) => {
+                match result {
+                    Ok(()) => self.changes.push((since, change, reply)),
+                    Err(reason) => reply.send(Err(RequestError::Refused(reason))),
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Ends the writes up to number `last`, which a snapshot contains.
+    pub fn skipped(&mut self, last: u64) {
+        while self.first <= last
+            && let Some((_, request)) = self.pop_write()
+        {
+            request.fail(RequestError::ResultLost);
+        }
+    }
+
+    /// The number of a read-index query that is due, for new barriers or with `repeat` for all unanswered ones.
+    ///
+    /// A repeated query has a new number: Raft would count late confirmations of the old one for it.
+    pub fn next_query(&mut self, repeat: bool) -> Option<u64> {
+        let last = self.barriers.back().filter(|last| last.index.is_none())?;
+        if !repeat && last.query < self.next_query {
+            return None;
+        }
+        self.next_query += 1;
+        Some(self.next_query - 1)
+    }
+
+    pub fn answered(&mut self, query: u64, index: u64) {
+        for barrier in self.barriers.iter_mut().take_while(|barrier| barrier.query <= query) {
+            barrier.index.get_or_insert(index);
+        }
+    }
+
+    /// Completes the barriers and membership changes that the state now satisfies.
+    pub fn complete(&mut self, applied: u64, roster: &Roster) {
+        while self.barriers.front().and_then(|first| first.index).is_some_and(|at| at <= applied)
+            && let Some(barrier) = self.barriers.pop_front()
+        {
+            barrier.reply.send(Ok(()));
+        }
+        for (.., reply) in self.changes.extract_if(.., |(_, change, _)| roster.is_complete(*change))
+        {
+            reply.send(Ok(()));
+        }
+    }
+
+    /// Completes the requests to remove `node`, for a node that learns of its own removal from a peer.
+    pub fn complete_removal(&mut self, node: u32) {
+        let removal = Change::Remove(node);
+        for (.., reply) in self.changes.extract_if(.., |(_, change, _)| *change == removal) {
+            reply.send(Ok(()));
+        }
+    }
+
+    /// Fails the requests that were submitted up to `cutoff`. `error` is given the accepted change, if it is one.
+    pub fn fail_until(&mut self, cutoff: Duration, error: impl Fn(Option<Change>) -> RequestError) {
+        while self.writes.front().is_some_and(|(since, _)| *since <= cutoff)
+            && let Some((_, request)) = self.pop_write()
+        {
+            request.fail(error(None));
+        }
+        while self.barriers.front().is_some_and(|barrier| barrier.since <= cutoff)
+            && let Some(barrier) = self.barriers.pop_front()
+        {
+            barrier.reply.send(Err(error(None)));
+        }
+        for (_, change, reply) in self.changes.extract_if(.., |(since, ..)| *since <= cutoff) {
+            reply.send(Err(error(Some(change))));
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! What a node reports about itself and the cluster.
+
+use std::fmt;
+use std::net::SocketAddr;
+
+use serde::{Deserialize, Serialize};
+
+/// Identifies one period of leadership. Every later leader of the cluster has a higher token.
+///
+/// Send it with each write to an external system, and have that system reject tokens below the highest it has seen.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct FencingToken(pub(super) u64);
+
+impl FencingToken {
+    /// The token as a number.
+    pub fn get(self) -> u64 {
+        self.0
+    }
+}
+
+impl fmt::Display for FencingToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+/// The cluster as one node sees it.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct Status {
+    /// The leader, if this node is in contact with one. To act as the leader, use `leadership`.
+    pub leader: Option<u32>,
+    /// Position in the log up to which this node's state is current. It rises with each change.
+    pub applied: u64,
+    /// The cluster's nodes, by ascending id. Empty until this node has joined.
+    pub nodes: Vec<NodeStatus>,
+    /// Why this node cannot serve requests now.
+    pub stall: Option<Stall>,
+}
+
+/// One node of a [`Status`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NodeStatus {
+    /// Its id.
+    pub id: u32,
+    /// Where it listens.
+    pub address: SocketAddr,
+    /// Its part in the cluster.
+    pub role: Role,
+    /// A message from it arrived within the failure timeout. True for the node itself.
+    pub reachable: bool,
+}
+
+/// A node's part in the cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Role {
+    /// A full member.
+    Voter,
+    /// It is being added or replaced, and votes once it has caught up.
+    Joining,
+    /// It is being removed.
+    Leaving,
+}
+
+/// A change that a node has noticed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Event {
+    /// This node has become the leader, and its state is current.
+    Elected(FencingToken),
+    /// This node is no longer the leader. The event may be late: check `leadership` before each action.
+    Deposed,
+    /// The new value of [`Status::leader`].
+    LeaderChanged(Option<u32>),
+    /// The new value of [`Status::nodes`].
+    NodesChanged(Vec<NodeStatus>),
+    /// This node has been unable to serve requests for two failure timeouts, or the reason has changed.
+    Stalled(Stall),
+    /// It serves requests again.
+    Resumed,
+    /// A fault that an operator should look into, such as a peer with another key.
+    Warning(String),
+    /// So many events were dropped because they were not read.
+    Missed(u64),
+}
+
+impl fmt::Display for Event {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Event::Elected(token) => write!(f, "this node is the leader, with token {token}"),
+            Event::Deposed => write!(f, "this node is no longer the leader"),
+            Event::LeaderChanged(Some(node)) => write!(f, "the leader is node {node}"),
+            Event::LeaderChanged(None) => write!(f, "there is no leader"),
+            Event::NodesChanged(nodes) => {
+                let nodes: Vec<String> = nodes.iter().map(NodeStatus::to_string).collect();
+                write!(f, "nodes: {}", nodes.join(", "))
+            }
+            Event::Stalled(stall) => write!(f, "stalled: {stall}"),
+            Event::Resumed => write!(f, "serving requests again"),
+            Event::Warning(text) => write!(f, "warning: {text}"),
+            Event::Missed(count) => write!(f, "{count} events were dropped"),
+        }
+    }
+}
+
+impl fmt::Display for NodeStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let role = match self.role {
+            Role::Voter => "",
+            Role::Joining => " (joining)",
+            Role::Leaving => " (leaving)",
+        };
+        write!(f, "{}{role}{}", self.id, if self.reachable { "" } else { " (unreachable)" })
+    }
+}
+
+/// Why there is no progress. It is displayed with what would help.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Stall {
+    /// A new cluster needs all its nodes once, and these are unreachable.
+    Bootstrapping(Vec<u32>),
+    /// This peer was started with other nodes or addresses, so no cluster is created.
+    NodeListMismatch(u32),
+    /// The cluster exists, and has no node with this id.
+    NotAdded(u32),
+    /// The cluster knows this node with another state directory.
+    NotReplaced(u32),
+    /// This node was removed.
+    Removed,
+    /// These voters are unreachable, and the others are no majority.
+    NoQuorum(Vec<u32>),
+    /// A majority is reachable, but no leader is.
+    NoLeader,
+    /// This node is receiving the state or the log from the leader.
+    CatchingUp(u32),
+    /// This node is being added or replaced, and no process with an empty state directory answers at its address.
+    AwaitingNode(u32),
+    /// Without this node the reachable voters would be no majority.
+    RemovalUnsafe(u32),
+    /// There is a leader and a quorum, but the request took too long.
+    Slow,
+}
+
+impl fmt::Display for Stall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let list = |ids: &[u32]| ids.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
+        match self {
+            Stall::Bootstrapping(missing) => write!(
+                f,
+                "a new cluster needs all its nodes once (unreachable: {}); start them with the same key",
+                list(missing)
+            ),
+            Stall::NodeListMismatch(node) => write!(
+                f,
+                "node {node} has a different node list; restart the nodes of a new cluster with the same list"
+            ),
+            Stall::NotAdded(node) => {
+                write!(f, "node {node} is not a member of the cluster; call add_node on a member")
+            }
+            Stall::NotReplaced(node) => {
+                write!(f, "node {node} has lost its state directory; call replace_node on a member")
+            }
+            Stall::Removed => write!(
+                f,
+                "this node was removed from the cluster; to add it again, empty its state directory first"
+            ),
+            Stall::NoQuorum(missing) => write!(
+                f,
+                "no quorum (unreachable: {}); start those nodes with their state directories, or repair the network",
+                list(missing)
+            ),
+            Stall::NoLeader => {
+                write!(f, "no leader; if this lasts, check that all nodes can reach each other")
+            }
+            Stall::CatchingUp(node) => {
+                write!(f, "node {node} is catching up; this needs a leader and time")
+            }
+            Stall::AwaitingNode(node) => write!(
+                f,
+                "waiting for node {node}; start it at its address with an empty state directory, or remove it"
+            ),
+            Stall::RemovalUnsafe(node) => write!(
+                f,
+                "removing node {node} would lose quorum; start or remove the unreachable nodes first"
+            ),
+            Stall::Slow => write!(f, "the cluster is slow; check the load, disks and network"),
+        }
+    }
+}

@@ -1,0 +1,216 @@
+//! Encrypted TCP connections between nodes, on one `mio` poll.
+//!
+//! Each node dials the addresses that it knows and accepts anyone who has the key. Messages go over the oldest
+//! connection to their recipient, whichever side dialled, so a node can answer one whose address it does not know yet.
+
+mod connection;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use mio::net::{TcpListener, TcpStream};
+use mio::{Events, Interest, Poll, Token};
+
+use self::connection::{Connection, Credentials, Failure};
+use super::Error;
+use super::core::Network;
+use super::roster::Instance;
+
+/// Longest message, in bytes. Only snapshots come near it.
+pub(super) const MAX_MESSAGE: usize = 1 << 30;
+const LISTENER: Token = Token(0);
+#[cfg(feature = "tokio")]
+const WAKER: Token = Token(1);
+/// Beyond this many accepted connections that have not proven the key, the oldest is closed.
+const MAX_HANDSHAKES: usize = 64;
+const MAX_CONNECTIONS: usize = 256;
+
+pub(super) struct Transport {
+    poll: Poll,
+    ready: Events,
+    listener: TcpListener,
+    credentials: Credentials,
+    timeout: Duration,
+    /// Tokens rise, so the order is that of age.
+    connections: BTreeMap<usize, Connection>,
+    last_token: usize,
+    /// When each address may be dialled again.
+    redial: BTreeMap<SocketAddr, Duration>,
+    pub warnings: Vec<String>,
+}
+
+pub(super) fn listen(address: SocketAddr) -> Result<TcpListener, Error> {
+    TcpListener::bind(address).map_err(|error| Error::Listen(address, Arc::new(error)))
+}
+
+impl Transport {
+    pub fn new(
+        mut listener: TcpListener,
+        secret: &[u8],
+        me: Instance,
+        timeout: Duration,
+    ) -> io::Result<Transport> {
+        let poll = Poll::new()?;
+        poll.registry().register(&mut listener, LISTENER, Interest::READABLE)?;
+        Ok(Transport {
+            poll,
+            ready: Events::with_capacity(2 * MAX_CONNECTIONS),
+            listener,
+            credentials: Credentials::new(secret, me),
+            timeout,
+            connections: BTreeMap::new(),
+            last_token: 1,
+            redial: BTreeMap::new(),
+            warnings: Vec::new(),
+        })
+    }
+
+    pub fn registry(&self) -> &mio::Registry {
+        self.poll.registry()
+    }
+
+    #[cfg(feature = "tokio")]
+    pub fn waker(&self) -> io::Result<mio::Waker> {
+        mio::Waker::new(self.poll.registry(), WAKER)
+    }
+
+    /// Whether a socket has input that the poll will not announce again.
+    pub fn has_unread(&self) -> bool {
+        self.connections.values().any(|connection| connection.is_readable)
+    }
+
+    pub fn wait(&mut self, longest: Duration) -> io::Result<()> {
+        match self.poll.poll(&mut self.ready, Some(longest)) {
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => Ok(()),
+            result => result,
+        }
+    }
+
+    /// The messages that have arrived.
+    pub fn receive(&mut self, now: Duration) -> Vec<(Instance, Bytes)> {
+        let mut has_callers = false;
+        for event in &self.ready {
+            has_callers |= event.token() == LISTENER;
+            if let Some(connection) = self.connections.get_mut(&event.token().0) {
+                connection.is_readable |= event.is_readable() || event.is_error();
+                connection.is_writable |= event.is_writable();
+            }
+        }
+        self.ready.clear();
+        if has_callers {
+            self.accept(now);
+        }
+        let mut messages = Vec::new();
+        self.retain(|connection, credentials| connection.read(now, credentials, &mut messages));
+        messages
+    }
+
+    /// Dials missing connections, keeps idle ones alive and closes dead ones. Call it at each heartbeat.
+    pub fn maintain(&mut self, now: Duration, addresses: &BTreeSet<SocketAddr>) {
+        // An earlier accept may have failed for lack of descriptors.
+        self.accept(now);
+        let silence = self.timeout * 3;
+        self.retain(|connection, _| {
+            // TCP would back off for minutes, and so delay the recovery from a partition.
+            let is_unwanted = connection.is_outgoing && !addresses.contains(&connection.address);
+            if is_unwanted || now > connection.heard + silence {
+                return Err(Failure::Closed);
+            }
+            connection.keep_alive();
+            Ok(())
+        });
+        self.redial.retain(|address, at| addresses.contains(address) && now < *at);
+        for address in addresses {
+            let is_dialled = |one: &Connection| one.is_outgoing && one.address == *address;
+            if !self.redial.contains_key(address) && !self.connections.values().any(is_dialled) {
+                match TcpStream::connect(*address) {
+                    Ok(stream) => self.add(stream, *address, true, now),
+                    Err(error) => log::debug!("member: failed to connect to {address}: {error}"),
+                }
+            }
+        }
+    }
+
+    fn accept(&mut self, now: Duration) {
+        for _ in 0..MAX_CONNECTIONS {
+            match self.listener.accept() {
+                Ok((stream, address)) => self.add(stream, address, false, now),
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
+                Err(error) => {
+                    return self.warnings.push(format!("failed to accept a connection: {error}"));
+                }
+            }
+        }
+    }
+
+    fn add(
+        &mut self,
+        mut stream: TcpStream,
+        address: SocketAddr,
+        is_outgoing: bool,
+        now: Duration,
+    ) {
+        let unproven =
+            self.connections.iter().filter(|(_, c)| !c.is_outgoing && c.peer().is_none());
+        let unproven: Vec<usize> = unproven.map(|(token, _)| *token).collect();
+        if unproven.len() >= MAX_HANDSHAKES {
+            self.connections.remove(&unproven[0]);
+        }
+        if self.connections.len() >= MAX_CONNECTIONS {
+            return self.warnings.push(format!("more than {MAX_CONNECTIONS} connections"));
+        }
+        self.last_token += 1;
+        let interest = Interest::READABLE | Interest::WRITABLE;
+        let registered =
+            self.poll.registry().register(&mut stream, Token(self.last_token), interest);
+        let connection = registered
+            .and_then(|()| Connection::new(stream, address, is_outgoing, &self.credentials, now));
+        match connection {
+            Ok(connection) => _ = self.connections.insert(self.last_token, connection),
+            Err(error) => log::debug!("member: dropping the connection with {address}: {error}"),
+        }
+    }
+
+    /// Closes the connections for which `action` fails.
+    fn retain(
+        &mut self,
+        mut action: impl FnMut(&mut Connection, &Credentials) -> Result<(), Failure>,
+    ) {
+        self.connections.retain(|_, connection| {
+            let Err(failure) = action(connection, &self.credentials) else { return true };
+            if let Failure::Rejected(reason) = failure {
+                // The port of a caller differs each time, and would defeat the rate limit.
+                let peer = match connection.is_outgoing {
+                    true => format!("to {}", connection.address),
+                    false => format!("from {}", connection.address.ip()),
+                };
+                self.warnings.push(format!("closed the connection {peer}: {reason}"));
+                if connection.is_outgoing {
+                    self.redial.insert(connection.address, connection.heard + self.timeout);
+                }
+            }
+            false
+        });
+    }
+}
+
+impl Network for Transport {
+    fn send(&mut self, to: Instance, message: Bytes) {
+        if let Some(connection) = self.connections.values_mut().find(|c| c.peer() == Some(to)) {
+            connection.queue(message);
+        }
+    }
+
+    fn broadcast(&mut self, message: Bytes) {
+        let peers: BTreeSet<_> = self.connections.values().filter_map(Connection::peer).collect();
+        peers.into_iter().for_each(|peer| self.send(peer, message.clone()));
+    }
+
+    fn flush(&mut self) {
+        self.retain(|connection, _| connection.write());
+    }
+}

@@ -1,0 +1,301 @@
+//! Three processes in network namespaces, killed, paused, partitioned and wiped under concurrent clients.
+//!
+//! `DURABLE_SECONDS` and `DURABLE_FIRST` set the length and the seed of a run.
+
+use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader, Write};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::time::{Duration, Instant};
+
+use crate::history::History;
+use crate::setting;
+
+const NODES: [u32; 3] = [1, 2, 3];
+const CLIENTS_PER_NODE: usize = 3;
+/// Longest time for anything that is waited for, on a busy host.
+const DEADLINE: Duration = Duration::from_secs(120);
+
+fn run(command: &str) {
+    let mut words = command.split(' ');
+    let status = Command::new(words.next().unwrap()).args(words).status().unwrap();
+    assert!(status.success(), "{command}");
+}
+
+fn node_program() -> PathBuf {
+    std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples/register-node")
+}
+
+struct Harness {
+    /// Prefix of the namespaces; that of number 0 is the switch.
+    prefix: String,
+    mutation: &'static str,
+    directory: tempfile::TempDir,
+    children: BTreeMap<u32, Child>,
+    answers: (Sender<String>, Receiver<String>),
+    random: fastrand::Rng,
+    history: History,
+    /// The node of each unanswered call.
+    in_flight: BTreeMap<usize, u32>,
+    is_replaced: bool,
+}
+
+impl Harness {
+    fn new(mutation: &'static str) -> Harness {
+        let prefix = format!("durable-{}-{mutation}-", std::process::id());
+        let mut harness = Harness {
+            prefix: prefix.clone(),
+            mutation,
+            directory: tempfile::tempdir().unwrap(),
+            children: BTreeMap::new(),
+            answers: channel(),
+            random: fastrand::Rng::with_seed(setting("DURABLE_FIRST", 0)),
+            history: History::default(),
+            in_flight: BTreeMap::new(),
+            is_replaced: false,
+        };
+        run(&format!("ip netns add {prefix}0"));
+        run(&format!("ip -n {prefix}0 link add br0 up type bridge"));
+        for node in NODES {
+            run(&format!("ip netns add {prefix}{node}"));
+            run(&format!("ip -n {prefix}0 link add p{node} type veth peer e netns {prefix}{node}"));
+            run(&format!("ip -n {prefix}{node} address add 10.83.0.{node}/24 dev e"));
+            run(&format!("ip -n {prefix}{node} link set e up"));
+            harness.plug(node, "up master br0");
+            harness.start(node);
+        }
+        harness
+    }
+
+    fn plug(&self, node: u32, state: &str) {
+        run(&format!("ip -n {}0 link set p{node} {state}", self.prefix));
+    }
+
+    fn start(&mut self, node: u32) {
+        let mut child = Command::new("ip")
+            .args(["netns", "exec", &format!("{}{node}", self.prefix)])
+            .arg(node_program())
+            .arg(node.to_string())
+            .arg(self.directory.path().join(node.to_string()))
+            .arg(self.mutation)
+            .args(NODES.map(|node| format!("10.83.0.{node}:7400")))
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let (lines, answers) =
+            (BufReader::new(child.stdout.take().unwrap()), self.answers.0.clone());
+        std::thread::spawn(move || {
+            lines.lines().map_while(Result::ok).try_for_each(|l| answers.send(l))
+        });
+        self.children.insert(node, child);
+    }
+
+    fn kill(&mut self, node: u32) {
+        let mut child = self.children.remove(&node).unwrap();
+        assert_eq!(child.try_wait().unwrap(), None, "node {node} has exited");
+        child.kill().unwrap();
+        child.wait().unwrap();
+        self.in_flight.retain(|_, at| *at != node);
+    }
+
+    fn send(&mut self, node: u32, line: &str) {
+        writeln!(self.children.get_mut(&node).unwrap().stdin.as_mut().unwrap(), "{line}").unwrap();
+    }
+
+    fn call(&mut self, node: u32, (number, call): (usize, crate::history::Call)) {
+        self.in_flight.insert(number, node);
+        match call.write {
+            Some(value) => self.send(node, &format!("{number} swap {} {value}", call.key)),
+            None => self.send(node, &format!("{number} get {}", call.key)),
+        }
+    }
+
+    fn take_answer(&mut self, longest: Duration) {
+        let Ok(line) = self.answers.1.recv_timeout(longest) else { return };
+        let (number, answer) = line.split_once(' ').unwrap();
+        let Ok(number) = number.parse() else {
+            assert_eq!(answer, "0", "the replacement failed");
+            self.is_replaced = true;
+            return;
+        };
+        self.in_flight.remove(&number);
+        if let Ok(seen) = answer.parse() {
+            self.history.end(number, seen);
+        }
+    }
+
+    fn load(&mut self, milliseconds: std::ops::Range<u64>) {
+        let end = Instant::now() + Duration::from_millis(self.random.u64(milliseconds));
+        while Instant::now() < end {
+            for node in self.children.keys().copied().collect::<Vec<_>>() {
+                if self.in_flight.values().filter(|at| **at == node).count() < CLIENTS_PER_NODE {
+                    let call = self.history.begin(self.random.bool());
+                    self.call(node, call);
+                }
+            }
+            self.take_answer(Duration::from_millis(1));
+        }
+    }
+
+    fn load_until(&mut self, holds: impl Fn(&Harness) -> bool) {
+        let end = Instant::now() + DEADLINE;
+        while !holds(self) {
+            assert!(Instant::now() < end, "no progress");
+            self.load(5..10);
+        }
+    }
+
+    /// Returns once each node has answered a read.
+    fn await_recovery(&mut self) {
+        for node in NODES {
+            self.read(node, 0);
+        }
+    }
+
+    fn read(&mut self, node: u32, key: u64) {
+        let end = Instant::now() + DEADLINE;
+        loop {
+            let call = self.history.begin_on(key, false);
+            self.call(node, call);
+            while self.in_flight.contains_key(&call.0) {
+                assert!(Instant::now() < end, "node {node} does not answer");
+                self.take_answer(Duration::from_millis(100));
+            }
+            if self.history.has_result(call.0) {
+                return;
+            }
+        }
+    }
+
+    fn fault(&mut self) {
+        let node = self.random.u32(1..=3);
+        match self.random.u8(..6) {
+            0 => {
+                self.kill(node);
+                self.load(0..900);
+                self.start(node);
+            }
+            1 => {
+                NODES.into_iter().for_each(|node| self.kill(node));
+                NODES
+                    .into_iter()
+                    .filter(|other| *other != node)
+                    .for_each(|other| self.start(other));
+                let before = self.history.completed();
+                self.load_until(|harness| harness.history.completed() > before + 50);
+                self.start(node);
+            }
+            2 => {
+                let pid = self.children[&node].id();
+                run(&format!("kill -STOP {pid}"));
+                self.load(0..900);
+                run(&format!("kill -CONT {pid}"));
+            }
+            3 => {
+                self.await_recovery();
+                self.kill(node);
+                std::fs::remove_dir_all(self.directory.path().join(node.to_string())).unwrap();
+                self.start(node);
+                self.load(700..900);
+                self.send(node % 3 + 1, &format!("replacement replace {node}"));
+                self.is_replaced = false;
+                self.load_until(|harness| harness.is_replaced);
+            }
+            _ => {
+                self.plug(node, "nomaster");
+                self.load(0..1500);
+                self.plug(node, "master br0");
+            }
+        }
+        self.load(0..500);
+    }
+
+    fn history(mut self, length: Duration) -> History {
+        self.await_recovery();
+        let (end, mut faults) = (Instant::now() + length, 0);
+        while Instant::now() < end {
+            self.fault();
+            faults += 1;
+        }
+        for key in self.history.keys() {
+            self.read(NODES[key as usize % 3], key);
+        }
+        println!("{faults} faults, {} completed calls", self.history.completed());
+        std::mem::take(&mut self.history)
+    }
+}
+
+impl Drop for Harness {
+    fn drop(&mut self) {
+        for child in self.children.values_mut() {
+            drop(child.kill());
+            drop(child.wait());
+        }
+        for number in 0..=3 {
+            drop(
+                Command::new("ip")
+                    .args(["netns", "del", &format!("{}{number}", self.prefix)])
+                    .status(),
+            );
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs root for network namespaces"]
+fn a_history_of_real_processes_is_linearizable() {
+    let length = Duration::from_secs(setting("DURABLE_SECONDS", 15));
+    assert!(Harness::new("none").history(length).is_linearizable());
+}
+
+#[test]
+#[ignore = "needs root for network namespaces"]
+fn a_stale_read_and_a_lost_write_are_caught_on_real_processes() {
+    for mutation in ["stale-read", "lost-write"] {
+        let mut harness = Harness::new(mutation);
+        harness.load_until(|harness| harness.history.completed_writes() > 20);
+        harness.plug(3, "nomaster");
+        harness.load_until(|harness| harness.history.completed_writes() > 500);
+        assert!(!harness.history.is_linearizable(), "{mutation}");
+    }
+}
+
+/// Runs `script` with a node of its own as `$NODE`, and `$DISK` as a file system of 600 kB.
+fn on_small_disk(directory: &Path, script: &str) -> Child {
+    Command::new("unshare")
+        .args(["--mount", "--net", "sh", "-ec"])
+        .arg(format!("ip link set lo up; mount -t tmpfs -o size=600k tmpfs \"$DISK\"; {script}"))
+        .env("DISK", directory)
+        .env("NODE", node_program())
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap()
+}
+
+#[test]
+#[ignore = "needs root for a small file system"]
+fn a_full_disk_is_an_error_and_loses_nothing() {
+    let directory = tempfile::tempdir().unwrap();
+    let script = r#"node() { "$NODE" 1 "$DISK/1" none 127.0.0.1:7400; }
+        while read -r line && [ "$line" != restart ]; do echo "$line"; done | node
+        mount -o remount,size=10m "$DISK"; echo restarted; node"#;
+    let mut child = on_small_disk(directory.path(), script);
+    let (mut input, mut output) =
+        (child.stdin.take().unwrap(), BufReader::new(child.stdout.take().unwrap()).lines());
+    let mut ask = |line: &str| {
+        writeln!(input, "{line}").unwrap();
+        output.next().unwrap().unwrap()
+    };
+    let mut answers = (1..100_000).map(|value| (value, ask(&format!("c swap 0 {value}"))));
+    let (failed, error) =
+        answers.find(|(value, answer)| *answer != format!("c {}", value - 1)).unwrap();
+    assert!(error.contains("1/log: No space left on device"), "{error}");
+    assert_eq!(ask("restart"), "restarted");
+    let stored = ask("c get 0");
+    assert!([failed - 1, failed].iter().any(|value| stored == format!("c {value}")), "{stored}");
+    drop(input);
+    assert!(child.wait().unwrap().success());
+}
