@@ -110,6 +110,18 @@ impl Endpoint {
         self.links.refused()
     }
 
+    /// Makes [`Endpoint::take_unlisted`] report nodes that have the key but are not in the node list.
+    #[doc(hidden)]
+    pub fn report_unlisted(&mut self) {
+        self.links.reports_unlisted = true;
+    }
+
+    /// The last such node and its address. The datagram may have been a replay.
+    #[doc(hidden)]
+    pub fn take_unlisted(&mut self) -> Option<(NodeId, SocketAddr)> {
+        self.links.unlisted.take()
+    }
+
     /// What the links have counted since the last [`Endpoint::clear_statistics`].
     pub fn link_statistics(&self) -> &LinkStatistics {
         self.links.statistics()

@@ -111,6 +111,9 @@ impl Target {
 pub struct Links {
     configuration: LinkConfiguration,
     refused: Option<Refused>,
+    /// Whether datagrams of unlisted nodes are authenticated, and the last such sender.
+    pub(crate) reports_unlisted: bool,
+    pub(crate) unlisted: Option<(NodeId, SocketAddr)>,
     /// Where this node listens, as far as it was told.
     own: Vec<LinkAddress>,
     sealer: Sealer,
@@ -152,6 +155,8 @@ impl Links {
             sealer,
             rng,
             refused: None,
+            reports_unlisted: false,
+            unlisted: None,
             peers: Vec::new(),
             transmits: VecDeque::new(),
             events: VecDeque::new(),
@@ -382,6 +387,11 @@ impl Links {
             .filter(|at| self.peers[*at].paths.iter().any(|path| path.address.ip() == from.ip()));
         let Some(at) = listed else {
             self.statistics.rx_unlisted += 1;
+            if self.reports_unlisted
+                && self.sealer.open(&frame, &mut DerivedKeys::default(), datagram).is_ok()
+            {
+                self.unlisted = Some((frame.sender, from));
+            }
             let reason = format!("node {} has no such address in this node's list", frame.sender);
             return self.refuse(link, from, reason, now);
         };

@@ -7,8 +7,12 @@
 //! those that come later. Then each member says when it led last, and the latest leader goes on, else the lowest id.
 //! The order of messages does the rest: all come to that at the same point.
 //!
+//! A [`Member`](crate::Member) appends its node lists to that claim. Quorum follows from them once all members do, and
+//! from the votes while a member runs release 0.1.0.
+//!
 //! [`Guarantee::Safe`]: cpg::Guarantee::Safe
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
@@ -19,6 +23,8 @@ use cpg::node::NodeEvent;
 use cpg::protocol::{Configuration, ConfigurationKind};
 use quorum::votes::{Input, Output, View, Votes};
 use serde::{Deserialize, Serialize};
+
+use crate::node_lists::{List, Lists, Ring};
 
 /// Longest message that can be sent, in bytes.
 pub const MAX_MESSAGE: usize = 1_000_000;
@@ -35,6 +41,8 @@ pub struct Standing {
     pub quorate: bool,
     /// Who leads; nobody without quorum.
     pub leader: Option<NodeId>,
+    /// The node lists of which the members were a majority when they gained quorum. Empty if the votes decide.
+    pub(crate) lists: BTreeSet<List>,
 }
 
 /// What a member learns, in the same order everywhere.
@@ -78,7 +86,12 @@ pub struct Assembly {
     awaited: Option<View>,
     /// The ring in which this member led last.
     led: Option<u64>,
-    claims: BTreeMap<NodeId, Option<u64>>,
+    claims: BTreeMap<NodeId, (Option<u64>, Option<Lists>)>,
+    lists: Option<Lists>,
+    /// When `lists` is no longer `is_starting`.
+    started_by: Duration,
+    unstored: Option<BTreeSet<List>>,
+    list_fault: Option<String>,
     /// The verdict on the ring: its number, its members, and whether they are enough.
     verdict: Option<(u64, Vec<NodeId>, bool)>,
     standing: Standing,
@@ -105,11 +118,29 @@ impl Assembly {
             awaited: None,
             led: None,
             claims: BTreeMap::new(),
+            lists: None,
+            started_by: Duration::ZERO,
+            unstored: None,
+            list_fault: None,
             verdict: None,
             standing: Standing::default(),
             words: VecDeque::new(),
             events: VecDeque::new(),
         }
+    }
+
+    pub(crate) fn with_lists(self, lists: Lists, started_by: Duration) -> Assembly {
+        Assembly { lists: Some(lists), started_by, ..self }
+    }
+
+    /// Lists to write to disk, and then to pass to [`Assembly::stored`].
+    pub(crate) fn take_unstored(&mut self) -> Option<BTreeSet<List>> {
+        self.unstored.take()
+    }
+
+    pub(crate) fn stored(&mut self, stored: BTreeSet<List>) {
+        self.lists = self.lists.take().map(|lists| Lists { stored, ..lists });
+        self.claim();
     }
 
     /// How the cluster stands.
@@ -143,13 +174,21 @@ impl Assembly {
 
     /// When to call [`Assembly::handle_timeout`] at the latest.
     pub fn poll_timeout(&self) -> Option<Duration> {
-        self.votes.poll_timeout()
+        let is_starting = self.lists.as_ref().is_some_and(|lists| lists.is_starting);
+        self.votes.poll_timeout().into_iter().chain(is_starting.then_some(self.started_by)).min()
     }
 
     /// Lets timers of the votes run out. `now` is the time since any fixed moment.
     pub fn handle_timeout(&mut self, now: Duration) {
         if self.votes.poll_timeout().is_some_and(|at| at <= now) {
             self.vote(now, Input::Timeout);
+        }
+        if let Some(lists) = &mut self.lists
+            && lists.is_starting
+            && now >= self.started_by
+        {
+            lists.is_starting = false;
+            self.claim();
         }
     }
 
@@ -163,13 +202,15 @@ impl Assembly {
             }
             NodeEvent::Client(_, GroupEvent::Message(message)) => {
                 let from = message.sender.node;
-                match postcard::from_bytes(&message.payload) {
-                    Ok(Word::Ballot(bytes)) => {
+                match postcard::take_from_bytes(&message.payload) {
+                    Ok((Word::Ballot(bytes), _)) => {
                         let Some(from) = votes_id(from) else { return };
                         self.vote(now, Input::Message { from, bytes: bytes.to_vec() });
                     }
-                    Ok(Word::Claim { ring, led }) => self.claimed(from, ring, led),
-                    Ok(Word::Message(payload)) => {
+                    Ok((Word::Claim { ring, led }, lists)) => {
+                        self.claimed(from, ring, led, postcard::from_bytes(lists).ok());
+                    }
+                    Ok((Word::Message(payload), _)) => {
                         let payload = message.payload.slice_ref(payload);
                         self.events.push_back(Event::Message { from, payload });
                     }
@@ -241,7 +282,7 @@ impl Assembly {
                     self.verdict = Some((ring.sequence, members, quorate));
                     if is_new {
                         self.claims.clear();
-                        self.say(&Word::Claim { ring: ring.sequence, led: self.led });
+                        self.claim();
                     } else {
                         self.settle();
                     }
@@ -252,26 +293,63 @@ impl Assembly {
         }
     }
 
-    fn claimed(&mut self, from: NodeId, ring: u64, led: Option<u64>) {
+    fn claim(&mut self) {
+        let Some((ring, ..)) = self.verdict else { return };
+        let claim = Word::Claim { ring, led: self.led };
+        match &self.lists {
+            // Release 0.1.0 ignores what follows a word.
+            Some(lists) => self.words.extend(postcard::to_stdvec(&(claim, lists)).map(Bytes::from)),
+            None => self.say(&claim),
+        }
+    }
+
+    fn claimed(&mut self, from: NodeId, ring: u64, led: Option<u64>, lists: Option<Lists>) {
         if self.verdict.as_ref().is_some_and(|(known, ..)| *known == ring) {
-            self.claims.insert(from, led);
+            self.claims.insert(from, (led, lists));
             self.settle();
         }
     }
 
     /// With the claims of all members everybody knows who leads.
     fn settle(&mut self) {
-        let Some((ring, members, quorate)) = self.verdict.clone() else { return };
+        let Some((ring, members, has_votes)) = self.verdict.clone() else { return };
         if !members.iter().all(|member| self.claims.contains_key(member)) {
             return;
         }
-        let latest = |(node, led): &(&NodeId, &Option<u64>)| (**led, std::cmp::Reverse(**node));
-        let leader = self.claims.iter().max_by_key(latest).map(|(node, _)| *node);
-        let leader = leader.filter(|_| quorate);
+        let announced =
+            self.claims.iter().map(|(node, claim)| Some((node.get(), claim.1.clone()?)));
+        let announced = announced.collect::<Option<_>>().map(Ring);
+        let lists = announced.as_ref().map(Ring::in_force).unwrap_or_default();
+        let quorate = if announced.is_some() { !lists.is_empty() } else { has_votes };
+        if let Some(announced) = &announced {
+            self.review_lists(announced);
+        }
+        if quorate && self.standing.quorate {
+            return;
+        }
+        // A node that some list lacks is being added or removed, and leads only if no other can.
+        let is_listed = |node: &NodeId| lists.iter().all(|list| list.contains(&node.get()));
+        let rank = |node: &&NodeId| (is_listed(node), self.claims[node].0, Reverse(**node));
+        let leader = self.claims.keys().max_by_key(rank).copied().filter(|_| quorate);
         if leader == Some(self.me) {
             self.led = Some(ring);
         }
-        self.stand(Standing { ring, members, quorate, leader });
+        self.stand(Standing { ring, members, quorate, leader, lists });
+    }
+
+    fn review_lists(&mut self, ring: &Ring) {
+        let me = self.me.get();
+        // Wait until the ring has this member's latest announcement.
+        let Some(own) = self.lists.as_ref().filter(|own| ring.0.get(&me) == Some(own)) else {
+            return;
+        };
+        self.unstored = Some(ring.to_store(me)).filter(|lists| *lists != own.stored);
+        let fault = ring.fault(me);
+        if let Some(text) = fault.as_ref().filter(|_| fault != self.list_fault) {
+            log::warn!("member: {text}");
+            self.trouble(text.clone());
+        }
+        self.list_fault = fault;
     }
 
     fn stand(&mut self, standing: Standing) {

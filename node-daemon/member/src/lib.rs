@@ -1,8 +1,9 @@
-//! A member of a cluster as one object.
+//! Membership, leadership and replicated state for a daemon of your own.
 //!
-//! [`Member`] finds the others, tells who is there and who leads, and brings messages to all in one order.
-//! [`Replica`] keeps a state on top of it that is the same everywhere. Both are made of
-//! [`cpg`] and [`quorum`].
+//! [`durable`] replicates your state machine on disk, with a leader, fencing tokens and membership changes. Start there.
+//!
+//! [`Member`] needs no log: it reports who is there and who leads, and delivers messages to all in one order. It is made
+//! of [`cpg`] and [`quorum`], and the rest of this page is about it.
 //!
 //! A lease: one of three processes holds it, and never two.
 //!
@@ -33,7 +34,8 @@
 //!   have formed a ring without this member. What begins while they are true must end soon, or be guarded by fencing:
 //!   a process that is stopped in the middle goes on later.
 //! - All members see the same events in the same order.
-//! - More than half of the nodes must be there for anybody to lead.
+//! - More than half of the nodes must be there for anybody to lead. While the members' node lists differ, that
+//!   holds for each of the lists, and the difference is an [`Event::Trouble`].
 //!
 //! # In an event loop
 //!
@@ -46,7 +48,7 @@
 //! | module | what it does | without I/O |
 //! |---|---|---|
 //! | [`assembly`] | votes, leader and messages of one member | yes |
-//! | [`replication`] | a state that all members share | yes |
+//! | [`replication`] | a state in memory that all members share; superseded by [`durable`] | yes |
 //! | [`member`], [`replica`] | the two on sockets and a clock | no |
 
 #![forbid(unsafe_code)]
@@ -54,7 +56,10 @@
 pub mod assembly;
 pub mod cluster;
 pub mod durable;
+mod list_store;
 pub mod member;
+mod node_lists;
+mod progress_file;
 pub mod replica;
 pub mod replication;
 

@@ -1,10 +1,11 @@
 //! A member on sockets and a clock.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs;
 use std::io;
+use std::net::SocketAddr;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,9 +15,13 @@ use cpg::{Guarantee, NodeId, Time};
 
 use crate::assembly::{Assembly, Event, MAX_MESSAGE, Standing};
 use crate::cluster::{Cluster, Unusable};
+use crate::list_store;
+use crate::node_lists::Lists;
 
 /// Most messages that wait for the ring before others are refused.
 const MOST_WAITING: usize = 4096;
+/// Most nodes that are taken into the ring although the node list lacks them.
+const MOST_UNLISTED: usize = 32;
 
 /// Why a member cannot start or go on, or did not take a message.
 #[derive(Debug, thiserror::Error)]
@@ -25,7 +30,7 @@ pub enum Error {
     /// The cluster's description cannot work.
     #[error(transparent)]
     Cluster(#[from] Unusable),
-    /// The state directory cannot be made.
+    /// The state directory cannot be made or read.
     #[error("{0}: {1}")]
     Directory(String, io::Error),
     /// The ring below cannot start or go on.
@@ -48,10 +53,16 @@ pub struct Member {
     waiting: VecDeque<Bytes>,
     /// When a datagram was refused of which was told.
     refused: Option<Time>,
+    cluster: Cluster,
+    unlisted: BTreeMap<u32, SocketAddr>,
+    lists_file: PathBuf,
+    /// Set by a replica whose state is not current.
+    pub(crate) is_behind: bool,
 }
 
 impl Member {
-    /// Starts node `me`. `state` is a directory of its own, made if it is not there: the ring's last number is kept in it.
+    /// Starts node `me`. `state` is a directory of its own, made if it is not there: it holds the ring's last number
+    /// and the node lists under which the member had quorum.
     ///
     /// # Errors
     /// When the cluster cannot work as it is described, or the address is taken.
@@ -63,13 +74,25 @@ impl Member {
         let node = configuration.endpoint.ring.node;
         fs::create_dir_all(state)
             .map_err(|error| Error::Directory(state.display().to_string(), error))?;
+        let lists_file = state.join(list_store::NAME);
+        let stored = list_store::load(&lists_file)
+            .map_err(|error| Error::Directory(lists_file.display().to_string(), error))?;
+        let lists =
+            Lists { configured: cluster.ids().collect(), is_starting: stored.is_empty(), stored };
+        let mut driver = Driver::start(configuration)?;
+        driver.act_on_endpoint(|endpoint, _| endpoint.report_unlisted())?;
+        let started_by = driver.now().since(Time::ZERO) + cluster.timeout() * 2;
         let mut member = Member {
             me: node,
-            driver: Driver::start(configuration)?,
+            driver,
             client: None,
-            assembly: Assembly::new(node, votes),
+            assembly: Assembly::new(node, votes).with_lists(lists, started_by),
             waiting: VecDeque::new(),
             refused: None,
+            cluster: cluster.clone(),
+            unlisted: BTreeMap::new(),
+            lists_file,
+            is_behind: false,
         };
         member.pump()?;
         Ok(member)
@@ -95,7 +118,38 @@ impl Member {
             self.refused = Some(refused.at);
             self.assembly.trouble(refused.to_string());
         }
+        self.admit_unlisted()?;
         self.pump()
+    }
+
+    /// Nodes that have the key form one ring whatever their lists, so that they can compare those and share the state.
+    fn admit_unlisted(&mut self) -> Result<(), Error> {
+        let caller = self.driver.act_on_endpoint(|endpoint, _| endpoint.take_unlisted())?;
+        let Some((node, address)) = caller.filter(|_| self.unlisted.len() < MOST_UNLISTED) else {
+            return Ok(());
+        };
+        let mut unlisted = self.unlisted.clone();
+        unlisted.insert(node.get(), address);
+        let wider = unlisted.iter().fold(self.cluster.clone(), |all, (id, at)| all.node(*id, *at));
+        // An id or address that is taken stays refused, which the ring has reported.
+        if wider.check(self.me.get()).is_ok() {
+            let DriverConfiguration { endpoint, binds, .. } =
+                DriverConfiguration::new(wider.endpoint(self.me.get())?, Path::new(""));
+            self.driver.reconfigure(endpoint.ring, endpoint.links, &binds)?;
+            self.unlisted = unlisted;
+        }
+        Ok(())
+    }
+
+    fn store_lists(&mut self) {
+        let Some(lists) = self.assembly.take_unstored() else { return };
+        match list_store::store(&self.lists_file, &lists) {
+            Ok(()) => self.assembly.stored(lists),
+            Err(error) => self.assembly.trouble(format!(
+                "failed to write {}: {error}; do not change the node list until this is fixed",
+                self.lists_file.display()
+            )),
+        }
     }
 
     /// For how long to wait at most for the descriptor before the next [`Member::turn`].
@@ -128,9 +182,9 @@ impl Member {
         standing.quorate && is_present && holds
     }
 
-    /// Whether this member leads, and may act.
+    /// Whether this member leads, and may act. That of a [`Replica`](crate::Replica) also needs the current state.
     pub fn leads(&self) -> bool {
-        self.standing().leader == Some(self.me) && self.may_act()
+        self.standing().leader == Some(self.me) && self.may_act() && !self.is_behind
     }
 
     /// Sends a message to all members, this one included: [`Event::Message`].
@@ -173,6 +227,7 @@ impl Member {
                 let now = self.clock();
                 self.assembly.handle(now, &event);
             }
+            self.store_lists();
             while let Some(word) = self.assembly.poll_word() {
                 self.waiting.push_back(word);
             }

@@ -7,11 +7,15 @@ use std::time::Duration;
 use crate::assembly::Event;
 use crate::cluster::Cluster;
 use crate::member::{Error, Member};
+use crate::progress_file::ProgressFile;
 use crate::replication::{MAX_CHANGE, Replication, State, Ticket};
 
 /// A member with its copy of the shared state; what holds for it is said in [`replication`](crate::replication).
 ///
+/// The state is in memory. New programs use [`durable::Node`](crate::durable::Node).
+///
 /// ```no_run
+/// # #![allow(deprecated)]
 /// use cluster_member::{Cluster, NodeId, Replica, State};
 ///
 /// /// The last word that anybody said.
@@ -45,14 +49,35 @@ pub struct Replica<S> {
     member: Member,
     replication: Replication<S>,
     trouble: Option<String>,
+    progress: Option<ProgressFile>,
 }
 
 impl<S: State> Replica<S> {
     /// Starts node `me` with the state in which a new cluster begins; see [`Member::start`].
     ///
+    /// After a restart of all nodes, the cluster takes the `state` of the node that had got furthest. A program that
+    /// saves its state can therefore pass what it saved; a power cut can still lose acknowledged changes.
+    ///
     /// # Errors
     /// As [`Member::start`].
+    #[deprecated(since = "0.2.0", note = "the state is in memory only; use `durable::Node::open`")]
     pub fn start(
+        cluster: &Cluster,
+        me: u32,
+        directory: impl AsRef<Path>,
+        state: S,
+    ) -> Result<Replica<S>, Error> {
+        let mut replica = Replica::start_unsaved(cluster, me, &directory, state)?;
+        let path = directory.as_ref().join("progress");
+        let file = ProgressFile::open(&path)
+            .map_err(|error| Error::Directory(path.display().to_string(), error))?;
+        (replica.replication.earlier, replica.progress) = (file.last, Some(file));
+        Ok(replica)
+    }
+
+    /// For a state that is never saved: after a restart of all nodes, the cluster takes that of the lowest id.
+    #[doc(hidden)]
+    pub fn start_unsaved(
         cluster: &Cluster,
         me: u32,
         directory: impl AsRef<Path>,
@@ -60,7 +85,7 @@ impl<S: State> Replica<S> {
     ) -> Result<Replica<S>, Error> {
         let member = Member::start(cluster, me, directory)?;
         let replication = Replication::new(member.id(), cluster.size(), state, fastrand::u64(..));
-        let mut replica = Replica { member, replication, trouble: None };
+        let mut replica = Replica { member, replication, trouble: None, progress: None };
         replica.pump()?;
         Ok(replica)
     }
@@ -79,7 +104,8 @@ impl<S: State> Replica<S> {
         self.member.timeout()
     }
 
-    /// The state as this member has it. Older than the others' while [`Replica::is_current`] is false.
+    /// The state as this member has it. Even while [`Replica::is_current`], it can lack a change that another member has
+    /// just seen done. To read the latest, propose a change that does nothing and wait for it.
     pub fn state(&self) -> &S {
         self.replication.state()
     }
@@ -124,6 +150,12 @@ impl<S: State> Replica<S> {
                     Event::Trouble(text) => self.trouble = Some(text),
                     event => self.replication.handle(event),
                 }
+            }
+            self.member.is_behind = !self.replication.is_current();
+            self.trouble = self.replication.trouble.take().or(self.trouble.take());
+            if let Some((file, progress)) = self.progress.as_mut().zip(self.replication.progress())
+            {
+                file.record(progress);
             }
             let Some(word) = self.replication.poll_word() else { return Ok(()) };
             self.member.send_always(&word)?;

@@ -6,6 +6,7 @@
 //!
 //! The state is in memory. So it is taken for the latest only if more than half of the nodes remember it, or
 //! if all nodes are there: others could know of later changes. A new cluster begins when all its nodes are there.
+//! [`durable`](crate::durable) has none of these limits.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -14,6 +15,7 @@ use cpg::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::assembly::{Event, Standing};
+use crate::node_lists::{List, is_majority, text};
 
 /// Bytes of the state in one message.
 const PART: usize = 500_000;
@@ -64,12 +66,23 @@ struct Snapshot<'s> {
     state: &'s [u8],
 }
 
+/// How far a state has come: the ring in which it was last current, and the changes applied in that ring.
+pub(crate) type Progress = (u64, u64);
+
+/// What a member reports of its state in a new ring.
+#[derive(Debug, PartialEq, Eq)]
+struct Memory {
+    latest: Option<u64>,
+    /// Of the node's previous process. `None` from release 0.1.0.
+    earlier: Option<Progress>,
+}
+
 #[derive(Debug, PartialEq, Eq)]
 enum Phase {
     /// No ring that may act.
     Apart,
     /// Members tell how late their states are.
-    Comparing(BTreeMap<NodeId, Option<u64>>),
+    Comparing(BTreeMap<NodeId, Memory>),
     /// This member's is sent.
     Receiving { from: NodeId, bytes: Vec<u8> },
     /// Everybody has the same.
@@ -87,6 +100,11 @@ pub struct Replication<S> {
     start: u64,
     /// The ring in which this state was the latest last; `None` if it never was.
     latest: Option<u64>,
+    /// Changes applied in that ring.
+    applied: u64,
+    /// Where the node's previous process had got to. The program may have reloaded that state from its own files.
+    pub(crate) earlier: Progress,
+    pub(crate) trouble: Option<String>,
     standing: Standing,
     phase: Phase,
     /// By node: its start, and the number of its last change that was applied.
@@ -106,6 +124,9 @@ impl<S: State> Replication<S> {
             state,
             start,
             latest: None,
+            applied: 0,
+            earlier: (0, 0),
+            trouble: None,
             standing: Standing::default(),
             phase: Phase::Apart,
             done: BTreeMap::new(),
@@ -118,6 +139,10 @@ impl<S: State> Replication<S> {
     /// The state as this member has it.
     pub fn state(&self) -> &S {
         &self.state
+    }
+
+    pub(crate) fn progress(&self) -> Option<Progress> {
+        self.latest.map(|ring| (ring, self.applied))
     }
 
     /// Whether it is the latest, as of the last event.
@@ -172,29 +197,34 @@ impl<S: State> Replication<S> {
             self.phase = Phase::Apart;
         } else if is_new {
             self.phase = Phase::Comparing(BTreeMap::new());
-            self.say(&Word::Remember { ring: self.standing.ring, latest: self.latest });
+            let remember = Word::Remember { ring: self.standing.ring, latest: self.latest };
+            // Release 0.1.0 ignores what follows a word.
+            self.words.extend(postcard::to_stdvec(&(remember, self.earlier)));
         }
     }
 
     fn heard(&mut self, from: NodeId, payload: &Bytes) {
-        match postcard::from_bytes(payload) {
-            Ok(Word::Remember { ring, latest }) if ring == self.standing.ring => {
+        let (word, rest) = match postcard::take_from_bytes(payload) {
+            Ok(parsed) => parsed,
+            Err(error) => return log::warn!("replica: from node {from}: {error}"),
+        };
+        match word {
+            Word::Remember { ring, latest } if ring == self.standing.ring => {
                 if let Phase::Comparing(told) = &mut self.phase {
-                    told.insert(from, latest);
+                    told.insert(from, Memory { latest, earlier: postcard::from_bytes(rest).ok() });
                     self.compare();
                 }
             }
-            Ok(Word::Part { ring, is_last, bytes }) if ring == self.standing.ring => {
+            Word::Part { ring, is_last, bytes } if ring == self.standing.ring => {
                 self.receive(from, is_last, bytes);
             }
             // Until the next ring is formed, what comes is of the old one and counts; in the next it is sent again.
-            Ok(Word::Change { ring, start, number, bytes })
+            Word::Change { ring, start, number, bytes }
                 if Some(ring) == self.latest && ring == self.standing.ring =>
             {
                 self.apply(from, start, number, bytes);
             }
-            Ok(_) => {}
-            Err(error) => log::warn!("replica: from node {from}: {error}"),
+            _ => {}
         }
     }
 
@@ -204,21 +234,42 @@ impl<S: State> Replication<S> {
         if !self.standing.members.iter().all(|member| told.contains_key(member)) {
             return;
         }
-        let remember = told.values().flatten().count();
-        if 2 * remember <= self.nodes && told.len() < self.nodes {
-            log::warn!(
-                "replica: {remember} of {} nodes remember the state; waiting for others",
-                self.nodes
-            );
+        if let Some(reason) = self.why_unknown(told) {
+            log::warn!("replica: {reason}");
+            self.trouble = Some(reason);
             return;
         }
-        let latest =
-            |(node, latest): &(&NodeId, &Option<u64>)| (**latest, std::cmp::Reverse(**node));
-        let Some(from) = told.iter().max_by_key(latest).map(|(node, _)| *node) else { return };
+        let is_comparable = told.values().all(|one| one.latest.is_none() && one.earlier.is_some());
+        let rank = |(node, one): &(&NodeId, &Memory)| {
+            (one.latest, one.earlier.filter(|_| is_comparable), std::cmp::Reverse(**node))
+        };
+        let Some(from) = told.iter().max_by_key(rank).map(|(node, _)| *node) else { return };
         self.phase = Phase::Receiving { from, bytes: Vec::new() };
         if from == self.me {
             self.send_state();
         }
+    }
+
+    /// Why an absent node may have a later state than all members.
+    fn why_unknown(&self, told: &BTreeMap<NodeId, Memory>) -> Option<String> {
+        let memory = |node| NodeId::new(node).and_then(|node| told.get(&node));
+        let remembers = |node| memory(node).is_some_and(|one| one.latest.is_some());
+        let lists = &self.standing.lists;
+        let absent: List =
+            lists.iter().flatten().copied().filter(|n| memory(*n).is_none()).collect();
+        let remember = told.values().filter(|one| one.latest.is_some()).count();
+        let (is_known, absent) = if lists.is_empty() {
+            (2 * remember > self.nodes || told.len() >= self.nodes, "the other nodes".to_owned())
+        } else {
+            let is_known = absent.is_empty() || lists.iter().all(|l| is_majority(l, remembers));
+            (is_known, format!("nodes [{}]", text(&absent)))
+        };
+        (!is_known).then(|| {
+            format!(
+                "changes are blocked: the state is in memory, and only {remember} of the running nodes \
+                 have it, which is no majority; start {absent}"
+            )
+        })
     }
 
     fn send_state(&mut self) {
@@ -258,7 +309,7 @@ impl<S: State> Replication<S> {
             }
         }
         self.phase = Phase::Current;
-        self.latest = Some(self.standing.ring);
+        (self.latest, self.applied) = (Some(self.standing.ring), 0);
         self.go_on();
     }
 
@@ -285,6 +336,7 @@ impl<S: State> Replication<S> {
         }
         self.done.insert(from.get(), (start, number));
         self.state.apply(from, change);
+        self.applied += 1;
         // In a ring that breaks, others may not have it.
         if from == self.me && self.phase == Phase::Current {
             self.forget_done();

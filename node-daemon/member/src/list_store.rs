@@ -1,0 +1,32 @@
+//! The file `node-lists` in a member's state directory: the line `node-lists 1`, then one list of ids per line.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::Path;
+
+use crate::node_lists::List;
+
+pub(crate) const NAME: &str = "node-lists";
+const HEADER: &str = "node-lists 1";
+
+pub(crate) fn load(path: &Path) -> io::Result<BTreeSet<List>> {
+    let text = match fs::read_to_string(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(BTreeSet::new()),
+        result => result?,
+    };
+    let mut lines = text.lines();
+    let list = |line: &str| line.split(' ').map(|id| id.parse().ok()).collect();
+    let lists = (lines.next() == Some(HEADER)).then(|| lines.map(list).collect()).flatten();
+    lists.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "not a file of format 1"))
+}
+
+pub(crate) fn store(path: &Path, lists: &BTreeSet<List>) -> io::Result<()> {
+    let new = path.with_extension("new");
+    let mut file = File::create(&new)?;
+    let line = |list: &List| list.iter().map(u32::to_string).collect::<Vec<_>>().join(" ") + "\n";
+    write!(file, "{HEADER}\n{}", lists.iter().map(line).collect::<String>())?;
+    file.sync_all()?;
+    fs::rename(&new, path)?;
+    File::open(path.with_file_name("."))?.sync_all()
+}
