@@ -123,6 +123,9 @@ pub struct Driver {
     #[cfg(feature = "dbus")]
     units: BTreeMap<RunId, Invocation>,
     fencer: Box<dyn Fencer>,
+    /// The OCF provider whose operations the caller runs, and those that it has not taken yet.
+    own_provider: Option<String>,
+    own_runs: VecDeque<Invocation>,
     config: DriverConfig,
     waker: Arc<Waker>,
     began: Instant,
@@ -157,6 +160,8 @@ impl Driver {
             #[cfg(feature = "dbus")]
             units: BTreeMap::new(),
             fencer: Box::new(NoFencer),
+            own_provider: None,
+            own_runs: VecDeque::new(),
             config,
             waker,
             began: Instant::now(),
@@ -170,6 +175,21 @@ impl Driver {
     pub fn with_fencer(mut self, fencer: Box<dyn Fencer>) -> Self {
         self.fencer = fencer;
         self
+    }
+
+    /// Leaves the operations of this OCF provider's agents to the caller; see [`Driver::poll_own_run`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_own_provider(mut self, provider: &str) -> Self {
+        self.own_provider = Some(provider.to_owned());
+        self
+    }
+
+    /// The next operation for the caller, with its secrets. The caller keeps the timeout, and answers with
+    /// [`Input::Ended`].
+    #[doc(hidden)]
+    pub fn poll_own_run(&mut self) -> Option<Invocation> {
+        self.own_runs.pop_front()
     }
 
     /// What an earlier executor left running and this one ended.
@@ -387,8 +407,19 @@ impl Driver {
         self.executor.handle(now, input);
     }
 
-    fn start(&mut self, invocation: Invocation) {
+    fn start(&mut self, mut invocation: Invocation) {
         let run = invocation.run;
+        if let Task::Resource { key, agent, parameters } = &mut invocation.task
+            && self.own_provider.as_deref().is_some_and(|own| agent.provider() == Some(own))
+        {
+            if let Some(directory) = &self.config.secrets
+                && let Err(error) = secrets::substitute_parameters(directory, key, parameters)
+            {
+                return self.tell_core(Input::Ended { run, end: RunEnd::NotStarted(error) });
+            }
+            self.own_runs.push_back(invocation);
+            return self.tell_core(Input::Started { run, what: Started::Service });
+        }
         let (standard, path) = match &invocation.task {
             Task::Alert(alert) => (Standard::Alert, Some(alert.path.clone())),
             Task::Metadata { agent } | Task::Resource { agent, .. } => {

@@ -1,11 +1,13 @@
 //! Secret parameters that are kept in files, so that readers of the configuration do not see them.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use agent_process::secrets::{PLACEHOLDER, read};
 
 use crate::executor::Task;
 use crate::invocation::CommandLine;
+use crate::operation::{OpKey, Parameters};
 use crate::outcome::{StartError, StartErrorKind};
 
 /// Replaces parameters that stand for secrets, on the command line only, so that no event, log or
@@ -21,18 +23,36 @@ pub(super) fn substitute(
         if value.as_deref() != Some(PLACEHOLDER.as_ref()) {
             continue;
         }
-        match load(directory, key.resource.as_str(), name) {
-            Some(secret) => *value = Some(secret.into()),
-            None if key.action.is("stop") => {}
-            None => {
-                return Err(StartError {
-                    kind: StartErrorKind::Secrets,
-                    text: "Unable to load CIB secrets".into(),
-                });
-            }
+        if let Some(secret) = resolve(directory, key, name)? {
+            *value = Some(secret.into());
         }
     }
     Ok(())
+}
+
+/// As [`substitute`], for an operation that runs in this process. The executor's copy keeps the placeholders.
+pub(super) fn substitute_parameters(
+    directory: &Path,
+    key: &OpKey,
+    parameters: &mut Arc<Parameters>,
+) -> Result<(), StartError> {
+    for (name, _) in Arc::clone(parameters).iter().filter(|(_, value)| *value == PLACEHOLDER) {
+        if let Some(secret) = resolve(directory, key, name)? {
+            Arc::make_mut(parameters).insert(name, &secret).map_err(|_| unloadable())?;
+        }
+    }
+    Ok(())
+}
+
+fn resolve(directory: &Path, key: &OpKey, name: &str) -> Result<Option<String>, StartError> {
+    match load(directory, key.resource.as_str(), name) {
+        None if !key.action.is("stop") => Err(unloadable()),
+        secret => Ok(secret),
+    }
+}
+
+fn unloadable() -> StartError {
+    StartError { kind: StartErrorKind::Secrets, text: "Unable to load CIB secrets".into() }
 }
 
 fn load(directory: &Path, resource: &str, name: &str) -> Option<String> {
@@ -52,11 +72,9 @@ fn load(directory: &Path, resource: &str, name: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use super::*;
     use crate::agent::Standard;
-    use crate::operation::{Action, Interval, OpKey, Parameters, ResourceId};
+    use crate::operation::{Action, Interval, ResourceId};
 
     fn line(action: &str) -> (Task, CommandLine) {
         let task = Task::Resource {
