@@ -2,6 +2,7 @@
 //!
 //! `cargo run -p cluster-failover --example failover -- 1`, and 2 and 3 in other terminals. Each stands for a machine;
 //! the fence agent ends the processes that are listed in its directory.
+#![allow(deprecated)]
 
 use std::path::Path;
 use std::{env, fs, process};

@@ -6,7 +6,7 @@ use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
-use cluster_subsystems::fencer::configuration;
+use cib_model::Document;
 use fencing::agent::Action;
 use fencing::clock::Seconds;
 use fencing::device::DeviceDefinition;
@@ -16,21 +16,25 @@ use fencing::name::{DeviceId, NodeName};
 use fencing::process::{ProcessDriver, SECRETS_DIRECTORY, SecretStore};
 use fencing::{Fencer, Input, Request, Response, Standalone};
 use lrm::driver::{Driver, DriverConfig};
-use lrm::executor::{EventKind, FenceAction, FenceRequest, RunId};
+use lrm::executor::{EventKind, FenceAction, FenceRequest, RunEnd, RunId};
 use lrm::operation::{ClientId, OpKey};
 use lrm::outcome::{ExecStatus, OcfExit, Outcome};
 use mio::unix::SourceFd;
 use mio::{Events, Interest, Poll, Token};
 use policy_engine::transition::FenceTask;
 
-use crate::order::{Ending, Work};
-use crate::{Error, Order, Report, SharedCib, now};
+use crate::order::Work;
+use crate::report::Ending;
+use crate::workers::{Answer, PROVIDER, Workers};
+use crate::{DurableCib, Error, Order, Report, Resource, SharedCib, configuration};
 
 const CLIENT: &str = "failover";
 
 /// The executor and the fencer of one node, behind one descriptor.
 pub struct Agents {
+    node: String,
     poll: Poll,
+    workers: Workers,
     executor: Driver,
     fencer: Standalone,
     devices: Vec<DeviceDefinition>,
@@ -68,28 +72,37 @@ impl Agents {
     /// # Errors
     /// When `config` or the fencing configuration cannot work.
     pub fn new(cib: &SharedCib, config: DriverConfig) -> Result<Agents, Error> {
-        let fencing = configuration::read(cib.document(), cib.name(), None, now()).configuration;
-        fencing.check()?;
-        if fencing.watchdog_timeout.is_some() {
-            return Err(Error::Cib("watchdog fencing needs node-daemon".to_owned()));
-        }
+        Agents::start(cib.document(), cib.name(), config)
+    }
+
+    /// As [`Agents::new`], for a [`DurableCib`].
+    ///
+    /// # Errors
+    /// When `config` or the fencing configuration cannot work.
+    pub fn open(cib: &DurableCib, config: DriverConfig) -> Result<Agents, Error> {
+        Agents::start(&cib.document(), cib.name(), config)
+    }
+
+    fn start(cib: &Document, node: &str, config: DriverConfig) -> Result<Agents, Error> {
         let secrets =
             SecretStore::new(config.secrets.as_deref().unwrap_or(SECRETS_DIRECTORY.as_ref()));
         let processes = ProcessDriver::new(&config.paths.fence, secrets, Standalone::FIRST_TOKEN);
-        let fencer = Fencer::new(NodeName::new(cib.name())?, CLIENT, fastrand::u64(..));
-        let mut fencer = Standalone::new(fencer, processes)?;
-        let devices = fencing.devices.clone();
-        fencer.handle(Input::Configure(fencing));
+        let fencer = Fencer::new(NodeName::new(node)?, CLIENT, fastrand::u64(..));
+        let fencer = Standalone::new(fencer, processes)?;
 
         let (to_fencer, device_requests) = channel();
-        let executor = Driver::new(config)?.with_fencer(Box::new(Devices(to_fencer)));
+        let executor = Driver::new(config)?
+            .with_fencer(Box::new(Devices(to_fencer)))
+            .with_own_provider(PROVIDER);
         let poll = Poll::new()?;
         for descriptor in [executor.as_raw_fd(), fencer.as_raw_fd()] {
             poll.registry().register(&mut SourceFd(&descriptor), Token(0), Interest::READABLE)?;
         }
-        let (callers, recurring, endings) = Default::default();
-        Ok(Agents {
+        let (devices, callers, recurring, endings) = Default::default();
+        let mut agents = Agents {
+            node: node.to_owned(),
             poll,
+            workers: Workers::new(node, executor.waker()),
             executor,
             fencer,
             devices,
@@ -98,13 +111,32 @@ impl Agents {
             last_call: 0,
             recurring,
             endings,
-        })
+        };
+        agents.configure(cib)?;
+        Ok(agents)
+    }
+
+    /// Takes the fence devices and topology from a changed CIB.
+    ///
+    /// # Errors
+    /// When they cannot work.
+    pub fn configure(&mut self, cib: &Document) -> Result<(), Error> {
+        let fencing = configuration::fencing(cib, &self.node)?;
+        self.devices.clone_from(&fencing.devices);
+        self.fencer.handle(Input::Configure(fencing));
+        Ok(())
+    }
+
+    /// Makes `ocf:rust:NAME` an agent. `new` is called once for each resource of that agent, at its first operation.
+    pub fn register<R: Resource>(&mut self, name: &str, new: impl Fn() -> R + Send + 'static) {
+        self.workers.register(name, Box::new(move || Box::new(new())));
     }
 
     /// For how long to wait at most for the descriptor before the next [`Agents::turn`].
     pub fn timeout(&self) -> Option<Duration> {
         let unread = (!self.endings.is_empty()).then_some(Duration::ZERO);
-        [unread, self.executor.timeout(), self.fencer.timeout()].into_iter().flatten().min()
+        let drivers = [self.executor.timeout(), self.fencer.timeout(), self.workers.timeout()];
+        drivers.into_iter().chain([unread]).flatten().min()
     }
 
     /// Collects the results of agents and runs monitors that are due, without blocking.
@@ -144,8 +176,7 @@ impl Agents {
             }
             Work::Cancel(operation) => {
                 self.cancel(|running| *running == operation);
-                // The history may list a monitor that does not run.
-                self.endings.extend([Ending::Cancelled(operation), Ending::Done { key }]);
+                self.endings.push_back(Ending::Done { key });
             }
             Work::DeleteHistory(resource) => {
                 self.cancel(|running| running.resource == resource);
@@ -187,6 +218,22 @@ impl Agents {
         });
     }
 
+    fn run_workers(&mut self) {
+        loop {
+            while let Some(invocation) = self.executor.poll_own_run() {
+                self.workers.begin(invocation);
+            }
+            match self.workers.next_answer() {
+                Some(Answer::Attribute(ending)) => self.endings.push_back(ending),
+                Some(Answer::Outcome(run, outcome)) => {
+                    let ended = lrm::executor::Input::Ended { run, end: RunEnd::Answered(outcome) };
+                    self.executor.with_core(|core, now| core.handle(now, ended));
+                }
+                None => return,
+            }
+        }
+    }
+
     fn collect(&mut self) -> Result<(), Error> {
         self.hear_fencer();
         while let Ok(FenceRequest { run, device, action }) = self.device_requests.try_recv() {
@@ -207,6 +254,7 @@ impl Agents {
             self.ask_fencer(Caller::Executor(run), request);
             self.hear_fencer();
         }
+        self.run_workers();
         while let Some(event) = self.executor.poll_event() {
             let EventKind::Completed(mut result) = event.kind else { continue };
             if result.outcome.status == ExecStatus::Cancelled {

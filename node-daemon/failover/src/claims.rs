@@ -8,7 +8,8 @@ use lrm::history::for_controller;
 use lrm::outcome::{ExecStatus, OcfExit};
 use policy_engine::StartRules;
 
-use crate::order::{Order, Work, is_ignored};
+use crate::order::{Order, Work};
+use crate::report::is_ignored;
 
 pub(crate) fn node_id(node: u32) -> NodeId {
     NodeId::new(node).expect("a cluster has no node 0")

@@ -16,10 +16,34 @@ pub enum Error {
     /// The member cannot start or go on.
     #[error(transparent)]
     Member(#[from] cluster_member::Error),
+    /// The durable log cannot be opened or written.
+    #[error(transparent)]
+    Log(#[from] cluster_member::durable::Error),
+    /// A result or order could not be recorded, or this node was removed.
+    #[error(transparent)]
+    Request(#[from] cluster_member::durable::RequestError),
+    /// A hand-made order has an invalid name or parameter.
+    #[error("invalid order: {0}")]
+    Order(String),
     /// An operation was not queued.
     #[error(transparent)]
     Executor(#[from] lrm::executor::ExecuteError),
     /// A system call failed.
     #[error(transparent)]
     System(#[from] std::io::Error),
+}
+
+/// Why a change of the configuration or the nodes was refused. The daemon goes on as before.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ConfigureError {
+    /// The CIB is invalid, or asks for what only `node-daemon` does.
+    #[error("invalid configuration: {0}")]
+    Invalid(String),
+    /// Another change came first.
+    #[error("the configuration has changed in the meantime")]
+    Conflict,
+    /// A node can be removed, renamed or replaced only once it has been fenced.
+    #[error("node {0} may still be running resources; stop its daemon and wait until it is fenced")]
+    NodeInUse(String),
 }

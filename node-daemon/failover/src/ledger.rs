@@ -1,9 +1,13 @@
 //! The state that all members share: the CIB, tenures and claims, and the pending orders. No I/O.
+//!
+//! A durable cluster stores the ledger and its changes as CBOR, so their fields and variants keep their names, and new
+//! fields need defaults.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::status::{self, Failure, Recorded};
-use cib_model::{Document, Score};
+use cib_model::{Document, Element, Score};
+use cluster_member::durable::StateMachine;
 use cluster_member::{NodeId, State};
 use cluster_tenure::{Holder, Refusal, Request, Requires, Stamp, Table, Ticket};
 use lrm::agent::AgentSpec;
@@ -14,7 +18,9 @@ use policy_engine::transition::FEATURE_SET;
 use serde::{Deserialize, Serialize};
 
 use crate::claims::{self, holder, node_id};
-use crate::order::{Ending, Order, Work, is_failure, is_ignored};
+use crate::order::{Order, Work};
+use crate::report::{Ending, is_failure, is_ignored};
+use crate::{ConfigureError, attributes, now};
 
 /// Begins each snapshot. Members of different formats would apply changes differently, so one that cannot read the
 /// snapshot exits. Format 1 has the CIB's XML in this place, and fails to parse this text.
@@ -39,6 +45,31 @@ pub(crate) enum Change {
     /// The leader derives the request from the configuration, since rules in that depend on its clock.
     Order(Basis, Box<Order>, Option<Request>),
     Report(Ending),
+    /// Replaces the configuration, if it is still at `epoch`.
+    Configure {
+        #[serde(with = "as_xml")]
+        cib: Document,
+        names: BTreeMap<u32, String>,
+        epoch: Option<u64>,
+    },
+    /// Forgets a resource's failures and history on all nodes.
+    CleanUp(String),
+    /// Ends the transition, so that the leader plans again.
+    Replan,
+}
+
+/// A change with its sender, and the sender's time in seconds since 1970.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Command {
+    from: u32,
+    at: i64,
+    change: Change,
+}
+
+impl Command {
+    pub fn new(from: u32, change: Change) -> Command {
+        Command { from, at: now().epoch(), change }
+    }
 }
 
 /// An order without a result.
@@ -57,6 +88,8 @@ pub(crate) struct Ledger {
     pub names: BTreeMap<u32, String>,
     /// Grows with each change that takes effect.
     pub version: u64,
+    /// Grows with each change of the configuration.
+    pub epoch: u64,
     tenures: Table,
     /// Nodes that have joined, and were neither lost nor fenced since.
     up: BTreeSet<u32>,
@@ -78,6 +111,7 @@ impl Ledger {
             cib,
             names,
             version: 0,
+            epoch: 0,
             tenures: Table::default(),
             up: BTreeSet::new(),
             processes: BTreeMap::new(),
@@ -103,6 +137,11 @@ impl Ledger {
         self.up.contains(&node) && self.processes.get(&node) == Some(&start)
     }
 
+    /// Whether a node has joined and was not fenced since, so that it may be running resources.
+    pub fn may_be_active(&self, node: u32) -> bool {
+        self.processes.contains_key(&node)
+    }
+
     /// Whether a node that is up has yet to finish an order.
     pub fn is_busy(&self) -> bool {
         self.orders.values().any(|pending| self.up.contains(&pending.order.node))
@@ -117,21 +156,67 @@ impl Ledger {
         (node.to_string(), self.names.get(&node).cloned().unwrap_or_default())
     }
 
-    /// `at` is the sender's time in seconds since 1970.
-    fn change(&mut self, from: u32, at: i64, change: Change) {
+    /// Only a change of the configuration is refused with a reason; other changes that come too late are dropped.
+    fn change(&mut self, from: u32, at: i64, change: Change) -> Result<(), ConfigureError> {
         match change {
-            Change::Join { start } => self.join(from, start, at),
+            Change::Join { start } if self.names.contains_key(&from) => self.join(from, start, at),
             Change::Lose { node } => self.lose(node),
             Change::Order(basis, order, request) if self.accepts(basis) => {
                 self.order(basis, *order, request, at);
             }
-            Change::Report(ending) if self.processes.contains_key(&from) => {
+            Change::Report(ending) if self.may_be_active(from) && self.is_news(from, &ending) => {
                 self.end(from, ending, at);
                 self.tenures.finish_migrations(&self.configured());
             }
-            Change::Order(..) | Change::Report(_) => return,
+            Change::Configure { cib, names, epoch } => self.configure(cib, names, epoch)?,
+            Change::CleanUp(resource) => self.clean_up(&resource),
+            Change::Replan => self.transition = None,
+            Change::Join { .. } | Change::Order(..) | Change::Report(_) => return Ok(()),
         }
         self.version += 1;
+        Ok(())
+    }
+
+    /// False for an attribute that has this value already, as when each monitor sets a promotion score.
+    pub fn is_news(&self, node: u32, ending: &Ending) -> bool {
+        let Ending::Attribute { name, value } = ending else { return true };
+        attributes::get(&self.cib, node, name) != value.as_deref()
+    }
+
+    fn configure(
+        &mut self,
+        mut cib: Document,
+        names: BTreeMap<u32, String>,
+        epoch: Option<u64>,
+    ) -> Result<(), ConfigureError> {
+        if epoch.is_some_and(|epoch| epoch != self.epoch) {
+            return Err(ConfigureError::Conflict);
+        }
+        for (node, name) in &self.names {
+            if self.may_be_active(*node) && names.get(node) != Some(name) {
+                return Err(ConfigureError::NodeInUse(name.clone()));
+            }
+        }
+        let states = self.cib.root().children_named("status").flat_map(|status| status.children());
+        let is_kept = |state: &Element<'_>| {
+            let node = state.xml_id().and_then(|id| id.parse().ok());
+            node.is_some_and(|node| names.get(&node) == self.names.get(&node))
+        };
+        let status = cib.root().child("status").map(Element::id);
+        let status = status.unwrap_or_else(|| cib.append_element(cib.root_id(), "status"));
+        states.filter(is_kept).for_each(|state| _ = cib.copy_subtree(status, state));
+        (self.cib, self.names, self.transition) = (cib, names, None);
+        self.epoch += 1;
+        Ok(())
+    }
+
+    fn clean_up(&mut self, resource: &str) {
+        // The history of a lost node is what has it fenced and its resources recovered.
+        for node in &self.up {
+            status::clear_failures(&mut self.cib, &node.to_string(), resource);
+            status::forget_resource(&mut self.cib, &node.to_string(), resource);
+        }
+        self.transition = None;
     }
 
     fn join(&mut self, node: u32, start: u64, at: i64) {
@@ -221,6 +306,10 @@ impl Ledger {
             Ending::Cancelled(operation) => {
                 status::forget_operation(&mut self.cib, &id, &operation.to_string());
             }
+            Ending::Attribute { name, value } => {
+                attributes::set(&mut self.cib, node, &name, value.as_deref());
+                self.transition = None;
+            }
             Ending::NotFenced { key, .. } => {
                 self.close(&key);
                 self.failed_fencings += 1;
@@ -233,6 +322,9 @@ impl Ledger {
                             self.forget_process(target);
                         }
                         self.failed_fencings = 0;
+                    }
+                    Some((Work::Cancel(operation), _)) => {
+                        status::forget_operation(&mut self.cib, &id, &operation.to_string());
                     }
                     Some((Work::ClearFailures(resource), _)) => {
                         status::clear_failures(&mut self.cib, &id, resource.as_str())
@@ -303,10 +395,19 @@ impl Ledger {
     }
 }
 
+impl StateMachine for Ledger {
+    type Command = Command;
+    type Output = Result<(), ConfigureError>;
+
+    fn apply(&mut self, Command { from, at, change }: Command) -> Self::Output {
+        self.change(from, at, change)
+    }
+}
+
 impl State for Ledger {
     fn apply(&mut self, from: NodeId, change: &[u8]) {
         match postcard::from_bytes(change) {
-            Ok((at, change)) => self.change(from.get(), at, change),
+            Ok(Command { at, change, .. }) => drop(self.change(from.get(), at, change)),
             Err(error) => log::error!("failover: a change from node {from}: {error}"),
         }
     }
@@ -348,81 +449,4 @@ mod as_xml {
 mod scenarios;
 
 #[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use policy_engine::transition::FenceTask;
-
-    use super::*;
-
-    fn three_up() -> Ledger {
-        let names = (1..=3).map(|id| (id, format!("node{id}"))).collect();
-        let mut ledger = Ledger::new(Document::new("cib"), names);
-        (1..=3).for_each(|node| ledger.change(node, 1, Change::Join { start: 1 }));
-        ledger
-    }
-
-    /// Node 2 is to fence node 3.
-    fn order_fencing(ledger: &mut Ledger, basis: Basis) {
-        let work = Work::Fence {
-            target: 3,
-            name: "node3".into(),
-            task: FenceTask::Off,
-            timeout: Duration::ZERO,
-        };
-        let order = Order { key: "key".into(), node: 2, work };
-        ledger.change(basis.leader, 1, Change::Order(basis, Box::new(order), None));
-    }
-
-    #[test]
-    fn of_two_leaders_that_planned_from_one_version_the_first_counts() {
-        let mut ledger = three_up();
-        for leader in [1, 2, 1] {
-            order_fencing(&mut ledger, Basis { leader, version: 3 });
-        }
-        assert_eq!(ledger.orders.len(), 2);
-    }
-
-    #[test]
-    fn an_order_that_was_planned_before_a_node_came_back_is_dropped() {
-        let mut ledger = three_up();
-        ledger.change(3, 1, Change::Join { start: 2 });
-        order_fencing(&mut ledger, Basis { leader: 1, version: 3 });
-        assert!(ledger.orders.is_empty());
-    }
-
-    #[test]
-    fn a_late_report_of_a_lost_node_marks_nobody_as_fenced() {
-        let mut ledger = three_up();
-        order_fencing(&mut ledger, Basis { leader: 1, version: 3 });
-        ledger.change(1, 1, Change::Lose { node: 2 });
-        ledger.change(2, 1, Change::Report(Ending::Done { key: "key".into() }));
-        assert!(ledger.up().eq([1, 3]));
-    }
-
-    #[test]
-    fn a_fence_result_does_not_end_a_later_tenure() {
-        let mut ledger = three_up();
-        order_fencing(&mut ledger, Basis { leader: 1, version: 3 });
-        ledger.change(3, 1, Change::Join { start: 2 });
-        ledger.change(2, 1, Change::Report(Ending::Done { key: "key".into() }));
-        assert!(ledger.up().eq([1, 2, 3]) && !ledger.is_busy());
-    }
-
-    #[test]
-    fn snapshots_of_different_formats_are_unreadable_both_ways() {
-        let mut ledger = three_up();
-        let snapshot = ledger.snapshot();
-        assert!(as_xml::deserialize(&mut postcard::Deserializer::from_bytes(&snapshot)).is_err());
-        ledger.restore(&postcard::to_stdvec(&("<cib/>", &ledger.names)).unwrap());
-        assert!(ledger.names.is_empty());
-    }
-
-    #[test]
-    fn a_member_that_joins_learns_the_orders_under_way() {
-        let (mut ledger, mut joiner) = (three_up(), three_up());
-        order_fencing(&mut ledger, Basis { leader: 1, version: 3 });
-        joiner.restore(&ledger.snapshot());
-        assert!(joiner.is_busy());
-    }
-}
+mod tests;

@@ -1,31 +1,36 @@
-//! Parts of a small failover daemon. Your program owns the loop and decides what is planned.
+//! A small failover daemon, and its parts.
 //!
-//! [`SharedCib`] keeps a CIB on all members and turns the leader's transition into an [`Order`] for each step.
-//! [`Agents`] carries out the orders for this node and gives a [`Report`] on each.
+//! [`Daemon`] runs resources, written in Rust ([`Resource`]) or as OCF agents, and fences lost nodes. It is this loop
+//! around a [`DurableCib`], which turns the leader's transition into an [`Order`] for each step, and [`Agents`], which
+//! carries out this node's orders and gives a [`Report`] on each. Write the loop yourself to replace a part.
 //!
 //! ```
 //! use cluster_failover::policy_engine::{Options, plan};
-//! use cluster_failover::{Agents, Error, SharedCib, now, wait};
+//! use cluster_failover::{Agents, DurableCib, Error, now};
 //!
-//! fn run(mut cib: SharedCib, mut agents: Agents) -> Result<(), Error> {
-//!     loop {
-//!         wait(&cib, &agents)?;
-//!         cib.turn()?;
-//!         agents.turn()?;
-//!         while let Some(order) = cib.next_order() {
-//!             agents.begin(order)?;
-//!         }
-//!         while let Some(report) = agents.next_report() {
-//!             cib.report(report)?;
-//!         }
-//!         if cib.wants_plan() {
-//!             cib.carry_out(plan(cib.document(), now(), &Options::default()).transition)?;
-//!         }
+//! /// Call it when a descriptor is readable or a timeout has passed.
+//! fn turn(cib: &mut DurableCib, agents: &mut Agents) -> Result<(), Error> {
+//!     let epoch = cib.epoch();
+//!     cib.turn()?;
+//!     if cib.epoch() != epoch {
+//!         agents.configure(&cib.document())?;
 //!     }
+//!     agents.turn()?;
+//!     while let Some(order) = cib.next_order() {
+//!         agents.begin(order)?;
+//!     }
+//!     while let Some(report) = agents.next_report() {
+//!         cib.report(report)?;
+//!     }
+//!     if cib.wants_plan() {
+//!         let transition = plan(&cib.document(), now(), &Options::default()).transition;
+//!         cib.carry_out(transition)?;
+//!     }
+//!     Ok(())
 //! }
 //! ```
 //!
-//! # What holds
+//! # Guarantees
 //!
 //! - An order is part of the shared state before it is begun, so the next leader waits for its result.
 //! - An order counts only if nothing unplanned has happened since its transition was planned.
@@ -33,24 +38,34 @@
 //! - A start, promotion or migration needs a claim from `cluster-tenure`, whatever the transition says. A refusal is
 //!   logged with the holder, which the next transition probes or fences.
 //!
-//! The configuration is fixed at the start, and there are no command lines. `docs/own-daemon.md` lists what else
-//! needs `node-daemon`.
+//! `docs/own-failover.md` lists what needs `node-daemon`. Without default features, neither D-Bus nor TLS is built.
 
 #![forbid(unsafe_code)]
 
 mod agents;
+mod attributes;
 mod claims;
 mod configuration;
+mod coordinator;
+mod daemon;
+mod durable_cib;
 mod error;
 mod ledger;
 mod order;
+mod report;
+mod resource;
 mod run;
 mod shared_cib;
 mod system;
+mod workers;
 
 pub use agents::Agents;
-pub use error::Error;
-pub use order::{Order, Report};
+pub use daemon::{Daemon, Event};
+pub use durable_cib::{DurableCib, PendingChange};
+pub use error::{ConfigureError, Error};
+pub use order::{Order, OrderKind};
+pub use report::Report;
+pub use resource::{Activity, Context, Failure, Resource};
 pub use shared_cib::SharedCib;
 pub use system::{now, wait};
 

@@ -1,12 +1,15 @@
-//! What a node is told to do, and what it answers.
+//! One step of a transition, for one node.
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
-use lrm::executor::OperationResult;
-use lrm::operation::{OpKey, Request, Resource, ResourceId};
+use lrm::agent::AgentSpec;
+use lrm::operation::{Action, Interval, OpKey, Parameters, Request, Resource, ResourceId};
 use policy_engine::transition::FenceTask;
 use serde::{Deserialize, Serialize};
+
+use crate::Error;
 
 /// One step of a transition, for [`Agents::begin`](crate::Agents::begin). It is displayed without parameters.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -27,6 +30,148 @@ pub(crate) enum Work {
     Fence { target: u32, name: String, task: FenceTask, timeout: Duration },
 }
 
+/// What an [`Order`] asks for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum OrderKind<'o> {
+    /// Start the resource.
+    Start,
+    /// Stop the resource.
+    Stop,
+    /// Check the resource once.
+    Probe,
+    /// Check the resource now and then at this interval. Report the first result and each different one, until any
+    /// order other than a check or `notify` arrives for the resource.
+    Monitor(Duration),
+    /// Promote the resource.
+    Promote,
+    /// Demote the resource.
+    Demote,
+    /// Run another action of the agent, such as `migrate_to` or `notify`.
+    Action(&'o str),
+    /// End the recurring operation with this interval.
+    Cancel(Duration),
+    /// Nothing but the report, which clears the resource's failures.
+    ClearFailures,
+    /// End the resource's recurring operations; the report deletes its history.
+    DeleteHistory,
+    /// Reboot the node with this name.
+    Reboot(&'o str),
+    /// Power off the node with this name.
+    PowerOff(&'o str),
+}
+
+impl Order {
+    /// An order that no transition gave, for testing a [`Resource`](crate::Resource) or an executor of your own.
+    ///
+    /// It has no claim, and a timeout of 20 s. `agent` is written like `ocf:rust:Web`, and fence orders ignore it and
+    /// `resource`.
+    ///
+    /// # Errors
+    /// When a name or parameter is invalid.
+    pub fn new(
+        kind: OrderKind<'_>,
+        resource: &str,
+        agent: &str,
+        parameters: &[(&str, &str)],
+    ) -> Result<Order, Error> {
+        let work = Work::new(kind, resource, agent, parameters);
+        let work = work.map_err(|error| Error::Order(error.to_string()))?;
+        Ok(Order { key: String::new(), node: 0, work })
+    }
+
+    /// What is to be done.
+    pub fn kind(&self) -> OrderKind<'_> {
+        match &self.work {
+            Work::Run { request, .. } => match request.action.as_str() {
+                "start" => OrderKind::Start,
+                "stop" => OrderKind::Stop,
+                "promote" => OrderKind::Promote,
+                "demote" => OrderKind::Demote,
+                "monitor" if request.interval.recurs() => {
+                    OrderKind::Monitor(request.interval.duration())
+                }
+                "monitor" => OrderKind::Probe,
+                other => OrderKind::Action(other),
+            },
+            Work::Cancel(operation) => OrderKind::Cancel(operation.interval.duration()),
+            Work::ClearFailures(_) => OrderKind::ClearFailures,
+            Work::DeleteHistory(_) => OrderKind::DeleteHistory,
+            Work::Fence { name, task: FenceTask::Reboot, .. } => OrderKind::Reboot(name),
+            Work::Fence { name, .. } => OrderKind::PowerOff(name),
+        }
+    }
+
+    /// The id of the resource; `None` for fencing.
+    pub fn resource(&self) -> Option<&str> {
+        match &self.work {
+            Work::Run { resource, .. } => Some(resource.id.as_str()),
+            Work::Cancel(OpKey { resource, .. })
+            | Work::ClearFailures(resource)
+            | Work::DeleteHistory(resource) => Some(resource.as_str()),
+            Work::Fence { .. } => None,
+        }
+    }
+
+    /// The agent to run, if the order runs one.
+    pub fn agent(&self) -> Option<&AgentSpec> {
+        let Work::Run { resource, .. } = &self.work else { return None };
+        Some(&resource.agent)
+    }
+
+    /// A parameter of the resource. Meta attributes are named `CRM_meta_NAME`.
+    pub fn parameter(&self, name: &str) -> Option<&str> {
+        let Work::Run { request, .. } = &self.work else { return None };
+        request.parameters.get(name)
+    }
+
+    /// How long an agent or fence device may take.
+    pub fn timeout(&self) -> Option<Duration> {
+        match &self.work {
+            Work::Run { request, .. } => Some(request.timeout),
+            Work::Fence { timeout, .. } => Some(*timeout),
+            _ => None,
+        }
+    }
+}
+
+impl Work {
+    fn new(
+        kind: OrderKind<'_>,
+        resource: &str,
+        agent: &str,
+        parameters: &[(&str, &str)],
+    ) -> Result<Work, Box<dyn std::error::Error>> {
+        let timeout = Duration::from_secs(20);
+        let fence = |name: &str, task| Work::Fence { target: 0, name: name.into(), task, timeout };
+        let id = || ResourceId::new(resource);
+        let every = |time: Duration| time.as_millis().try_into().map(Interval::from_millis);
+        let (action, interval) = match kind {
+            OrderKind::Reboot(name) => return Ok(fence(name, FenceTask::Reboot)),
+            OrderKind::PowerOff(name) => return Ok(fence(name, FenceTask::Off)),
+            OrderKind::ClearFailures => return Ok(Work::ClearFailures(id()?)),
+            OrderKind::DeleteHistory => return Ok(Work::DeleteHistory(id()?)),
+            OrderKind::Cancel(interval) => {
+                let (action, interval) = (Action::new("monitor")?, every(interval)?);
+                return Ok(Work::Cancel(OpKey { resource: id()?, action, interval }));
+            }
+            OrderKind::Monitor(interval) => ("monitor", interval),
+            OrderKind::Probe => ("monitor", Duration::ZERO),
+            OrderKind::Start => ("start", Duration::ZERO),
+            OrderKind::Stop => ("stop", Duration::ZERO),
+            OrderKind::Promote => ("promote", Duration::ZERO),
+            OrderKind::Demote => ("demote", Duration::ZERO),
+            OrderKind::Action(action) => (action, Duration::ZERO),
+        };
+        let request = Request::once(id()?, Action::new(action)?, timeout)
+            .every(every(interval)?)
+            .with(Parameters::from_pairs(parameters.iter().copied())?);
+        let resource =
+            Resource { id: id()?, agent: Arc::new(agent.parse()?), drop_recurring: true };
+        Ok(Work::Run { resource, request, failure_bans: false })
+    }
+}
+
 impl fmt::Display for Order {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.work {
@@ -39,51 +184,4 @@ impl fmt::Display for Order {
             Work::Fence { name, .. } => write!(f, "fence {name}"),
         }
     }
-}
-
-/// The end of an order or a new result of a monitor, for [`SharedCib::report`](crate::SharedCib::report).
-#[derive(Debug, Clone)]
-pub struct Report(pub(crate) Ending);
-
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum Ending {
-    /// A resource agent has answered.
-    Ran(Box<OperationResult>),
-    /// A recurring operation runs no more.
-    Cancelled(OpKey),
-    /// Any other work has succeeded.
-    Done {
-        key: String,
-    },
-    NotFenced {
-        key: String,
-        reason: String,
-    },
-}
-
-impl Report {
-    /// What went wrong, if the result is not the planned one.
-    pub fn failure(&self) -> Option<String> {
-        match &self.0 {
-            Ending::Ran(result) if is_failure(result) => {
-                let exit = result.outcome.exit.code();
-                let reason = result.outcome.reason.as_deref().unwrap_or("no reason given");
-                Some(format!("{} ended with {exit}: {reason}", result.key()))
-            }
-            Ending::NotFenced { reason, .. } => Some(format!("fencing failed: {reason}")),
-            _ => None,
-        }
-    }
-}
-
-pub(crate) fn is_failure(result: &OperationResult) -> bool {
-    use lrm::history::{expected_exit, for_controller, is_failure, is_recordable};
-    let outcome = for_controller(result.outcome.clone());
-    is_recordable(result.action.as_str())
-        && is_failure(outcome.exit, outcome.status, expected_exit(&result.user_data))
-}
-
-/// Whether a failure of the operation counts as a success (`on-fail=ignore`).
-pub(crate) fn is_ignored(result: &OperationResult) -> bool {
-    result.parameters.get("CRM_meta_on_fail") == Some("ignore")
 }

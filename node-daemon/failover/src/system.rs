@@ -1,7 +1,8 @@
 //! The clock and the wait of a program that has no event loop of its own.
 
 use std::io;
-use std::time::UNIX_EPOCH;
+use std::os::fd::AsFd;
+use std::time::{Duration, UNIX_EPOCH};
 
 use cib_model::DateTime;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -16,7 +17,15 @@ pub fn now() -> DateTime {
 
 /// Blocks until one of the two needs a turn, or a signal arrives.
 pub fn wait(cib: &SharedCib, agents: &Agents) -> io::Result<()> {
-    let timeout = cib.timeout().into_iter().chain(agents.timeout()).min();
+    wait_for(cib, agents, cib.timeout())
+}
+
+pub(crate) fn wait_for(
+    cib: &impl AsFd,
+    agents: &Agents,
+    longest: Option<Duration>,
+) -> io::Result<()> {
+    let timeout = longest.into_iter().chain(agents.timeout()).min();
     let timeout = timeout.and_then(|time| Timespec::try_from(time).ok());
     let mut descriptors = [PollFd::new(cib, PollFlags::IN), PollFd::new(agents, PollFlags::IN)];
     match poll(&mut descriptors, timeout.as_ref()) {

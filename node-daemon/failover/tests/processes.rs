@@ -203,3 +203,85 @@ fn all_drivers_share_each_kind_of_event_loop() {
         assert!(began.elapsed() < Duration::from_secs(20), "{kind} was woken only by time-outs");
     }
 }
+
+/// Daemons of the example `listener`, which are killed when this is dropped.
+struct Listeners {
+    directory: tempfile::TempDir,
+    port: u16,
+    nodes: [Option<Child>; 3],
+}
+
+impl Listeners {
+    fn switch_on(&mut self, node: usize) {
+        let log = fs::File::create(self.directory.path().join(node.to_string())).unwrap();
+        let mut command = example("listener");
+        command.args([node.to_string(), self.port.to_string()]);
+        self.nodes[node - 1] =
+            Some(command.env("TMPDIR", self.directory.path()).stdout(log).spawn().unwrap());
+    }
+
+    fn kill(&mut self, node: usize) {
+        if let Some(mut child) = self.nodes[node - 1].take() {
+            child.kill().unwrap();
+            child.wait().unwrap();
+            // The id may be reused, and the fence agent must not kill that process.
+            let _ = fs::remove_file(
+                self.directory.path().join(format!("listener-{}/node{node}/daemon.pid", self.port)),
+            );
+        }
+    }
+
+    /// The running node that has printed `text`, once there is one.
+    fn printer(&self, text: &str) -> usize {
+        let end = Instant::now() + PATIENCE;
+        loop {
+            let log =
+                |node: usize| fs::read_to_string(self.directory.path().join(node.to_string()));
+            let has =
+                |node: &usize| self.nodes[node - 1].is_some() && log(*node).unwrap().contains(text);
+            if let Some(node) = (1..=3).find(has) {
+                return node;
+            }
+            assert!(Instant::now() < end, "nobody printed '{text}': {:?}", [1, 2, 3].map(log));
+            thread::sleep(Duration::from_millis(20));
+        }
+    }
+}
+
+impl Drop for Listeners {
+    fn drop(&mut self) {
+        (1..=3).for_each(|node| self.kill(node));
+    }
+}
+
+#[test]
+fn a_rust_resource_moves_off_a_hung_node_and_returns_after_a_power_cut() {
+    let port = 20_000 + (std::process::id() % 750) as u16 * 16 + 12;
+    let mut cluster =
+        Listeners { directory: tempfile::tempdir().unwrap(), port, nodes: [None, None, None] };
+    let until_served = || {
+        let end = Instant::now() + PATIENCE;
+        while TcpStream::connect(("127.0.0.1", port)).is_err() {
+            assert!(Instant::now() < end, "nobody listens");
+            thread::sleep(Duration::from_millis(20));
+        }
+    };
+    (1..=3).for_each(|node| cluster.switch_on(node));
+    let first = cluster.printer("start web");
+    until_served();
+    // It keeps the port, so a start elsewhere succeeds only after the fencing.
+    let mut hung = cluster.nodes[first - 1].take().unwrap();
+    signal("-STOP", &hung.id().to_string());
+    let second = std::panic::catch_unwind(|| cluster.printer("start web"));
+    let was_fenced = hung.try_wait().unwrap().is_some();
+    let _ = hung.kill();
+    hung.wait().unwrap();
+    assert!(was_fenced);
+    let second = second.unwrap();
+    until_served();
+
+    (1..=3).for_each(|node| cluster.kill(node));
+    (1..=3).filter(|node| *node != second).for_each(|node| cluster.switch_on(node));
+    cluster.printer(&format!("fence node{second}"));
+    until_served();
+}

@@ -1,4 +1,5 @@
 //! Configurations that cannot work are refused at the start, by name.
+#![allow(deprecated)]
 
 use std::net::UdpSocket;
 use std::time::Duration;

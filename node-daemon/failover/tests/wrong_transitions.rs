@@ -1,4 +1,5 @@
 //! A daemon whose scheduler keeps asking for a second start, with real members and agents.
+#![allow(deprecated)]
 
 use std::fs;
 use std::net::UdpSocket;

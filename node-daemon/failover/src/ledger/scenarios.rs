@@ -58,7 +58,7 @@ impl Harness {
         );
         let names = (1..=3).map(|id| (id, format!("node{id}"))).collect();
         let mut ledger = Ledger::new(Document::parse(&text).unwrap(), names);
-        (1..=3).for_each(|node| ledger.change(node, 1, Change::Join { start: 1 }));
+        (1..=3).for_each(|node| ledger.change(node, 1, Change::Join { start: 1 }).unwrap());
         Harness { ledger, active: BTreeMap::new(), calls: Vec::new() }
     }
 
@@ -76,7 +76,7 @@ impl Harness {
         let mut run = Run::new(basis, plan(&cib, now, &Options::default()).transition);
         while self.ledger.accepts(basis) {
             for order in run.advance(&self.ledger, now) {
-                self.ledger.change(3, 1, order);
+                self.ledger.change(3, 1, order).unwrap();
             }
             if run.is_complete() {
                 break;
@@ -84,7 +84,7 @@ impl Harness {
             let orders: Vec<_> = self.ledger.orders.values().map(|one| one.order.clone()).collect();
             for order in orders {
                 let (node, ending) = (order.node, self.execute(order));
-                self.ledger.change(node, 1, Change::Report(ending));
+                self.ledger.change(node, 1, Change::Report(ending)).unwrap();
             }
         }
         std::mem::take(&mut self.calls)
@@ -178,7 +178,7 @@ fn a_stale_claim_is_released_by_the_probe() {
 #[test]
 fn a_start_waits_for_the_fencing_of_a_lost_node() {
     let mut harness = Harness::running_on_first(PLAIN);
-    harness.ledger.change(3, 1, Change::Lose { node: 1 });
+    harness.ledger.change(3, 1, Change::Lose { node: 1 }).unwrap();
     assert_eq!(harness.transition(start_beside_first), NOTHING);
     assert_eq!(harness.transition(only_on(2)), ["fence 1", "start 2"]);
 }
@@ -186,7 +186,7 @@ fn a_start_waits_for_the_fencing_of_a_lost_node() {
 #[test]
 fn claims_survive_the_restart_of_a_daemon() {
     let mut harness = Harness::running_on_first(PLAIN);
-    harness.ledger.change(1, 1, Change::Join { start: 2 });
+    harness.ledger.change(1, 1, Change::Join { start: 2 }).unwrap();
     assert_eq!(harness.transition(start_beside_first), NOTHING);
     assert_eq!(harness.transition(unchanged), ["monitor 1"]);
 }

@@ -1,0 +1,332 @@
+//! The ledger on disk, in a durable log.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::net::SocketAddr;
+use std::ops::Deref;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
+use std::path::Path;
+use std::time::Duration;
+
+use cib_model::Document;
+use cluster_member::Cluster;
+use cluster_member::durable::{Event, FencingToken, Node, Pending, RequestError, Status};
+use policy_engine::transition::Transition;
+
+use crate::coordinator::{Coordinator, Log};
+use crate::ledger::{Change, Command, Ledger};
+use crate::{ConfigureError, Error, Order, Report, attributes, configuration};
+
+/// The result of a change of the configuration, once the cluster has decided it.
+pub type PendingChange = Pending<Result<(), ConfigureError>>;
+
+/// A CIB that all nodes keep on disk, with the status of nodes and resources kept up to date.
+///
+/// Requests have no timeout: without quorum they wait, and [`DurableCib::next_event`] gives the reason.
+pub struct DurableCib {
+    coordinator: Coordinator<DiskLog>,
+    name: String,
+    /// The configuration given to `open`, until it has been compared with the stored one.
+    given: Option<String>,
+    warning: Option<Event>,
+}
+
+struct DiskLog {
+    node: Node<Ledger>,
+    proposed: VecDeque<PendingChange>,
+}
+
+impl DiskLog {
+    fn collect(&mut self) -> Result<(), Error> {
+        while let Some(result) = self.proposed.front_mut().and_then(Pending::take) {
+            self.proposed.pop_front();
+            match result {
+                Ok(_) | Err(RequestError::ResultLost) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Log for DiskLog {
+    fn ledger(&self) -> impl Deref<Target = Ledger> {
+        self.node.state()
+    }
+
+    fn leads(&self) -> bool {
+        self.node.leadership().is_some()
+    }
+
+    fn is_current(&self) -> bool {
+        self.node.status().stall.is_none()
+    }
+
+    fn is_idle(&self) -> bool {
+        self.proposed.is_empty()
+    }
+
+    fn reachable(&self) -> impl Iterator<Item = u32> {
+        self.node.status().nodes.iter().filter(|node| node.reachable).map(|node| node.id)
+    }
+
+    fn propose(&mut self, command: &Command) -> Result<(), Error> {
+        let mut pending = self.node.propose(command);
+        pending.take().transpose()?;
+        self.proposed.push_back(pending);
+        Ok(())
+    }
+}
+
+struct DocumentOf<G>(G);
+
+impl<G: Deref<Target = Ledger>> Deref for DocumentOf<G> {
+    type Target = Document;
+
+    fn deref(&self) -> &Document {
+        &self.0.cib
+    }
+}
+
+fn prepare(cib: &mut Document) -> Result<BTreeMap<u32, String>, String> {
+    let names = configuration::prepare(cib)?;
+    // Once it is stored, a configuration that the agents refuse would stop every daemon.
+    for name in names.values() {
+        fencing::name::NodeName::new(name).map_err(|error| error.to_string())?;
+        configuration::fencing(cib, name).map_err(|error| match error {
+            Error::Cib(reason) => reason,
+            error => error.to_string(),
+        })?;
+    }
+    Ok(names)
+}
+
+fn configuration_text(cib: &Document) -> String {
+    cib.root().child("configuration").map(|section| section.to_xml_compact()).unwrap_or_default()
+}
+
+impl DurableCib {
+    /// Opens node `me`; see [`Node::open`]. A new cluster begins with the `cib` of the lowest id.
+    ///
+    /// After that the stored CIB counts, and a `cib` that differs from it gives an [`Event::Warning`].
+    ///
+    /// # Errors
+    /// When the CIB is invalid or lists other nodes than the cluster, or the log cannot be opened.
+    pub fn open(
+        cluster: &Cluster,
+        me: u32,
+        directory: impl AsRef<Path>,
+        mut cib: Document,
+    ) -> Result<DurableCib, Error> {
+        let names = prepare(&mut cib).map_err(Error::Cib)?;
+        configuration::check_nodes(&names, cluster).map_err(Error::Cib)?;
+        let name = names.get(&me).cloned().unwrap_or_default();
+        let given = Some(configuration_text(&cib));
+        let mut node = Node::open(cluster, me, directory, Ledger::new(cib, names))?;
+        node.set_request_timeout(Duration::MAX);
+        let coordinator = Coordinator::new(DiskLog { node, proposed: VecDeque::new() }, me);
+        Ok(DurableCib { coordinator, name, given, warning: None })
+    }
+
+    fn node(&mut self) -> &mut Node<Ledger> {
+        &mut self.coordinator.log.node
+    }
+
+    /// The CIB as this node has it.
+    pub fn document(&self) -> impl Deref<Target = Document> {
+        DocumentOf(self.coordinator.log.ledger())
+    }
+
+    /// How often the configuration has changed. Call [`Agents::configure`](crate::Agents::configure) when it rises.
+    pub fn epoch(&self) -> u64 {
+        self.coordinator.log.ledger().epoch
+    }
+
+    /// The name of this node in the CIB.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// A transient attribute of a node; see [`Report::attribute`].
+    pub fn attribute(&self, node: u32, name: &str) -> Option<String> {
+        attributes::get(&self.document(), node, name).map(str::to_owned)
+    }
+
+    /// The leader and the nodes.
+    pub fn status(&self) -> &Status {
+        self.coordinator.log.node.status()
+    }
+
+    /// See [`Node::leadership`].
+    pub fn leadership(&self) -> Option<FencingToken> {
+        self.coordinator.log.node.leadership()
+    }
+
+    /// The next event of the cluster, such as a new leader or a lack of quorum.
+    pub fn next_event(&mut self) -> Option<Event> {
+        self.warning.take().or_else(|| self.node().next_event())
+    }
+
+    /// The longest time to wait for the descriptor before the next [`DurableCib::turn`].
+    pub fn timeout(&self) -> Duration {
+        self.coordinator.log.node.timeout().min(self.coordinator.timeout())
+    }
+
+    /// Handles what has arrived, and blocks only to sync the log. The leader also records lost nodes and gives orders.
+    ///
+    /// # Errors
+    /// When the log fails, or this node was removed. End the process then.
+    pub fn turn(&mut self) -> Result<(), Error> {
+        self.node().turn(Some(Duration::ZERO))?;
+        self.coordinator.log.collect()?;
+        if self.coordinator.has_joined()
+            && let Some(given) = self.given.take()
+        {
+            self.compare_with_stored(&given)?;
+        }
+        self.coordinator.turn()
+    }
+
+    fn compare_with_stored(&mut self, given: &str) -> Result<(), Error> {
+        let ledger = self.coordinator.log.ledger();
+        let (me, name) = (self.coordinator.me, &self.name);
+        if let Some(stored) = ledger.names.get(&me).filter(|stored| *stored != name) {
+            return Err(Error::Cib(format!("the cluster knows node {me} as {stored}, not {name}")));
+        }
+        if configuration_text(&ledger.cib) != given {
+            let text = "the CIB given at the start is ignored because the cluster has stored another; \
+                        change that with `configure`";
+            log::warn!("failover: {text}");
+            self.warning = Some(Event::Warning(text.to_owned()));
+        }
+        Ok(())
+    }
+
+    /// The next order for this node. Each is handed out once, and must be answered with a report.
+    pub fn next_order(&mut self) -> Option<Order> {
+        self.coordinator.next_order()
+    }
+
+    /// Records a result or an attribute on all nodes.
+    ///
+    /// # Errors
+    /// When 4,096 are waiting for quorum.
+    pub fn report(&mut self, report: Report) -> Result<(), Error> {
+        self.coordinator.report(report)
+    }
+
+    /// Whether this node leads, nothing is in flight, and the last plan is out of date.
+    pub fn wants_plan(&self) -> bool {
+        self.coordinator.wants_plan()
+    }
+
+    /// Begins a transition that was planned for [`DurableCib::document`] with no turn or report since. It is dropped
+    /// unless [`DurableCib::wants_plan`] still holds.
+    ///
+    /// # Errors
+    /// As [`DurableCib::report`].
+    pub fn carry_out(&mut self, transition: Transition) -> Result<(), Error> {
+        self.coordinator.carry_out(transition)
+    }
+
+    /// Makes the leader plan again, once the orders in flight have ended. Any node may ask.
+    ///
+    /// # Errors
+    /// As [`DurableCib::report`].
+    pub fn request_plan(&mut self) -> Result<(), Error> {
+        self.coordinator.propose(Change::Replan)
+    }
+
+    /// Forgets the failures of a primitive resource on all nodes, and probes it again.
+    ///
+    /// # Errors
+    /// As [`DurableCib::report`].
+    pub fn clean_up(&mut self, resource: &str) -> Result<(), Error> {
+        self.coordinator.propose(Change::CleanUp(resource.to_owned()))
+    }
+
+    /// Replaces the configuration with that of `cib`, which may have up to 1 MiB without its status.
+    ///
+    /// # Errors
+    /// When `cib` is invalid.
+    pub fn configure(&mut self, cib: Document) -> Result<PendingChange, ConfigureError> {
+        self.propose_configuration(cib, None)
+    }
+
+    /// Changes the configuration as this node has it. The result is [`ConfigureError::Conflict`] if that was stale.
+    ///
+    /// # Errors
+    /// When the edited CIB is invalid.
+    pub fn edit(
+        &mut self,
+        edit: impl FnOnce(&mut Document),
+    ) -> Result<PendingChange, ConfigureError> {
+        let mut cib = self.document().clone();
+        edit(&mut cib);
+        self.propose_configuration(cib, Some(self.epoch()))
+    }
+
+    fn propose_configuration(
+        &mut self,
+        mut cib: Document,
+        epoch: Option<u64>,
+    ) -> Result<PendingChange, ConfigureError> {
+        let names = prepare(&mut cib).map_err(ConfigureError::Invalid)?;
+        let command = Command::new(self.coordinator.me, Change::Configure { cib, names, epoch });
+        Ok(self.node().propose(&command))
+    }
+
+    /// See [`Node::add_node`]. Name the node in the CIB afterwards: a node that the CIB names is fenced while absent.
+    ///
+    /// # Errors
+    /// When an earlier node with this id has not been fenced.
+    pub fn add_node(
+        &mut self,
+        id: u32,
+        address: SocketAddr,
+    ) -> Result<Pending<()>, ConfigureError> {
+        self.check_fenced(id)?;
+        Ok(self.node().add_node(id, address))
+    }
+
+    /// See [`Node::replace_node`].
+    ///
+    /// # Errors
+    /// When the node has not been fenced: its old host could still be running resources.
+    pub fn replace_node(
+        &mut self,
+        id: u32,
+        address: SocketAddr,
+    ) -> Result<Pending<()>, ConfigureError> {
+        self.check_fenced(id)?;
+        Ok(self.node().replace_node(id, address))
+    }
+
+    /// See [`Node::remove_node`].
+    ///
+    /// # Errors
+    /// When the node has not been fenced.
+    pub fn remove_node(&mut self, id: u32) -> Result<Pending<()>, ConfigureError> {
+        self.check_fenced(id)?;
+        Ok(self.node().remove_node(id))
+    }
+
+    fn check_fenced(&self, node: u32) -> Result<(), ConfigureError> {
+        let ledger = self.coordinator.log.ledger();
+        match ledger.names.get(&node).filter(|_| ledger.may_be_active(node)) {
+            Some(name) => Err(ConfigureError::NodeInUse(name.clone())),
+            None => Ok(()),
+        }
+    }
+}
+
+impl AsFd for DurableCib {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.coordinator.log.node.as_fd()
+    }
+}
+
+impl AsRawFd for DurableCib {
+    fn as_raw_fd(&self) -> RawFd {
+        self.as_fd().as_raw_fd()
+    }
+}

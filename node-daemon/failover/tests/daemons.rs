@@ -1,0 +1,354 @@
+//! Durable daemons in this process, with Rust resources and real fence agents.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use cib_model::Document;
+use cluster_failover::{
+    Activity, Agents, ConfigureError, Context, Daemon, DurableCib, Event, Failure, Order,
+    OrderKind, Report, Resource, now,
+};
+use cluster_member::Cluster;
+use cluster_member::durable::{self, Pending};
+use lrm::driver::DriverConfig;
+use policy_engine::{Options, plan};
+
+/// Longest time for anything that is waited for, on a busy host.
+const DEADLINE: Duration = Duration::from_secs(60);
+const PLAIN: &str = "<primitive id='r' class='ocf' provider='rust' type='Test'><operations>\
+    <op id='o' name='monitor' interval='100ms'/></operations></primitive>";
+
+/// What is active, by node and resource.
+type Active = Arc<Mutex<BTreeMap<(String, String), Activity>>>;
+
+struct Test(Active);
+
+impl Test {
+    fn set(&self, context: &Context, activity: Activity) -> Result<(), Failure> {
+        let key = (context.node().to_owned(), context.resource().to_owned());
+        self.0.lock().unwrap().insert(key, activity);
+        Ok(())
+    }
+}
+
+impl Resource for Test {
+    fn start(&mut self, context: &mut Context) -> Result<(), Failure> {
+        match context.parameter("fault") {
+            Some("panic") => panic!("a bug in the user's code"),
+            Some("error") => return Err("no\nluck".into()),
+            Some("hang") => std::thread::park(),
+            _ => {}
+        }
+        context.set_promotion_score(context.node()["node".len()..].parse().ok());
+        self.set(context, Activity::Running)
+    }
+
+    fn stop(&mut self, context: &mut Context) -> Result<(), Failure> {
+        self.set(context, Activity::Stopped)
+    }
+
+    fn monitor(&mut self, context: &mut Context) -> Result<Activity, Failure> {
+        let key = (context.node().to_owned(), context.resource().to_owned());
+        Ok(self.0.lock().unwrap().get(&key).copied().unwrap_or(Activity::Stopped))
+    }
+
+    fn promote(&mut self, context: &mut Context) -> Result<(), Failure> {
+        self.set(context, Activity::Promoted)
+    }
+
+    fn demote(&mut self, context: &mut Context) -> Result<(), Failure> {
+        self.set(context, Activity::Running)
+    }
+}
+
+struct Hosts {
+    ip: [u8; 4],
+    size: u32,
+    directory: tempfile::TempDir,
+    daemons: BTreeMap<u32, Daemon>,
+    active: Active,
+    /// Orders, failures and cluster events, in their order.
+    log: Vec<String>,
+}
+
+impl Hosts {
+    fn new(size: u32) -> Hosts {
+        let ip = [127, fastrand::u8(1..), fastrand::u8(..), fastrand::u8(1..255)];
+        let (daemons, active, log) = Default::default();
+        Hosts { ip, size, directory: tempfile::tempdir().unwrap(), daemons, active, log }
+    }
+
+    fn running(size: u32, resources: &str) -> Hosts {
+        let mut hosts = Hosts::new(size);
+        (1..=size).for_each(|node| hosts.start(node, resources));
+        hosts
+    }
+
+    fn address(&self, node: u32) -> SocketAddr {
+        (self.ip, 7400 + node as u16).into()
+    }
+
+    /// The daemons share a thread, so the timeout allows for all their writes on a busy host.
+    fn cluster(&self) -> Cluster {
+        let empty = Cluster::new(&[7; 128]).token(Duration::from_secs(2));
+        (1..=self.size).fold(empty, |cluster, node| cluster.node(node, self.address(node)))
+    }
+
+    fn document(&self, resources: &str) -> Document {
+        let nodes: String =
+            (1..=self.size).map(|n| format!("<node id='{n}' uname='node{n}'/>")).collect();
+        let directory = self.directory.path().display();
+        Document::parse(&format!(
+            "<cib validate-with='pacemaker-4.0' admin_epoch='0' epoch='1' num_updates='0'><configuration>\
+             <crm_config/><nodes>{nodes}</nodes><resources>{resources}\
+             <primitive id='power' class='stonith' type='fence_pidfile'><instance_attributes id='power-a'>\
+             <nvpair id='power-d' name='pid_directory' value='{directory}'/></instance_attributes></primitive>\
+             </resources><constraints/><rsc_defaults><meta_attributes id='d'>\
+             <nvpair id='sticky' name='resource-stickiness' value='1'/></meta_attributes></rsc_defaults>\
+             </configuration><status/></cib>"
+        ))
+        .unwrap()
+    }
+
+    fn open(&self, node: u32, resources: &str) -> DurableCib {
+        let own = self.directory.path().join(format!("node{node}"));
+        DurableCib::open(&self.cluster(), node, own, self.document(resources)).unwrap()
+    }
+
+    fn start(&mut self, node: u32, resources: &str) {
+        let mut config = DriverConfig::default();
+        config.paths.fence = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fencing/agents");
+        let (own, cib) =
+            (self.directory.path().join(format!("node{node}")), self.document(resources));
+        let mut daemon = Daemon::open(&self.cluster(), node, own, cib, config).unwrap();
+        let active = self.active.clone();
+        daemon.register("Test", move || Test(active.clone()));
+        self.daemons.insert(node, daemon);
+    }
+
+    fn power_off(&mut self, node: u32) {
+        self.daemons.remove(&node);
+        self.active.lock().unwrap().retain(|(host, _), _| *host != format!("node{node}"));
+    }
+
+    fn cib(&mut self, node: u32) -> &mut DurableCib {
+        self.daemons.get_mut(&node).unwrap().cib()
+    }
+
+    fn until<T>(&mut self, mut found: impl FnMut(&mut Hosts) -> Option<T>) -> T {
+        let end = Instant::now() + DEADLINE;
+        loop {
+            if let Some(value) = found(self) {
+                return value;
+            }
+            assert!(Instant::now() < end, "timeout after {:#?}", self.log);
+            for daemon in self.daemons.values_mut() {
+                let events = daemon.turn(Some(Duration::from_millis(1))).unwrap();
+                self.log.extend(events.into_iter().filter_map(|event| match event {
+                    Event::Order(order) => Some(order.to_string()),
+                    Event::Report(report) => report.failure(),
+                    Event::Cluster(event) => Some(event.to_string()),
+                    _ => None,
+                }));
+            }
+        }
+    }
+
+    fn wait<T>(&mut self, mut pending: Pending<T>) -> T {
+        self.until(|_| pending.take()).unwrap()
+    }
+
+    fn position(&self, text: &str) -> Option<usize> {
+        self.log.iter().position(|line| line.contains(text))
+    }
+
+    fn nodes_with(&self, resource: &str, wanted: Activity) -> Vec<u32> {
+        let active = self.active.lock().unwrap();
+        let found =
+            active.iter().filter(|((_, id), activity)| id == resource && **activity == wanted);
+        found.map(|((node, _), _)| node["node".len()..].parse().unwrap()).collect()
+    }
+
+    /// Waits until one node, and not `former`, has the resource in that state.
+    fn place(&mut self, resource: &str, wanted: Activity, former: u32) -> u32 {
+        self.until(|hosts| match hosts.nodes_with(resource, wanted)[..] {
+            [] => None,
+            [node] => (node != former).then_some(node),
+            _ => panic!("{resource} is {wanted:?} twice after {:#?}", hosts.log),
+        })
+    }
+}
+
+#[test]
+fn a_changed_configuration_survives_a_power_cut_with_one_host_missing() {
+    let mut hosts = Hosts::running(3, "");
+    let changed = hosts.document(PLAIN);
+    let pending = hosts.cib(2).configure(changed).unwrap();
+    hosts.wait(pending).unwrap();
+    let missing = hosts.place("r", Activity::Running, 0);
+    (1..=3).for_each(|node| hosts.power_off(node));
+    hosts.log.clear();
+    (1..=3).filter(|node| *node != missing).for_each(|node| hosts.start(node, ""));
+    hosts.place("r", Activity::Running, missing);
+    let fenced = hosts.position(&format!("fence node{missing}")).unwrap();
+    assert!(fenced < hosts.position("start r").unwrap(), "{:#?}", hosts.log);
+    assert!(hosts.position("the CIB given at the start is ignored").is_some());
+}
+
+#[test]
+fn scores_and_attributes_decide_the_promotion() {
+    let clone = format!(
+        "<clone id='c'><meta_attributes id='m'><nvpair id='p' name='promotable' value='true'/>\
+         </meta_attributes>{PLAIN}</clone>"
+    );
+    let mut hosts = Hosts::running(3, &clone);
+    hosts.cib(1).report(Report::attribute("rack", Some("a <1>"))).unwrap();
+    hosts.until(|hosts| (hosts.nodes_with("r", Activity::Promoted) == [3]).then_some(()));
+    assert_eq!(hosts.cib(2).attribute(1, "rack").as_deref(), Some("a <1>"));
+    hosts.cib(1).report(Report::attribute("master-r", Some("100"))).unwrap();
+    assert_eq!(hosts.place("r", Activity::Promoted, 3), 1);
+    hosts.cib(1).report(Report::attribute("standby", Some("true"))).unwrap();
+    assert_eq!(hosts.place("r", Activity::Promoted, 1), 3);
+}
+
+fn with_fault(fault: &str) -> String {
+    format!(
+        "<primitive id='{fault}' class='ocf' provider='rust' type='Test'><instance_attributes id='{fault}-a'>\
+         <nvpair id='{fault}-p' name='fault' value='{fault}'/></instance_attributes><operations>\
+         <op id='{fault}-o' name='start' interval='0' timeout='1s'/></operations></primitive>"
+    )
+}
+
+#[test]
+fn errors_panics_timeouts_and_unknown_agents_are_failures() {
+    let unknown = "<primitive id='unknown' class='ocf' provider='rust' type='Typo'/>";
+    let mut hosts =
+        Hosts::running(1, &(["error", "panic", "hang"].map(with_fault).concat() + unknown));
+    for text in ["no luck", "the resource panicked", "did not complete within 1s", "named Typo"] {
+        hosts.until(|hosts| hosts.position(text));
+    }
+}
+
+#[test]
+fn a_dead_resource_is_restarted_and_its_failure_can_be_cleaned_up() {
+    let mut hosts = Hosts::running(1, PLAIN);
+    hosts.place("r", Activity::Running, 0);
+    hosts.active.lock().unwrap().clear();
+    hosts.place("r", Activity::Running, 0);
+    let count = |hosts: &mut Hosts| hosts.cib(1).attribute(1, "fail-count-r#monitor_100");
+    assert_eq!(count(&mut hosts).as_deref(), Some("1"));
+    hosts.cib(1).clean_up("r").unwrap();
+    hosts.until(|hosts| count(hosts).is_none().then_some(()));
+}
+
+#[test]
+fn unsafe_and_stale_changes_are_refused() {
+    let mut hosts = Hosts::running(2, PLAIN);
+    hosts.place("r", Activity::Running, 0);
+    let invalid = hosts.document("<primitive id='x'/>");
+    assert!(matches!(hosts.cib(1).configure(invalid), Err(ConfigureError::Invalid(_))));
+
+    let [first, second] = [(); 2].map(|()| hosts.cib(1).edit(|_| ()).unwrap());
+    assert_eq!((hosts.wait(first), hosts.wait(second)), (Ok(()), Err(ConfigureError::Conflict)));
+
+    let in_use = ConfigureError::NodeInUse("node2".to_owned());
+    let without_second = hosts.cib(1).edit(|cib| {
+        let node = cib.elements().find(|one| one.attribute("uname") == Some("node2")).unwrap();
+        cib.remove(node.id());
+    });
+    assert_eq!(hosts.wait(without_second.unwrap()), Err(in_use.clone()));
+    let address = hosts.address(2);
+    assert_eq!(hosts.cib(1).replace_node(2, address).unwrap_err(), in_use);
+}
+
+#[test]
+fn an_added_node_takes_over() {
+    let mut hosts = Hosts::running(1, PLAIN);
+    hosts.place("r", Activity::Running, 0);
+    hosts.size = 2;
+    hosts.start(2, PLAIN);
+    let (address, cib) = (hosts.address(2), hosts.document(PLAIN));
+    let added = hosts.cib(1).add_node(2, address).unwrap();
+    hosts.wait(added);
+    let configured = hosts.cib(1).configure(cib).unwrap();
+    hosts.wait(configured).unwrap();
+    hosts.cib(1).report(Report::attribute("standby", Some("true"))).unwrap();
+    assert_eq!(hosts.place("r", Activity::Running, 1), 2);
+    assert_eq!(hosts.position("fence"), None);
+}
+
+/// Runs the scheduler with an executor of the program's own until nothing is left to do. Returns the orders for `r`.
+fn execute(cib: &mut DurableCib, is_running: &mut bool) -> Vec<String> {
+    let (end, mut orders) = (Instant::now() + DEADLINE, Vec::new());
+    loop {
+        assert!(Instant::now() < end, "timeout after {orders:?}");
+        std::thread::sleep(cib.timeout().min(Duration::from_millis(5)));
+        cib.turn().unwrap();
+        while let Some(order) = cib.next_order() {
+            let is_own = order.resource() == Some("r");
+            orders.extend(is_own.then(|| format!("{:?}", order.kind())));
+            *is_running |= is_own && order.kind() == OrderKind::Start;
+            let report = match order.kind() {
+                OrderKind::Probe if !is_own || !*is_running => {
+                    Report::monitored(&order, Activity::Stopped)
+                }
+                _ => Report::succeeded(&order),
+            };
+            assert_eq!(report.failure().filter(|_| order.kind() != OrderKind::Probe), None);
+            cib.report(report).unwrap();
+        }
+        if cib.wants_plan() {
+            let transition = plan(&cib.document(), now(), &Options::default()).transition;
+            let is_empty = transition.synapses().is_empty();
+            cib.carry_out(transition).unwrap();
+            if is_empty {
+                return orders;
+            }
+        }
+    }
+}
+
+#[test]
+fn a_program_can_execute_orders_itself_and_ask_for_a_plan() {
+    let (hosts, mut is_running) = (Hosts::new(1), false);
+    let mut cib = hosts.open(1, PLAIN);
+    assert_eq!(execute(&mut cib, &mut is_running), ["Probe", "Start", "Monitor(100ms)"]);
+    assert!(!cib.wants_plan());
+    cib.request_plan().unwrap();
+    assert!(execute(&mut cib, &mut is_running).is_empty());
+    assert!(matches!(cib.next_event(), Some(durable::Event::NodesChanged(_))));
+}
+
+/// `ledger-1.log` is of one node that started `r`, changed the configuration and set an attribute.
+#[test]
+fn a_stored_ledger_of_the_first_format_opens() {
+    let hosts = Hosts::new(1);
+    let own = hosts.directory.path().join("node1");
+    std::fs::create_dir(&own).unwrap();
+    std::fs::write(own.join("log"), include_bytes!("ledger-1.log")).unwrap();
+    let mut cib = hosts.open(1, "");
+    assert_eq!((cib.epoch(), cib.attribute(1, "rack").as_deref()), (1, Some("a")));
+    assert_eq!(execute(&mut cib, &mut true), ["Probe", "Monitor(100ms)"]);
+}
+
+#[test]
+fn a_hand_made_order_runs_a_resource() {
+    let hosts = Hosts::new(1);
+    let mut agents = Agents::open(&hosts.open(1, ""), DriverConfig::default()).unwrap();
+    let active = hosts.active.clone();
+    agents.register("Test", move || Test(active.clone()));
+    for kind in [OrderKind::Start, OrderKind::Probe] {
+        let order = Order::new(kind, "r", "ocf:rust:Test", &[("fault", "none")]).unwrap();
+        assert_eq!((order.kind(), order.parameter("fault")), (kind, Some("none")));
+        agents.begin(order).unwrap();
+    }
+    let end = Instant::now() + DEADLINE;
+    while agents.next_report().and_then(|report| report.activity()) != Some(Activity::Running) {
+        assert!(Instant::now() < end, "no probe result");
+        agents.turn().unwrap();
+    }
+    assert!(Order::new(OrderKind::Start, "r", "ocf", &[]).is_err());
+}
