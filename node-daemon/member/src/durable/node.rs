@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::ops::Deref;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use ring::rand::SystemRandom;
 use rustix::time::{ClockId, clock_gettime};
@@ -66,7 +66,9 @@ impl<S: StateMachine> Node<S> {
             .map_err(|_| Error::system(std::io::Error::other("no random numbers")))?;
         let (timeout, compaction) =
             (cluster.timeout(), COMPACTION + seed as usize % (COMPACTION / 2));
-        let settings = Settings { id: me, listed, timeout, compaction, seed };
+        // Terms are the fencing tokens, which should also rise when a lost cluster is created again.
+        let first_term = UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as u64).max(1);
+        let settings = Settings { id: me, listed, timeout, compaction, first_term, seed };
         let core = Core::open(settings, &mut disk, initial, now())?;
         let transport = Transport::new(listener, cluster.secret(), core.instance(), timeout)
             .map_err(Error::system)?;

@@ -61,7 +61,7 @@ impl<T> Reply<T> {
         (Reply(sender), Pending(Some(receiver)))
     }
 
-    fn send(self, result: Result<T, RequestError>) {
+    pub fn send(self, result: Result<T, RequestError>) {
         // The requester may have lost interest.
         drop(self.0.send(result));
     }

@@ -151,8 +151,8 @@ fn a_paused_leader_has_no_token_and_serves_no_read() {
     cluster.partition(&[old]);
     swap(&mut cluster, other, 1).unwrap();
     assert_eq!(cluster.leadership(old), None);
-    let barrier = cluster.barrier(old);
-    assert!(matches!(stall(cluster.wait(barrier)), Stall::NoQuorum(_)));
+    let read = cluster.read(old, |state| state.get(0));
+    assert!(matches!(stall(cluster.wait(read)), Stall::NoQuorum(_)));
 }
 
 #[test]
@@ -164,6 +164,18 @@ fn a_returning_node_does_not_depose_the_leader() {
     cluster.run_for(10 * SECOND);
     drop(cluster.settle());
     assert_eq!(cluster.leadership(leader), token);
+}
+
+#[test]
+fn a_leader_that_restarts_at_once_without_the_last_entry_is_succeeded() {
+    for seed in 0..5 {
+        let mut cluster = TestCluster::new(3, seed, Registers::default);
+        let leader = cluster.leader().unwrap();
+        cluster.crash_during_write(leader);
+        swap(&mut cluster, leader, 1).unwrap_err();
+        cluster.start(leader);
+        swap(&mut cluster, leader, 2).unwrap();
+    }
 }
 
 #[test]

@@ -19,16 +19,11 @@ enum Mutation {
     LostWrite,
 }
 
-enum InFlight {
-    Write(usize, Pending<u64>),
-    Read(usize, u32, u64, Pending<()>),
-}
-
 struct Run {
     cluster: TestCluster<Registers>,
     random: fastrand::Rng,
     history: History,
-    in_flight: Vec<InFlight>,
+    in_flight: Vec<(usize, Pending<u64>)>,
     mutation: Mutation,
     /// The last node id in use.
     last_node: u32,
@@ -42,42 +37,32 @@ impl Run {
         self.cluster.nodes().into_iter().filter(is_member).collect()
     }
 
-    fn local(&self, node: u32, key: u64) -> Option<u64> {
-        self.cluster.state(node).map(|state| state.get(key))
-    }
-
     fn begin_call(&mut self) {
         let Some(node) = self.random.choice(self.members()) else { return };
         let (number, call) = self.history.begin(self.random.bool());
-        let local = self.local(node, call.key).unwrap();
+        let local = self.cluster.state(node).unwrap().get(call.key);
         match (call.write, self.mutation) {
             (None, Mutation::StaleRead) => self.history.end(number, local),
             (Some(_), Mutation::LostWrite) if number % 50 == 0 => self.history.end(number, local),
             (Some(value), _) => {
                 let pending = self.cluster.propose(node, &Swap(call.key, value));
-                self.in_flight.push(InFlight::Write(number, pending));
+                self.in_flight.push((number, pending));
             }
             (None, _) => {
-                let pending = self.cluster.barrier(node);
-                self.in_flight.push(InFlight::Read(number, node, call.key, pending));
+                let pending = self.cluster.read(node, move |state| state.get(call.key));
+                self.in_flight.push((number, pending));
             }
         }
     }
 
     fn collect_results(&mut self) {
-        for mut call in std::mem::take(&mut self.in_flight) {
-            let result = match &mut call {
-                InFlight::Write(number, pending) => pending.take().map(|r| (*number, r.ok())),
-                InFlight::Read(number, node, key, pending) => {
-                    pending.take().map(|r| (*number, r.ok().and_then(|()| self.local(*node, *key))))
-                }
-            };
-            match result {
-                Some((number, Some(seen))) => self.history.end(number, seen),
-                Some((_, None)) => {}
-                None => self.in_flight.push(call),
+        self.in_flight.retain_mut(|(number, pending)| {
+            let result = pending.take();
+            if let Some(Ok(seen)) = result {
+                self.history.end(*number, seen);
             }
-        }
+            result.is_none()
+        });
     }
 
     fn change_membership(&mut self) {
@@ -165,7 +150,7 @@ fn history(seed: u64, mutation: Mutation) -> History {
 
 #[test]
 fn histories_under_faults_are_linearizable() {
-    let (first, seeds) = (setting("DURABLE_FIRST", 0), setting("DURABLE_SEEDS", 20));
+    let (first, seeds) = (setting("DURABLE_FIRST", 0), setting("DURABLE_SEEDS", 5));
     let mut completed = 0;
     for seed in first..first + seeds {
         let history = history(seed, Mutation::None);

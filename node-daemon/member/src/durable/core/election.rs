@@ -99,8 +99,9 @@ impl<S: StateMachine> Core<S> {
         (leader != INVALID_ID && self.now < alive_until).then_some(Instance(leader))
     }
 
-    pub(super) fn note_contact(&mut self, from: Instance) {
-        if from.0 == self.raft.raft.leader_id {
+    /// For messages that only a leader sends. A former leader that has restarted still sends others.
+    pub(super) fn note_leader(&mut self, term: u64) {
+        if term == self.raft.raft.term {
             self.election.contact = self.now;
             self.wait_for_leader();
         }
@@ -190,6 +191,7 @@ impl<S: StateMachine> Core<S> {
             // This ends a pre-vote, whose success would make this node vote for itself.
             self.raft.raft.become_follower(term, from.0);
         }
+        self.note_leader(term);
         let duration = self.settings.timeout;
         self.election.promised = self.now + duration;
         self.outbox.push((from, Body::LeaseGrant { term, sent, duration }));

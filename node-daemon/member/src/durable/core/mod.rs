@@ -49,6 +49,8 @@ pub(super) struct Settings {
     pub timeout: Duration,
     /// Least bytes of log between two snapshots.
     pub compaction: usize,
+    /// The term of a cluster that this node creates; at least 1.
+    pub first_term: u64,
     pub seed: u64,
 }
 
@@ -187,9 +189,6 @@ impl<S: StateMachine> Core<S> {
             }
         }
         self.note_peer(from);
-        if is_ours {
-            self.note_contact(from);
-        }
         Ok(())
     }
 

@@ -121,9 +121,10 @@ impl<S: StateMachine> Core<S> {
         };
         self.replicated.roster = Roster::new(founders);
         let mut log = Log::clone(self.log());
-        (log.meta.cluster, log.meta.term, log.meta.commit) = (Some(self.random.u64(..)), 1, 1);
+        let term = self.settings.first_term;
+        (log.meta.cluster, log.meta.term, log.meta.commit) = (Some(self.random.u64(..)), term, 1);
         log.configuration = self.roster().conf_state();
-        let snapshot = Snapshot { index: 1, term: 1, data: self.replicated.snapshot()? };
+        let snapshot = Snapshot { index: 1, term, data: self.replicated.snapshot()? };
         log.install(disk, snapshot, Vec::new())?;
         self.raft = start_raft(log)?;
         Ok(())

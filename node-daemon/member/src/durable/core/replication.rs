@@ -37,8 +37,12 @@ impl<S: StateMachine> Core<S> {
             let reason = "acknowledged entries are missing, as after restoring an old copy";
             return Err(Error::Corrupt(reason.to_owned()));
         }
+        let (kind, term) = (message.msg_type, message.term);
         if let Err(error) = self.raft.step(message) {
             log::debug!("member: ignoring a message from node {}: {error}", from.node());
+        }
+        if matches!(kind, MessageType::MsgAppend | MessageType::MsgSnapshot) {
+            self.note_leader(term);
         }
         Ok(())
     }

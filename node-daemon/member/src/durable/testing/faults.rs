@@ -10,6 +10,7 @@ impl<S: StateMachine> TestCluster<S> {
     pub fn crash(&mut self, node: u32) {
         let host = self.host(node);
         (host.core, host.is_busy) = (None, false);
+        host.reads.clear();
         self.wires.disconnect(node);
     }
 

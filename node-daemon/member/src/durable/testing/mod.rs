@@ -13,7 +13,7 @@ use self::disk::MemoryDisk;
 use self::network::{Endpoint, Wires};
 use super::core::{Core, Settings};
 use super::machine::encode_command;
-use super::request::Request;
+use super::request::{Reply, Request};
 use super::roster::{Change, MAX_NODES};
 use super::{Event, FencingToken, Pending, RequestError, StateMachine, Status, replicated};
 
@@ -28,7 +28,11 @@ struct Host<S: StateMachine> {
     paused_until: Duration,
     /// It has requests that it has not processed.
     is_busy: bool,
+    reads: Vec<Read<S>>,
 }
+
+/// Completes a read if its barrier has a result, and then returns true.
+type Read<S> = Box<dyn FnMut(&S) -> bool>;
 
 /// Runs your [`StateMachine`] on the real protocol under faults. The same seed and calls give the same run.
 ///
@@ -81,6 +85,7 @@ impl<S: StateMachine> TestCluster<S> {
             core: None,
             paused_until: Duration::ZERO,
             is_busy: false,
+            reads: Vec::new(),
         };
         self.hosts.insert(node, host);
         self.start(node);
@@ -150,9 +155,26 @@ impl<S: StateMachine> TestCluster<S> {
         }
     }
 
-    /// See [`Node::barrier`](super::Node::barrier).
-    pub fn barrier(&mut self, node: u32) -> Pending<()> {
-        self.submit(node, Request::barrier())
+    /// A linearizable read; see [`Node::read`](super::Node::read).
+    pub fn read<T: 'static>(
+        &mut self,
+        node: u32,
+        read: impl FnOnce(&S) -> T + 'static,
+    ) -> Pending<T> {
+        let (mut barrier, (reply, pending)) = (self.submit(node, Request::barrier()), Reply::new());
+        let mut open = Some((read, reply));
+        let complete = move |state: &S| {
+            let Some(result) = barrier.take() else { return false };
+            if let Some((read, reply)) = open.take() {
+                reply.send(result.map(|()| read(state)));
+            }
+            true
+        };
+        let host = self.host(node);
+        if host.core.is_some() {
+            host.reads.push(Box::new(complete));
+        }
+        pending
     }
 
     /// Starts node `id` unless it exists, and asks node `via` to add it.
@@ -187,8 +209,14 @@ impl<S: StateMachine> TestCluster<S> {
         let host = self.host(node);
         host.disk.fails_next_write = false;
         let listed = host.listed.clone();
-        let settings =
-            Settings { id: node, listed, timeout: TIMEOUT, compaction: COMPACTION, seed };
+        let settings = Settings {
+            id: node,
+            listed,
+            timeout: TIMEOUT,
+            compaction: COMPACTION,
+            first_term: 1,
+            seed,
+        };
         match Core::open(settings, &mut host.disk, initial, now) {
             Ok(core) => (host.core, host.paused_until) = (Some(core), now),
             Err(error) => panic!("seed {}: node {node} failed to open: {error}", self.seed),
@@ -243,7 +271,10 @@ impl<S: StateMachine> TestCluster<S> {
         }
         let mut endpoint = Endpoint::new(&mut self.wires, node, now);
         match result.and_then(|()| core.process(now, &mut endpoint, &mut host.disk)) {
-            Ok(()) => self.check_leaders(),
+            Ok(()) => {
+                host.reads.retain_mut(|read| !read(&replicated::read(&core.replicated.state)));
+                self.check_leaders();
+            }
             Err(_) if host.disk.fails_next_write => self.crash(node),
             Err(error) => panic!("seed {seed}: node {node} failed: {error}"),
         }
@@ -279,7 +310,7 @@ impl<S: StateMachine> TestCluster<S> {
                 break members;
             }
             let statuses: Vec<_> = self.hosts.keys().map(|node| self.status(*node)).collect();
-            assert!(self.now < end, "seed {}: no recovery: {statuses:#?}", self.seed);
+            assert!(self.now < end, "seed {}: no recovery: {statuses:?}", self.seed);
             self.run_for(TIMEOUT / 10);
         };
         let state = |node| self.state(node).expect("all nodes were started");
