@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use cib_model::Document;
 use cluster_member::Cluster;
-use cluster_member::durable::{Event, FencingToken, Node, Pending, RequestError, Status};
+use cluster_member::durable::{Event, FencingToken, Node, Pending, RequestError, Stall, Status};
 use policy_engine::transition::Transition;
 
 use crate::coordinator::{Coordinator, Log};
@@ -178,6 +178,9 @@ impl DurableCib {
     pub fn turn(&mut self) -> Result<(), Error> {
         self.node().turn(Some(Duration::ZERO))?;
         self.coordinator.log.collect()?;
+        if self.status().stall == Some(Stall::Removed) {
+            return Err(RequestError::Removed.into());
+        }
         if self.coordinator.has_joined()
             && let Some(given) = self.given.take()
         {
