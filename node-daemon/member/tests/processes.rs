@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::fd::AsRawFd;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
@@ -38,8 +38,13 @@ fn ports(test: u16) -> u16 {
 }
 
 fn start(name: &str, node: u16, port: u16) -> Process {
+    start_in(name, node, port, &std::env::temp_dir())
+}
+
+fn start_in(name: &str, node: u16, port: u16, directory: &Path) -> Process {
     let mut command = Command::new(example(name));
     command
+        .env("TMPDIR", directory)
         .args([node, port].map(|number| number.to_string()))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped());
@@ -176,4 +181,24 @@ fn a_member_runs_in_an_event_loop_that_is_not_its_own() {
         poll.poll(&mut ready, member.timeout()).unwrap();
         member.turn(Some(Duration::ZERO)).unwrap();
     }
+}
+
+#[test]
+fn the_durable_store_restarts_with_a_majority() {
+    // These are TCP ports, and the other tests here use UDP.
+    let port = ports(0);
+    let directory = tempfile::tempdir().unwrap();
+    let start = |node| start_in("kv", node, port, directory.path());
+    let mut processes = [1, 2, 3].map(start);
+    processes[0].hears("colour=green");
+    assert_eq!(processes[0].says(), "None");
+    drop(processes);
+    let mut processes = [2, 3].map(start);
+    processes[1].hears("colour");
+    assert_eq!(processes[1].says(), r#"Some("green")"#);
+}
+
+#[test]
+fn the_bank_keeps_its_money_under_faults() {
+    assert!(Command::new(example("faults")).status().unwrap().success());
 }

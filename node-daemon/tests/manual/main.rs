@@ -2,7 +2,7 @@
 //!
 //! | language | check |
 //! |---|---|
-//! | `rust` | it is an excerpt of a file that is compiled; `own-daemon.md` has whole examples |
+//! | `rust` | it is an excerpt of a file that is compiled, or a whole example |
 //! | `sh`, `console` | each command succeeds and prints the lines shown, unless it is in one of the two lists below |
 //! | `xml` | it is saved as `shop.xml` for the commands that follow |
 //! | `text` | none: diagrams, log lines and sample output |
@@ -16,10 +16,11 @@ use pages::{Command, Listing};
 use terminal::Terminal;
 
 /// Each has a test of its own that runs it.
-const WHOLE_EXAMPLES: [&str; 3] = [
+const WHOLE_EXAMPLES: [&str; 4] = [
+    "node-daemon/member/examples/kv.rs",
+    "node-daemon/member/examples/faults.rs",
     "node-daemon/member/examples/lease.rs",
-    "node-daemon/member/examples/store.rs",
-    "node-daemon/failover/examples/failover.rs",
+    "node-daemon/failover/examples/listener.rs",
 ];
 
 const EXCERPTED: [&str; 2] = ["policy-engine/examples/plan.rs", "policy-engine/src/plan/mod.rs"];
