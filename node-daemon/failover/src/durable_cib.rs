@@ -16,7 +16,7 @@ use crate::coordinator::{Coordinator, Log};
 use crate::ledger::{Change, Command, Ledger};
 use crate::{ConfigureError, Error, Order, Report, attributes, configuration};
 
-/// The result of a change of the configuration, once the cluster has decided it.
+/// The result of an administrator's change, once the cluster has decided it.
 pub type PendingChange = Pending<Result<(), ConfigureError>>;
 
 /// A CIB that all nodes keep on disk, with the status of nodes and resources kept up to date.
@@ -239,12 +239,10 @@ impl DurableCib {
         self.coordinator.propose(Change::Replan)
     }
 
-    /// Forgets the failures of a primitive resource on all nodes, and probes it again.
-    ///
-    /// # Errors
-    /// As [`DurableCib::report`].
-    pub fn clean_up(&mut self, resource: &str) -> Result<(), Error> {
-        self.coordinator.propose(Change::CleanUp(resource.to_owned()))
+    /// Forgets the failures of a resource and its members on all nodes, and probes them again.
+    pub fn clean_up(&mut self, resource: &str) -> PendingChange {
+        let command = Command::new(self.coordinator.me, Change::CleanUp(resource.to_owned()));
+        self.node().propose(&command)
     }
 
     /// Replaces the configuration with that of `cib`, which may have up to 1 MiB without its status.

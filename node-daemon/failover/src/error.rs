@@ -37,8 +37,8 @@ pub enum Error {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConfigureError {
-    /// The CIB is invalid, or asks for what only `node-daemon` does.
-    #[error("invalid configuration: {0}")]
+    /// The CIB is invalid or asks for what only `node-daemon` does, or the resource does not exist.
+    #[error("invalid change: {0}")]
     Invalid(String),
     /// Another change came first.
     #[error("the configuration has changed in the meantime")]

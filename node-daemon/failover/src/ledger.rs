@@ -156,7 +156,7 @@ impl Ledger {
         (node.to_string(), self.names.get(&node).cloned().unwrap_or_default())
     }
 
-    /// Only a change of the configuration is refused with a reason; other changes that come too late are dropped.
+    /// Only an administrator's change is refused with a reason; other changes that come too late are dropped.
     fn change(&mut self, from: u32, at: i64, change: Change) -> Result<(), ConfigureError> {
         match change {
             Change::Join { start } if self.names.contains_key(&from) => self.join(from, start, at),
@@ -169,7 +169,7 @@ impl Ledger {
                 self.tenures.finish_migrations(&self.configured());
             }
             Change::Configure { cib, names, epoch } => self.configure(cib, names, epoch)?,
-            Change::CleanUp(resource) => self.clean_up(&resource),
+            Change::CleanUp(resource) => self.clean_up(&resource)?,
             Change::Replan => self.transition = None,
             Change::Join { .. } | Change::Order(..) | Change::Report(_) => return Ok(()),
         }
@@ -210,13 +210,30 @@ impl Ledger {
         Ok(())
     }
 
-    fn clean_up(&mut self, resource: &str) {
-        // The history of a lost node is what has it fenced and its resources recovered.
-        for node in &self.up {
-            status::clear_failures(&mut self.cib, &node.to_string(), resource);
-            status::forget_resource(&mut self.cib, &node.to_string(), resource);
+    fn clean_up(&mut self, resource: &str) -> Result<(), ConfigureError> {
+        let section = self.cib.root().child("configuration").and_then(|c| c.child("resources"));
+        let mut configured = section.into_iter().flat_map(|section| section.descendants());
+        let members = configured.find(|one| one.xml_id() == Some(resource)).into_iter();
+        let members = members.flat_map(|top| top.descendants().chain([top]));
+        let primitives: BTreeSet<&str> =
+            members.filter(|one| one.name() == "primitive").filter_map(Element::xml_id).collect();
+        if primitives.is_empty() {
+            return Err(ConfigureError::Invalid(format!("there is no resource {resource}")));
+        }
+        // The instances of a unique clone are recorded as `ID:NUMBER`.
+        let is_meant = |id: &&str| id.split(':').next().is_some_and(|id| primitives.contains(id));
+        let histories = self.cib.elements().filter(|one| one.name() == "lrm_resource");
+        let recorded = histories.filter_map(Element::xml_id).filter(is_meant);
+        let ids: BTreeSet<String> = recorded.chain(primitives.clone()).map(str::to_owned).collect();
+        // The history of a lost node is what has its resources recovered.
+        for node in self.up.iter().map(u32::to_string) {
+            for id in &ids {
+                status::clear_failures(&mut self.cib, &node, id);
+                status::forget_resource(&mut self.cib, &node, id);
+            }
         }
         self.transition = None;
+        Ok(())
     }
 
     fn join(&mut self, node: u32, start: u64, at: i64) {

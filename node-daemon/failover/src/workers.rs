@@ -21,6 +21,7 @@ pub(crate) const PROVIDER: &str = "rust";
 const QUEUED: usize = 8;
 
 type Factory = Box<dyn Fn() -> Box<dyn Resource> + Send>;
+type Finished = (Job, Outcome);
 
 pub(crate) enum Answer {
     Attribute(Ending),
@@ -40,7 +41,7 @@ pub(crate) struct Workers {
     factories: BTreeMap<String, Factory>,
     /// By resource and agent name.
     threads: BTreeMap<(ResourceId, String), SyncSender<Job>>,
-    finished: (Sender<(Job, Outcome)>, Receiver<(Job, Outcome)>),
+    finished: (Sender<Finished>, Receiver<Finished>),
     /// The deadline and the timeout of each unanswered operation.
     running: BTreeMap<RunId, (Option<Instant>, Duration)>,
     answers: VecDeque<Answer>,
@@ -120,7 +121,7 @@ fn has_passed(deadline: Option<Instant>) -> bool {
 
 fn spawn(
     mut resource: Box<dyn Resource>,
-    finished: Sender<(Job, Outcome)>,
+    finished: Sender<Finished>,
     waker: Arc<Waker>,
 ) -> Result<SyncSender<Job>, Outcome> {
     let (sender, jobs) = sync_channel::<Job>(QUEUED);

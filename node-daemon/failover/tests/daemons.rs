@@ -234,14 +234,15 @@ fn errors_panics_timeouts_and_unknown_agents_are_failures() {
 
 #[test]
 fn a_dead_resource_is_restarted_and_its_failure_can_be_cleaned_up() {
-    let mut hosts = Hosts::running(1, PLAIN);
+    let mut hosts = Hosts::running(1, &format!("<group id='g'>{PLAIN}</group>"));
     hosts.place("r", Activity::Running, 0);
     hosts.active.lock().unwrap().clear();
     hosts.place("r", Activity::Running, 0);
     let count = |hosts: &mut Hosts| hosts.cib(1).attribute(1, "fail-count-r#monitor_100");
     assert_eq!(count(&mut hosts).as_deref(), Some("1"));
-    hosts.cib(1).clean_up("r").unwrap();
-    hosts.until(|hosts| count(hosts).is_none().then_some(()));
+    let [typo, group] = ["typo", "g"].map(|id| hosts.cib(1).clean_up(id));
+    assert!(hosts.wait(typo).is_err() && hosts.wait(group).is_ok());
+    assert_eq!(count(&mut hosts), None);
 }
 
 #[test]
