@@ -153,6 +153,7 @@ fn histories_under_faults_are_linearizable() {
     let (first, seeds) = (setting("DURABLE_FIRST", 0), setting("DURABLE_SEEDS", 5));
     let mut completed = 0;
     for seed in first..first + seeds {
+        println!("seed {seed}");
         let history = history(seed, Mutation::None);
         assert!(history.is_linearizable(), "seed {seed}");
         completed += history.completed() as u64;

@@ -127,16 +127,18 @@ impl<S: StateMachine> Core<S> {
                 self.requests.answered(query, state.index);
             }
         }
-        self.apply(ready.take_committed_entries())?;
 
-        let mut rest = self.raft.advance(ready);
+        // Entries are applied last: `advance_append` panics in a leader that has applied its own removal.
+        let mut committed = ready.take_committed_entries();
+        let mut rest = self.raft.advance_append(ready);
         if let Some(commit) = rest.commit_index() {
             self.raft.mut_store().meta.commit = commit;
         }
         if has_step(rest.committed_entries()) {
             self.raft.mut_store().append(disk, Vec::new())?;
         }
-        self.apply(rest.take_committed_entries())?;
+        committed.append(&mut rest.take_committed_entries());
+        self.apply(committed)?;
         self.raft.advance_apply();
         self.transmit(rest.take_messages(), network)
     }
