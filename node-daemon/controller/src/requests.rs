@@ -202,28 +202,31 @@ fn reprobe_everywhere(cx: &mut Context, resources: &mut Resources, from: Address
     done(cx, from, token, Ok(()));
 }
 
-/// Makes the DC plan anew.
+/// Makes the DC run the scheduler, which the removal of a history alone does not.
 fn note_refresh(cx: &mut Context) {
     let set = cx.options.set.clone().unwrap_or_else(|| "cib-bootstrap-options".to_owned());
     let known = cx.options.written.iter().find(|(_, name, _)| name == "last-lrm-refresh");
     let id = known.map_or_else(|| format!("{set}-last-lrm-refresh"), |(id, _, _)| id.clone());
-    let mut content = Document::new("cluster_property_set");
-    let root = content.root_id();
-    content.set_attribute(root, "id", &set);
-    let pair = content.append_element(root, "nvpair");
-    let epoch = cx.now.epoch().to_string();
-    for (key, value) in
-        [("id", id.as_str()), ("name", "last-lrm-refresh"), ("value", epoch.as_str())]
-    {
-        content.set_attribute(pair, key, value);
-    }
-    let update = CibUpdate::Modify {
-        scope: Scope::Section("crm_config".to_owned()),
-        content: SharedDocument::new(content),
-        create: true,
-        scores: false,
+    let epoch = cx.now.epoch();
+    let written = |scope, epoch: i64, create| {
+        let mut content = Document::new("cluster_property_set");
+        let root = content.root_id();
+        content.set_attribute(root, "id", &set);
+        let pair = content.append_element(root, "nvpair");
+        let epoch = epoch.to_string();
+        for (key, value) in [("id", id.as_str()), ("name", "last-lrm-refresh"), ("value", &epoch)] {
+            content.set_attribute(pair, key, value);
+        }
+        CibUpdate::Modify { scope, content: SharedDocument::new(content), create, scores: false }
     };
-    cx.cib(CibOperation::Update { update, dry_run: false }, None);
+    // Writing the same second again would be no change, so that value is first set back. The CIB
+    // manager makes the comparison, because another node may have just written it.
+    let expression =
+        format!("/cib/configuration/crm_config/*[nvpair[@id='{id}'][@value='{epoch}']]");
+    let set_back = written(Scope::XPath { expression, multiple: false }, epoch - 1, false);
+    for update in [set_back, written(Scope::Section("crm_config".to_owned()), epoch, true)] {
+        cx.cib(CibOperation::Update { update, dry_run: false }, None);
+    }
 }
 
 /// Forgets a node that is gone.

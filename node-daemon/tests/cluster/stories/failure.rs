@@ -3,7 +3,7 @@
 use node_daemon::subsystem::{AgentName, Body, ControllerRequest, NodeId, Room};
 
 use crate::scene::{Bed, Scene, each_seed};
-use crate::world::{id, name};
+use crate::world::{Fault, id, name};
 
 fn broken(scene: &mut Scene, node: NodeId, action: &str, code: i32) {
     let key = (node, "d".to_owned(), action.to_owned());
@@ -149,6 +149,23 @@ pub fn clean_up(scene: &mut Scene, node: NodeId) {
     let request = ControllerRequest::CleanUp { token: 77, node: host, resource, agent };
     scene.world.deliver(id(1), Room::Controller, Body::ControllerRequest(request));
     scene.settle();
+}
+
+#[test]
+fn each_of_several_cleanups_within_a_second_is_followed_by_a_probe() {
+    each_seed(|seed| {
+        let mut scene = Bed::three().settled(seed);
+        let history = "//node_state[@uname='node3']//lrm_resource[@id='d']";
+        for count in 2..=3 {
+            for _ in 0..count {
+                scene.world.fault(Fault::CleanUp(id(3), "d".to_owned()));
+                scene.run(0.3);
+            }
+            scene.settle();
+            assert_eq!(scene.select(history, "id"), ["d"]);
+        }
+        scene.finish();
+    });
 }
 
 #[test]
