@@ -1,10 +1,12 @@
 //! The attribute manager: attributes of nodes that last until the node leaves the cluster.
 
+use std::time::Duration;
+
 use cib_model::Document;
 use cluster_ipc::client::{Client, ClientError};
 use cluster_ipc::{Endpoint, Place};
 
-use crate::TIMEOUT;
+use crate::{Error, ErrorKind, Node, Result, TIMEOUT};
 
 /// A connection to the attribute manager of a node.
 #[derive(Debug)]
@@ -35,6 +37,130 @@ impl Attributes {
     pub fn values(&mut self, name: &str) -> Result<Vec<(String, String)>, ClientError> {
         let answer = self.ask(&request([("task", Some("query")), ("attr_name", Some(name))]))?;
         Ok(values(&answer).map(|(node, value)| (node.to_owned(), value.to_owned())).collect())
+    }
+
+    /// As [`Attributes::ask`], but an acknowledgement that reports a failure is an error.
+    fn submit(&mut self, client: &str, fields: &[(&str, Option<&str>)]) -> Result<Document> {
+        let answer =
+            self.ask(&request([("src", Some(client))].into_iter().chain(fields.to_vec())))?;
+        let (kind, reason) = match answer.root().attribute("status") {
+            None | Some("0" | "112") => return Ok(answer),
+            Some("4") => (ErrorKind::PermissionDenied, "permission denied"),
+            Some("76") => {
+                (ErrorKind::Protocol, "it is malformed, or too many requests are waiting")
+            }
+            Some("124") => (ErrorKind::Timeout, "not all nodes confirmed it in time"),
+            Some(_) => (ErrorKind::Rejected, "it was refused"),
+        };
+        Err(Error::new(kind, format!("the attribute manager failed the request: {reason}")))
+    }
+
+    pub(crate) fn query(
+        &mut self,
+        client: &str,
+        name: &str,
+        node: Option<&str>,
+    ) -> Result<Vec<(String, String)>> {
+        let fields = [("task", Some("query")), ("attr_name", Some(name)), ("attr_host", node)];
+        let answer = self.submit(client, &fields)?;
+        Ok(values(&answer).map(|(node, value)| (node.to_owned(), value.to_owned())).collect())
+    }
+
+    pub(crate) fn update(&mut self, client: &str, update: &Update<'_>) -> Result<()> {
+        let task = match update.task {
+            Task::Value => "update",
+            Task::Dampening => "update-delay",
+            Task::Both => "update-both",
+            Task::Rewrite => return self.submit(client, &[("task", Some("refresh"))]).map(drop),
+        };
+        let flag = |on| Some(if on { "1" } else { "0" });
+        let kind = if update.utilization { "utilization" } else { "instance_attributes" };
+        let fields = [
+            ("task", Some(task)),
+            ("attr_name", update.name),
+            ("attr_regex", update.pattern),
+            ("attr_value", update.value),
+            ("attr_set_type", Some(kind)),
+            ("attr_set", update.set),
+            ("attr_dampening", update.dampening),
+            ("attr_host", update.node),
+            ("attr_is_remote", flag(update.remote)),
+            ("attr_is_private", flag(update.private)),
+            ("attr_sync_point", update.sync_point),
+        ];
+        self.submit(client, &fields).map(drop)
+    }
+
+    pub(crate) fn clear_failures(
+        &mut self,
+        client: &str,
+        resource: Option<&str>,
+        node: Option<&str>,
+        operation: Option<(&str, Duration)>,
+    ) -> Result<()> {
+        let interval = operation.map(|(_, interval)| format!("{}ms", interval.as_millis()));
+        let fields = [
+            ("task", Some("clear-failure")),
+            ("attr_host", node),
+            ("attr_resource", resource),
+            ("attr_clear_operation", operation.map(|(name, _)| name)),
+            ("attr_clear_interval", interval.as_deref()),
+            ("attr_is_remote", Some("0")),
+        ];
+        self.submit(client, &fields).map(drop)
+    }
+}
+
+/// What an [`Update`] changes.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Task {
+    #[default]
+    Value,
+    Dampening,
+    Both,
+    /// Nothing: all attributes are written to the CIB again.
+    Rewrite,
+}
+
+/// An update of transient attributes.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default)]
+pub struct Update<'a> {
+    pub task: Task,
+    pub name: Option<&'a str>,
+    /// A regular expression, instead of a name.
+    pub pattern: Option<&'a str>,
+    /// `None` deletes the attribute.
+    pub value: Option<&'a str>,
+    /// `None` is the local node.
+    pub node: Option<&'a str>,
+    pub remote: bool,
+    pub set: Option<&'a str>,
+    pub utilization: bool,
+    pub dampening: Option<&'a str>,
+    pub private: bool,
+    /// Who must have applied it before the answer: `local` or `cluster`.
+    pub sync_point: Option<&'a str>,
+}
+
+impl<'a> Update<'a> {
+    /// Sets exactly this value on all nodes' attribute managers.
+    pub(crate) fn literal(node: &'a Node, name: &'a str, value: Option<&'a str>) -> Result<Self> {
+        // The protocol takes any five characters for the word in `value++` and `value+=N`.
+        let operator = value.map(|value| value.chars().skip(5).take(2).collect::<String>());
+        if matches!(operator.as_deref(), Some("++" | "+=")) {
+            let message = format!("the value of '{name}' would be evaluated as an increment");
+            return Err(Error::new(ErrorKind::InvalidInput, message));
+        }
+        Ok(Update {
+            name: Some(name),
+            value,
+            node: Some(&node.name),
+            remote: node.remote,
+            sync_point: Some("cluster"),
+            ..Update::default()
+        })
     }
 }
 

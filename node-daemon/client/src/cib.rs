@@ -2,13 +2,18 @@
 
 use std::time::Duration;
 
-use cib_model::Document;
 use cib_model::operation::{CallOptions, Operation};
+use cib_model::{Document, schema, validate};
 use cluster_ipc::client::{Client, ClientError};
 use cluster_ipc::parts::{MAX_TEXT, MessageError};
 use cluster_ipc::{Endpoint, Place};
 
 use crate::TIMEOUT;
+use crate::edit::Edit;
+use crate::fencer::element;
+
+/// How many schema violations an error message names.
+const NAMED_FINDINGS: usize = 3;
 
 /// A change or a question.
 #[derive(Debug, Clone, Default)]
@@ -21,14 +26,14 @@ pub struct Call<'c> {
     pub data: Option<Document>,
 }
 
-/// Why a call came to nothing.
+/// Why a call failed.
 #[derive(Debug, thiserror::Error)]
 pub enum CibError {
     /// The CIB manager cannot be asked, or does not answer.
     #[error(transparent)]
     Connection(#[from] ClientError),
-    /// It refuses.
-    #[error("refused with code {code}{}", .reason.as_ref().map(|why| format!(": {why}")).unwrap_or_default())]
+    /// It refused the request. The message explains the code, and names any schema violations.
+    #[error("the CIB manager refused: {}", refusal(*.code, .reason.as_deref(), .output.as_deref()))]
     Refused {
         /// Negative code of the CIB manager, as [`cib_model::operation::OperationError::code`] gives them.
         code: i32,
@@ -38,8 +43,40 @@ pub enum CibError {
         output: Option<Box<Document>>,
     },
     /// The answer makes no sense.
-    #[error("the answer of the CIB manager makes no sense")]
+    #[error("malformed answer from the CIB manager")]
     Senseless,
+}
+
+fn refusal(code: i32, reason: Option<&str>, output: Option<&Document>) -> String {
+    let meaning = match crate::error::meaning(code).1 {
+        Some(text) => text.to_owned(),
+        None if (-133..0).contains(&code) => std::io::Error::from_raw_os_error(-code).to_string(),
+        None => format!("unknown result code {code}"),
+    };
+    // With this code the output is the rejected CIB.
+    let findings = output.filter(|_| code == -203).map(violations).unwrap_or_default();
+    let details: Vec<_> = reason.map(str::to_owned).into_iter().chain(findings).collect();
+    if details.is_empty() { meaning } else { format!("{meaning}: {}", details.join("; ")) }
+}
+
+fn violations(cib: &Document) -> Vec<String> {
+    let Ok(schema) = schema::claimed(cib) else { return Vec::new() };
+    let findings = validate::validate(cib, schema).into_iter().take(NAMED_FINDINGS);
+    findings
+        .map(|finding| {
+            let id = finding.xml_id.map(|id| format!(" id={id:?}")).unwrap_or_default();
+            format!("<{}{id}>: {}", finding.name, finding.problem)
+        })
+        .collect()
+}
+
+/// Marks a CIB as not validated if ACLs hide its schema, so that it can still be interpreted.
+#[doc(hidden)]
+pub fn with_schema(mut cib: Document) -> Document {
+    if cib.root().attribute("validate-with").is_none() {
+        cib.set_attribute(cib.root_id(), "validate-with", "none");
+    }
+    cib
 }
 
 /// A connection to the CIB manager.
@@ -51,12 +88,7 @@ pub struct Cib {
 }
 
 fn command(attributes: &[(&str, &str)]) -> Document {
-    let mut command = Document::new("cib_command");
-    let root = command.root_id();
-    for (name, value) in attributes {
-        command.set_attribute(root, name, value);
-    }
-    command
+    element("cib_command", attributes)
 }
 
 impl Cib {
@@ -94,23 +126,7 @@ impl Cib {
         operation: Operation,
         call: &Call<'_>,
     ) -> Result<Option<Document>, CibError> {
-        self.call += 1;
-        let options = call.options | CallOptions::SYNCHRONOUS.0;
-        let mut command = command(&[("t", "cib"), ("cib_op", operation.wire_name())]);
-        let root = command.root_id();
-        if let Some(section) = call.section {
-            command.set_attribute(root, "cib_section", section);
-        }
-        if let Some(user) = &self.user {
-            command.set_attribute(root, "cib_user", user);
-        }
-        command.set_attribute(root, "cib_callid", &self.call.to_string());
-        command.set_attribute(root, "cib_callopt", &options.to_string());
-        if let Some(data) = &call.data {
-            let parent = command.append_element(root, "cib_calldata");
-            command.copy_subtree(parent, data.root());
-        }
-        let text = command.root().to_xml_compact();
+        let text = self.command(operation, call, CallOptions::SYNCHRONOUS).root().to_xml_compact();
         // The server would close the connection without saying why. Its limit includes a NUL at the end.
         if text.len() >= MAX_TEXT {
             return Err(ClientError::from(MessageError::TooLong { limit: MAX_TEXT }).into());
@@ -130,6 +146,43 @@ impl Cib {
         }
     }
 
+    fn command(&mut self, operation: Operation, call: &Call<'_>, options: CallOptions) -> Document {
+        self.call += 1;
+        let options = call.options | options.0;
+        let mut command = command(&[("t", "cib"), ("cib_op", operation.wire_name())]);
+        let root = command.root_id();
+        if let Some(section) = call.section {
+            command.set_attribute(root, "cib_section", section);
+        }
+        if let Some(user) = &self.user {
+            command.set_attribute(root, "cib_user", user);
+        }
+        command.set_attribute(root, "cib_callid", &self.call.to_string());
+        command.set_attribute(root, "cib_callopt", &options.to_string());
+        if let Some(data) = &call.data {
+            let parent = command.append_element(root, "cib_calldata");
+            command.copy_subtree(parent, data.root());
+        }
+        command
+    }
+
+    /// Applies all edits or none.
+    #[doc(hidden)]
+    pub fn apply(&mut self, edits: &[Edit]) -> Result<(), CibError> {
+        match edits {
+            [] => return Ok(()),
+            [edit] => return self.call(edit.operation, &edit.call()).map(drop),
+            _ => {}
+        }
+        let mut transaction = Document::new("cib_transaction");
+        for edit in edits {
+            let command = self.command(edit.operation, &edit.call(), CallOptions::TRANSACTION);
+            transaction.copy_subtree(transaction.root_id(), command.root());
+        }
+        let commit = Call { data: Some(transaction), ..Call::default() };
+        self.call(Operation::CommitTransaction, &commit).map(drop)
+    }
+
     /// The whole CIB, or what the caller may see of it.
     ///
     /// # Errors
@@ -139,7 +192,7 @@ impl Cib {
     }
 }
 
-/// News of the CIB.
+/// Raw notifications of the CIB's changes. [`Watch`](crate::Watch) interprets them, and reconnects.
 #[derive(Debug)]
 pub struct Changes(Client);
 

@@ -1,42 +1,89 @@
-//! Talks with the daemons of a running cluster node, of Pacemaker as well as of Understudy.
+//! Queries, watches and administers a running Understudy cluster from one of its nodes.
 //!
-//! A connection for each of them: [`cib`] has the configuration and the status, [`controller`] knows nodes and forgets
-//! failures, [`attributes`] are those of nodes that last until they leave, [`fencer`] fences, [`supervisor`] is asked
-//! after the daemons and stops them. Whoever connects has to be root, the cluster's user or a member of its group.
-//!
-//! # Example
-//! `examples/status.rs` shows a cluster in a few lines.
+//! [`Cluster`] has a call for each task of an administrator, and returns a typed [`Status`]. A
+//! [`Watch`] reports changes, reconnects, and has a descriptor for event loops. The caller must be
+//! root, the user `hacluster` or a member of the group `haclient`.
 //!
 //! ```no_run
-//! use cib_model::operation::Operation;
-//! use cluster_client::Place;
-//! use cluster_client::cib::{Call, Cib};
+//! use std::time::Duration;
+//! use cluster_client::{Cluster, Event};
 //!
-//! let mut cib = Cib::connect(&Place::from_environment(), "example")?;
-//! let call = Call { section: Some("nodes"), ..Call::default() };
-//! let nodes = cib.call(Operation::Query, &call)?.expect("every CIB has them");
-//! for node in nodes.root().children_named("node") {
-//!     println!("{}", node.attribute("uname").unwrap_or_default());
+//! let cluster = Cluster::local();
+//! cluster.move_to("web", "node2")?;
+//! let status = cluster.wait_idle(Duration::from_secs(60))?;
+//! println!("web is active on {:?}", status.active_on("web"));
+//!
+//! for event in cluster.watch()? {
+//!     match event {
+//!         Event::Changed(update) => update.changes().iter().for_each(|change| println!("{change}")),
+//!         Event::Resynced(update) => println!("after a gap: {:?}", update.changes()),
+//!         Event::Disconnected(error) => eprintln!("reconnecting: {error}"),
+//!         _ => {}
+//!     }
 //! }
-//! # Ok::<(), cluster_client::cib::CibError>(())
+//! # Ok::<(), cluster_client::Error>(())
 //! ```
+//!
+//! For anything else, such as creating resources, the modules speak each daemon's XML protocol:
+//! [`cib`], [`controller`], [`attributes`], [`fencer`] and [`supervisor`]. Their errors convert to
+//! [`Error`]. The messages are Pacemaker's, but Pacemaker's own daemons use a shared-memory
+//! transport that this crate lacks.
 
 #![forbid(unsafe_code)]
 
-pub mod cib;
-
-pub mod controller;
-
 pub mod attributes;
-
+pub mod cib;
+pub mod controller;
 pub mod fencer;
-
 pub mod supervisor;
 
+#[cfg(test)]
+#[path = "../../subsystems/tests/clients_under_load/node.rs"]
+#[allow(dead_code, reason = "other tests need more of it")]
+mod test_node;
+
+mod change;
+mod cleanup;
+mod cluster;
+#[doc(hidden)]
+pub mod edit;
+mod error;
+mod fence;
+mod history;
+mod replica;
+mod status;
+mod wait;
+mod watch;
+
+pub use change::Change;
+pub use cleanup::{Cleaned, Cleanup};
+pub use cluster::{Cluster, Lifetime};
+#[doc(inline)]
+pub use edit::location::Constraint;
+pub use error::{Error, ErrorKind, Result};
+pub use fence::Fence;
+pub use status::{Failure, Node, NodeState, Resource, Role, Status};
+pub use watch::{Event, Update, Watch};
+
+pub use cib_model;
 pub use cluster_ipc::Place;
 pub use cluster_ipc::client::ClientError;
 
+#[doc(hidden)]
+pub use {
+    error::Cause,
+    status::leaves,
+    wait::{Pending, scheduled},
+};
+
 use std::time::Duration;
 
-/// How long a daemon may take for an answer, unless something else is said.
+/// How long a daemon may take for an answer, unless a call has a timeout of its own.
 pub const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The local time, in which rules are evaluated.
+#[doc(hidden)]
+pub fn now() -> cib_model::DateTime {
+    let now = jiff::Zoned::now();
+    cib_model::DateTime::from_epoch(now.timestamp().as_second(), now.offset().seconds())
+}

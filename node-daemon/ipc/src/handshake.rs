@@ -30,7 +30,7 @@ pub enum HandshakeError {
     #[error("handshake of size {0}; it must be {1}")]
     Size(i32, usize),
     /// The server refuses, with a negative error number.
-    #[error("the server refuses the connection with error {0}")]
+    #[error("the server refused the connection: {}", std::io::Error::from_raw_os_error(.0.saturating_abs()))]
     Refused(i32),
     /// The server offers another transport than the client speaks.
     #[error("the server offers transport {0}, which this client does not speak")]

@@ -23,7 +23,12 @@ const WHOLE_EXAMPLES: [&str; 4] = [
     "node-daemon/failover/examples/listener.rs",
 ];
 
-const EXCERPTED: [&str; 2] = ["policy-engine/examples/plan.rs", "policy-engine/src/plan/mod.rs"];
+const EXCERPTED: [&str; 4] = [
+    "node-daemon/client/examples/drain.rs",
+    "node-daemon/client/examples/watch.rs",
+    "policy-engine/examples/plan.rs",
+    "policy-engine/src/plan/mod.rs",
+];
 
 /// These change the host, need a running node or its files, or do not exit. Only their arguments are checked.
 const PARSED_ONLY: [&str; 10] = [

@@ -4,8 +4,8 @@ use std::ffi::OsString;
 
 use cib_model::Document;
 use clap::{ArgMatches, Command};
-use cluster_client::attributes::{Attributes, values};
-use cluster_client::{ClientError, Place};
+use cluster_client::Error;
+use cluster_client::attributes::{Task, Update};
 
 use super::commands::{flag, given, last_given, long_value, text, tool, value};
 use super::output::Output;
@@ -41,8 +41,9 @@ pub fn run(arguments: &[OsString]) -> u8 {
         Ok(begun) => begun,
         Err(code) => return code,
     };
-    let code = match request(&matches) {
-        Ok(request) => send(&matches, &request, &mut out),
+    let command = last_given(&matches, &COMMANDS).unwrap_or("query");
+    let code = match check(&matches, command) {
+        Ok(()) => execute(&matches, command, &mut out),
         Err(text) => {
             out.error(format!("attrd_updater: {text}"));
             exit::USAGE
@@ -51,9 +52,8 @@ pub fn run(arguments: &[OsString]) -> u8 {
     out.finish(code)
 }
 
-/// The request, or what is wrong with the command line.
-fn request(matches: &ArgMatches) -> Result<Document, String> {
-    let command = last_given(matches, &COMMANDS).unwrap_or("query");
+/// Checks the command line.
+fn check(matches: &ArgMatches, command: &str) -> Result<(), String> {
     let (name, pattern) = (text(matches, "name"), text(matches, "pattern"));
     if name.is_some() && pattern.is_some() {
         return Err("Error: --name and --pattern cannot be used at the same time".to_owned());
@@ -69,78 +69,51 @@ fn request(matches: &ArgMatches) -> Result<Document, String> {
         return Err("--wait= must be one of 'no', 'local', 'cluster'".to_owned());
     }
     match text(matches, "lifetime") {
-        None | Some("nodes" | "forever" | "status" | "reboot") => {}
-        Some(other) => return Err(format!("Unknown value for --lifetime: {other}")),
+        None | Some("nodes" | "forever" | "status" | "reboot") => Ok(()),
+        Some(other) => Err(format!("Unknown value for --lifetime: {other}")),
     }
+}
+
+fn execute(matches: &ArgMatches, command: &str, out: &mut Output) -> u8 {
+    let cluster = node::cluster("attrd_updater");
     let node = text(matches, "node").filter(|node| !matches!(*node, "auto" | "localhost"));
     let node = node.map(str::to_owned).or_else(node::of_agent);
-    let mut fields = Vec::new();
-    let mut set = |name, value| fields.push((name, value));
-    set("src", Some("attrd_updater"));
-    set("attr_name", name);
-    set("attr_regex", pattern);
-    match command {
-        "query" => {
-            set("task", Some("query"));
-            let all = given(matches, "all");
-            set("attr_host", node.as_deref().or(Some("localhost")).filter(|_| !all));
-            return Ok(cluster_client::attributes::request(fields));
-        }
-        "refresh" => {
-            set("task", Some("refresh"));
-            return Ok(cluster_client::attributes::request(fields));
-        }
-        "delete" => set("task", Some("update")),
-        other => set("task", Some(other)),
-    }
-    let kind = if given(matches, "utilization") { "utilization" } else { "instance_attributes" };
-    set("attr_set_type", Some(kind));
-    set(
-        "attr_value",
-        text(matches, command).filter(|_| command != "update-delay" && command != "delete"),
-    );
-    set("attr_dampening", text(matches, "delay"));
-    set("attr_set", text(matches, "set"));
-    set("attr_host", node.as_deref());
-    set("attr_is_remote", Some("0"));
-    set("attr_is_private", Some(if given(matches, "private") { "1" } else { "0" }));
-    set("attr_sync_point", wait.filter(|wait| *wait != "no"));
-    Ok(cluster_client::attributes::request(fields))
-}
-
-fn send(matches: &ArgMatches, request: &Document, out: &mut Output) -> u8 {
     let name = text(matches, "name").or_else(|| text(matches, "pattern")).unwrap_or_default();
-    let answer = match ask(request) {
-        Ok(answer) => answer,
-        Err(error) => {
-            let value = request.root().attribute("attr_value").unwrap_or("(null)");
-            out.error(format!("attrd_updater: Could not update {name}={value}: {error}"));
-            return node::exit_of(&error);
-        }
+    let has_value = matches!(command, "update" | "update-both");
+    let value = has_value.then(|| text(matches, command)).flatten();
+    let done = if command == "query" {
+        let node = node.as_deref().or(Some("localhost")).filter(|_| !given(matches, "all"));
+        cluster.query_transient(name, node).map(|values| print(name, &values, out))
+    } else {
+        let update = Update {
+            task: match command {
+                "update-both" => Task::Both,
+                "update-delay" => Task::Dampening,
+                "refresh" => Task::Rewrite,
+                _ => Task::Value,
+            },
+            name: text(matches, "name"),
+            pattern: text(matches, "pattern"),
+            value,
+            node: node.as_deref(),
+            remote: false,
+            set: text(matches, "set"),
+            utilization: given(matches, "utilization"),
+            dampening: text(matches, "delay"),
+            private: given(matches, "private"),
+            sync_point: text(matches, "wait").filter(|wait| *wait != "no"),
+        };
+        cluster.update_transient(&update).map(|()| exit::OK)
     };
-    if request.root().attribute("task") == Some("query") {
-        return print(name, &answer, out);
-    }
-    match answer.root().attribute("status") {
-        Some("124") => exit::TIMEOUT,
-        Some("76") => exit::PROTOCOL,
-        Some("4") => exit::PERMISSION,
-        _ => exit::OK,
-    }
+    done.unwrap_or_else(|error: Error| {
+        let value = value.unwrap_or("(null)");
+        out.error(format!("attrd_updater: Could not update {name}={value}: {error}"));
+        exit::of_error(&error)
+    })
 }
 
-/// Sends a request to the attribute manager; gives its answer.
-///
-/// # Errors
-/// When it does not answer.
-pub fn ask(request: &Document) -> Result<Document, ClientError> {
-    Attributes::connect(&Place::from_environment())?.ask(request)
-}
-
-fn print(name: &str, answer: &Document, out: &mut Output) -> u8 {
-    let mut found = false;
-    for (host, value) in values(answer) {
-        found = true;
+fn print(name: &str, values: &[(String, String)], out: &mut Output) -> u8 {
+    for (host, value) in values {
         out.line(format!("name=\"{name}\" host=\"{host}\" value=\"{value}\""));
         let mut element = Document::new("attribute");
         let root = element.root_id();
@@ -149,7 +122,7 @@ fn print(name: &str, answer: &Document, out: &mut Output) -> u8 {
         }
         out.element(element.root());
     }
-    if found {
+    if !values.is_empty() {
         return exit::OK;
     }
     out.error(format!("attrd_updater: Could not query value of {name}: attribute does not exist"));

@@ -5,14 +5,15 @@ use std::ffi::OsString;
 use cib_model::Document;
 use cib_model::operation::Operation;
 use clap::{ArgMatches, Command};
-use cluster_client::ClientError;
+use cluster_client::attributes::Attributes;
 use cluster_client::controller::{Request, payload};
+use cluster_client::{ClientError, Place};
 
 use super::commands::{flag, given, last_given, text, tool, value};
+use super::exit;
 use super::node;
 use super::output::Output;
 use super::source::{Call, Source};
-use super::{attrd_updater, exit};
 
 const COMMANDS: [&str; 7] =
     ["name", "cluster-id", "quorum", "list", "partition", "name-for-id", "remove"];
@@ -132,7 +133,9 @@ fn remove(name: &str, out: &mut Output) -> u8 {
         ("task", Some("peer-remove")),
         ("attr_host", Some(name)),
     ]);
-    if let Err(error) = attrd_updater::ask(&purge) {
+    if let Err(error) =
+        Attributes::connect(&Place::from_environment()).and_then(|mut to| to.ask(&purge))
+    {
         out.error(format!("crm_node: Could not remove {name} from the attribute manager: {error}"));
         return node::exit_of(&error);
     }

@@ -1,6 +1,8 @@
 //! Exit codes of the tools, and what they mean.
 
+use cluster_client::cib::CibError;
 use cluster_client::fencer::Ended;
+use cluster_client::{Cause, Error, ErrorKind};
 
 pub const OK: u8 = 0;
 pub const ERROR: u8 = 1;
@@ -130,6 +132,20 @@ pub fn text_of_cib(code: i32) -> &'static str {
         -210 => "Could not save new configuration to disk",
         -211 => "Schema is already the latest available",
         _ => "Unknown error",
+    }
+}
+
+/// The exit code for the error of a typed call.
+pub fn of_error(error: &Error) -> u8 {
+    match (error.details(), error.kind()) {
+        (Some(Cause::Connection(error)), _) => crate::node::exit_of(error),
+        (Some(Cause::Cib(CibError::Refused { code, .. })), _) => of_cib(*code),
+        (Some(Cause::Fencer(ended)), _) => of_fencer(ended),
+        (_, ErrorKind::Timeout) => TIMEOUT,
+        (_, ErrorKind::PermissionDenied) => PERMISSION,
+        (_, ErrorKind::NotFound) => NO_SUCH,
+        (_, ErrorKind::Protocol) => PROTOCOL,
+        _ => ERROR,
     }
 }
 

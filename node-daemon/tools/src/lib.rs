@@ -1,7 +1,7 @@
 //! The command lines of a cluster node: the classic ones by the names of their links, which resource agents and people
 //! call, and those of Understudy.
 //!
-//! [`TOOLS`] work on the node's daemons through [`cluster_ipc`], so on those of Pacemaker, too, or, where that makes
+//! [`TOOLS`] work on the node's daemons through [`cluster_ipc`], or, where that makes
 //! sense, on the file that `CIB_file` names. [`run`] runs one by name. The subcommands of `node-daemon` are in this crate
 //! too, but their Rust API is internal.
 //!

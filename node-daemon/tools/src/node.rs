@@ -1,7 +1,7 @@
 //! Which node is meant.
 
 use cluster_client::controller::Controller;
-use cluster_client::{ClientError, Place};
+use cluster_client::{ClientError, Cluster, Place};
 
 use super::exit;
 
@@ -26,6 +26,11 @@ pub fn of_agent() -> Option<String> {
 /// The name of this machine.
 pub fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
+}
+
+/// The cluster of this node, under the name of a tool.
+pub fn cluster(program: &str) -> Cluster {
+    Cluster::local().with_name(program)
 }
 
 /// A connection to the controller of this node.

@@ -7,13 +7,15 @@ use std::path::{Path, PathBuf};
 
 use cib_model::model::CibVersion;
 use cib_model::operation::{CallOptions, Context, Operation, OperationError, Request, process};
-use cib_model::{DateTime, Document, schema, validate};
-use cluster_client::cib::{Cib, CibError};
+use cib_model::{Document, schema, validate};
+use cluster_client::cib::{Cib, CibError, with_schema};
+use cluster_client::edit::Edit;
 use cluster_client::{ClientError, Place};
 use cluster_ipc::parts::MessageError;
 use cluster_ipc::server::groups_of;
 
 pub use cluster_client::cib::Call;
+pub use cluster_client::now;
 
 use super::exit;
 
@@ -141,10 +143,12 @@ pub fn visible(document: Document) -> Result<Document, Failure> {
     }
 }
 
-/// Now, on the local clock.
-pub fn now() -> DateTime {
-    let now = jiff::Zoned::now();
-    DateTime::from_epoch(now.timestamp().as_second(), now.offset().seconds())
+/// Prints the CIB manager's reason, which a [`Failure`] does not carry.
+fn explained(error: CibError) -> Failure {
+    if let CibError::Refused { reason: Some(reason), .. } = &error {
+        eprintln!("{reason}");
+    }
+    error.into()
 }
 
 fn live(program: &str) -> Result<Source, Failure> {
@@ -199,12 +203,20 @@ impl Source {
     ) -> Result<Option<Document>, Failure> {
         match self {
             Source::File(file) => file.call(operation, call),
-            Source::Live(live) => live.call(operation, call).map_err(|error| {
-                if let CibError::Refused { reason: Some(reason), .. } = &error {
-                    eprintln!("{reason}");
-                }
-                error.into()
-            }),
+            Source::Live(live) => live.call(operation, call).map_err(explained),
+        }
+    }
+
+    /// Applies edits; to a cluster, in one transaction.
+    ///
+    /// # Errors
+    /// As the CIB manager says.
+    pub fn apply(&mut self, edits: &[Edit]) -> Result<(), Failure> {
+        match self {
+            Source::File(file) => {
+                edits.iter().try_for_each(|edit| file.call(edit.operation, &edit.call()).map(drop))
+            }
+            Source::Live(live) => live.apply(edits).map_err(explained),
         }
     }
 
@@ -225,12 +237,7 @@ impl Source {
     /// # Errors
     /// As the CIB manager says.
     pub fn legible(&mut self) -> Result<Document, Failure> {
-        let mut cib = self.whole()?;
-        if cib.root().attribute("validate-with").is_none() {
-            let root = cib.root_id();
-            cib.set_attribute(root, "validate-with", "none");
-        }
-        Ok(cib)
+        self.whole().map(with_schema)
     }
 
     /// Saves a file that was changed.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::{ArgMatches, Command};
 use cluster_client::fencer::{Ended, Fencer, element};
-use cluster_client::{ClientError, Place};
+use cluster_client::{Cause, ClientError, Cluster, Fence, Place};
 use fencing::agent::normalised_xml;
 use fencing::name::AgentName;
 use fencing::outcome::ExecutionStatus;
@@ -18,8 +18,6 @@ use super::fencing_events::{self, Detail, FencingEvent, State};
 use super::output::{Output, escape};
 use super::{exit, node};
 
-/// A human says so.
-const MANUAL: u32 = 8;
 /// Forget past operations.
 const CLEAN_UP: u32 = 1 << 19;
 /// Gather past operations from all.
@@ -124,6 +122,10 @@ fn ask(command: &str, matches: &ArgMatches, out: &mut Output) -> u8 {
         Some(tag) => format!("stonith_admin.{tag}"),
         None => "stonith_admin".to_owned(),
     };
+    let subject = text(matches, command).unwrap_or_default();
+    if matches!(command, "fence" | "unfence" | "reboot" | "confirm") {
+        return fence(&node::cluster(&name), command, subject, matches, out);
+    }
     let connected = Fencer::connect(
         &Place::from_environment(),
         &name,
@@ -131,26 +133,18 @@ fn ask(command: &str, matches: &ArgMatches, out: &mut Output) -> u8 {
     );
     let mut fencer = match connected {
         Ok(fencer) => fencer,
-        Err(error) => {
-            log::debug!("{error}");
-            let lost = "Transport endpoint is not connected";
-            out.error(match (command, text(matches, command)) {
-                ("fence" | "reboot", Some(target)) => {
-                    format!("stonith_admin: Couldn't fence {target}: {lost}")
-                }
-                ("unfence", Some(target)) => {
-                    format!("stonith_admin: Couldn't unfence {target}: {lost}")
-                }
-                _ => format!("Could not connect to fencer: {lost}"),
-            });
-            return exit::DISCONNECTED;
-        }
+        Err(error) => return not_connected("Could not connect to fencer", &error, out),
     };
-    let subject = text(matches, command).unwrap_or_default();
     execute(&mut fencer, command, subject, matches, out).unwrap_or_else(|error| {
         out.error(format!("stonith_admin: {error}"));
         node::exit_of(&error)
     })
+}
+
+fn not_connected(what: &str, error: &ClientError, out: &mut Output) -> u8 {
+    log::debug!("{error}");
+    out.error(format!("{what}: Transport endpoint is not connected"));
+    exit::DISCONNECTED
 }
 
 fn seconds(matches: &ArgMatches, name: &str) -> Option<u32> {
@@ -173,15 +167,6 @@ fn execute(
     match command {
         "list-registered" => devices(fencer, None, out),
         "list" => devices(fencer, Some(subject), out),
-        "fence" => fence(fencer, subject, "off", matches, out),
-        "unfence" => fence(fencer, subject, "on", matches, out),
-        "reboot" => fence(fencer, subject, "reboot", matches, out),
-        "confirm" => {
-            let data =
-                element("stonith_admin", &[("st_target", subject), ("st_device_action", "off")]);
-            let ended = fencer.call("st_fence", MANUAL, Some(&data))?;
-            Ok(finished(&ended, &format!("Couldn't confirm {subject}"), out))
-        }
         "query" => {
             let mut ended = device(fencer, subject, "monitor")?;
             if !ended.is_ok() {
@@ -230,25 +215,45 @@ fn list(title: &str, item: Option<&str>, noun: &str, names: &[String], out: &mut
 }
 
 fn fence(
-    fencer: &mut Fencer,
+    cluster: &Cluster,
+    command: &str,
     target: &str,
-    action: &str,
     matches: &ArgMatches,
     out: &mut Output,
-) -> Result<u8, ClientError> {
-    let data = element(
-        "stonith_admin",
-        &[
-            ("st_target", target),
-            ("st_device_action", action),
-            ("st_timeout", &fencer.timeout().to_string()),
-            ("st_tolerance", text(matches, "tolerance").unwrap_or("0").trim_end_matches('s')),
-            ("st_delay", text(matches, "delay").unwrap_or("0")),
-        ],
-    );
-    let ended = fencer.fence(&data)?;
-    let what = if action == "on" { "unfence" } else { "fence" };
-    Ok(finished(&ended, &format!("Couldn't {what} {target}"), out))
+) -> u8 {
+    let (verb, result) = match command {
+        "confirm" => ("confirm", cluster.confirm_fenced(target)),
+        "unfence" => ("unfence", cluster.fence(with_options(Fence::on(target), matches))),
+        "reboot" => ("fence", cluster.fence(with_options(Fence::reboot(target), matches))),
+        _ => ("fence", cluster.fence(with_options(Fence::off(target), matches))),
+    };
+    let Err(error) = result else { return exit::OK };
+    let what = format!("Couldn't {verb} {target}");
+    match error.details() {
+        Some(Cause::Fencer(ended)) => finished(ended, &what, out),
+        Some(Cause::Connection(
+            error @ (ClientError::Unreachable { .. }
+            | ClientError::Untrusted { .. }
+            | ClientError::Handshake(_)),
+        )) => match command {
+            "confirm" => not_connected("Could not connect to fencer", error, out),
+            _ => not_connected(&format!("stonith_admin: {what}"), error, out),
+        },
+        _ => {
+            out.error(format!("stonith_admin: {error}"));
+            exit::of_error(&error)
+        }
+    }
+}
+
+fn with_options(fence: Fence, matches: &ArgMatches) -> Fence {
+    let time = |name| seconds(matches, name).map(|seconds| Duration::from_secs(seconds.into()));
+    let fence = time("timeout").into_iter().fold(fence, Fence::timeout);
+    let fence = fence.tolerance(time("tolerance").unwrap_or_default());
+    match text(matches, "delay").is_some_and(|delay| delay.starts_with('-')) {
+        true => fence.without_delay(),
+        false => fence.delay(time("delay").unwrap_or_default()),
+    }
 }
 
 /// Parameters as given, or what is wrong with them.

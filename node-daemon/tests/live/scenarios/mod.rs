@@ -1,6 +1,7 @@
 //! What operators meet in the life of a cluster. Each scenario checks what must follow and what
 //! must not.
 
+mod client;
 mod double_start;
 mod failure;
 mod fencing;

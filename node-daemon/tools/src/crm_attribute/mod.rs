@@ -7,16 +7,18 @@ pub use subject::node_id;
 use std::ffi::OsString;
 
 use cib_model::Document;
-use cib_model::operation::{CallOptions, Operation};
+use cib_model::operation::CallOptions;
 use clap::{Arg, ArgAction, ArgMatches, Command};
+use cluster_client::attributes::Update;
+use cluster_client::edit::attribute::{Selector, Setting};
 use regex::Regex;
 
-use self::subject::{Found, Subject, XPATH};
+use self::subject::Subject;
 use super::commands::{self, flag, given, last_given, long_flag, long_value, text, tool, value};
 use super::options::{self, Listing};
 use super::output::Output;
-use super::source::{Call, Failure, Source};
-use super::{attrd_updater, exit, node};
+use super::source::{Failure, Source};
+use super::{exit, node};
 
 pub fn command() -> Command {
     tool("crm_attribute", "Query and update node attributes and cluster options")
@@ -152,16 +154,15 @@ fn subject(matches: &ArgMatches, out: &mut Output) -> Result<Subject, u8> {
             return Err(exit::USAGE);
         }
     };
-    Ok(Subject {
+    let selector = Selector {
         section: section.to_owned(),
-        node: None,
         node_id: None,
         kind,
         name,
-        pattern,
         set: text(matches, "set-name").map(str::to_owned),
         id: text(matches, "id").map(str::to_owned),
-    })
+    };
+    Ok(Subject { selector, node: None, pattern })
 }
 
 /// An expression of bounded size.
@@ -172,13 +173,17 @@ fn expression(pattern: &str) -> Result<Regex, regex::Error> {
 fn act(matches: &ArgMatches, subject: &Subject, source: &mut Source, out: &mut Output) -> u8 {
     let command = last_given(matches, &["query", "update", "delete"]).unwrap_or("query");
     let changes = command != "query";
-    if changes && subject.name.is_none() && subject.pattern.is_none() && subject.id.is_none() {
+    if changes
+        && subject.selector.name.is_none()
+        && subject.pattern.is_none()
+        && subject.selector.id.is_none()
+    {
         out.error(format!(
             "crm_attribute: Error: must specify attribute name or pattern to {command}"
         ));
         return exit::USAGE;
     }
-    let transient = subject.section == "status" && source.is_live();
+    let transient = subject.selector.section == "status" && source.is_live();
     if changes && transient {
         return tell_attribute_manager(matches, subject, command, out);
     }
@@ -186,12 +191,14 @@ fn act(matches: &ArgMatches, subject: &Subject, source: &mut Source, out: &mut O
         Ok(found) => found,
         Err(failure) => return fail(&failure, out),
     };
-    let many = found.len() > 1 && (changes || subject.name.is_some()) && subject.pattern.is_none();
+    let many = found.len() > 1
+        && (changes || subject.selector.name.is_some())
+        && subject.pattern.is_none();
     if many {
         out.error(
             "crm_attribute: Please choose from one of the matches below and supply the 'id' with --attr-id",
         );
-        let name = subject.name.as_deref().unwrap_or_default();
+        let name = subject.selector.name.as_deref().unwrap_or_default();
         out.line(format!("Multiple attributes match name={name}"));
         for setting in &found {
             out.line(format!("  Value: {} \t(id={})", setting.value, setting.id));
@@ -210,8 +217,8 @@ fn fail(failure: &Failure, out: &mut Output) -> u8 {
     failure.exit()
 }
 
-fn query(matches: &ArgMatches, subject: &Subject, found: &[Found], out: &mut Output) -> u8 {
-    let shown: Vec<(&str, &str)> = match (found, text(matches, "default"), &subject.name) {
+fn query(matches: &ArgMatches, subject: &Subject, found: &[Setting], out: &mut Output) -> u8 {
+    let shown: Vec<(&str, &str)> = match (found, text(matches, "default"), &subject.selector.name) {
         ([], Some(default), Some(name)) => vec![(name.as_str(), default)],
         ([], ..) => return fail(&Failure { code: -6, output: None }, out),
         (found, ..) => found.iter().map(|s| (s.name.as_str(), s.value.as_str())).collect(),
@@ -220,12 +227,14 @@ fn query(matches: &ArgMatches, subject: &Subject, found: &[Found], out: &mut Out
         if out.quiet {
             out.line(value);
         } else {
-            let set = subject.set.as_deref().map(|set| format!("id={set} ")).unwrap_or_default();
-            out.line(format!("scope={}  {set}name={name} value={value}", subject.section));
+            let set =
+                subject.selector.set.as_deref().map(|set| format!("id={set} ")).unwrap_or_default();
+            out.line(format!("scope={}  {set}name={name} value={value}", subject.selector.section));
         }
         let mut element = Document::new("attribute");
         let root = element.root_id();
-        for (key, text) in [("name", name), ("value", value), ("scope", &subject.section)] {
+        for (key, text) in [("name", name), ("value", value), ("scope", &subject.selector.section)]
+        {
             element.set_attribute(root, key, text);
         }
         out.element(element.root());
@@ -237,52 +246,27 @@ fn update(
     matches: &ArgMatches,
     subject: &Subject,
     source: &mut Source,
-    found: &[Found],
+    found: &[Setting],
     out: &mut Output,
 ) -> u8 {
     let value = text(matches, "update").unwrap_or_default();
-    let pair = |setting: &Found| {
-        let mut pair = Document::new("nvpair");
-        let root = pair.root_id();
-        for (key, text) in
-            [("id", setting.id.as_str()), ("name", setting.name.as_str()), ("value", value)]
-        {
-            pair.set_attribute(root, key, text);
-        }
-        pair
-    };
-    let changes: Vec<Document> = match (found, &subject.name) {
-        ([], Some(name)) => vec![subject.skeleton(name, value)],
-        ([], None) => Vec::new(),
-        (found, _) => found.iter().map(pair).collect(),
-    };
-    for change in changes {
-        // `value++` and `value+=N` are sums with the value there is.
-        let options = CallOptions::SCORE_UPDATE.0;
-        let call = Call { section: Some(subject.stored_in()), options, data: Some(change) };
-        if let Err(failure) = source.call(Operation::Modify, &call) {
-            return fail(&failure, out);
-        }
-    }
-    exit::OK
+    let mut edits = subject.selector.assign(found, value);
+    // `value++` and `value+=N` add to the current value.
+    edits.iter_mut().for_each(|edit| edit.options = CallOptions::SCORE_UPDATE.0);
+    source.apply(&edits).map_or_else(|failure| fail(&failure, out), |()| exit::OK)
 }
 
-fn delete(subject: &Subject, source: &mut Source, found: &[Found], out: &mut Output) -> u8 {
+fn delete(subject: &Subject, source: &mut Source, found: &[Setting], out: &mut Output) -> u8 {
     for setting in found {
-        let mut pair = Document::new("nvpair");
-        let root = pair.root_id();
-        for (key, text) in [("id", &setting.id), ("name", &setting.name)] {
-            pair.set_attribute(root, key, text);
-        }
-        let call = Call { section: Some(subject.stored_in()), options: 0, data: Some(pair) };
-        if let Err(failure) = source.call(Operation::Delete, &call) {
+        if let Err(failure) = source.apply(&[subject.selector.unset(setting)]) {
             return fail(&failure, out);
         }
-        let what = if subject.node_id.is_some() { "attribute" } else { "option" };
-        let set = subject.set.as_deref().map(|set| format!(" set={set}")).unwrap_or_default();
+        let what = if subject.selector.node_id.is_some() { "attribute" } else { "option" };
+        let set =
+            subject.selector.set.as_deref().map(|set| format!(" set={set}")).unwrap_or_default();
         out.line(format!(
             "Deleted {} {what}: id={}{set} name={}",
-            subject.section, setting.id, setting.name
+            subject.selector.section, setting.id, setting.name
         ));
     }
     exit::OK
@@ -295,33 +279,27 @@ fn tell_attribute_manager(
     command: &str,
     out: &mut Output,
 ) -> u8 {
-    let message = cluster_client::attributes::request([
-        ("src", Some("crm_attribute")),
-        ("task", Some("update")),
-        ("attr_name", subject.name.as_deref()),
-        (
-            "attr_regex",
-            subject.pattern.as_ref().map(Regex::as_str).filter(|_| subject.name.is_none()),
-        ),
-        ("attr_value", text(matches, "update").filter(|_| command == "update")),
-        ("attr_set_type", Some(subject.kind)),
-        ("attr_set", subject.set.as_deref()),
-        ("attr_host", subject.node.as_deref()),
-        ("attr_is_remote", Some("0")),
-        ("attr_is_private", Some("0")),
-        (
-            "attr_sync_point",
-            text(matches, "wait").filter(|wait| matches!(*wait, "local" | "cluster")),
-        ),
-    ]);
-    match attrd_updater::ask(&message) {
-        Ok(answer) if answer.root().attribute("status") == Some("124") => exit::TIMEOUT,
-        Ok(_) => exit::OK,
+    let update = Update {
+        name: subject.selector.name.as_deref(),
+        pattern: subject
+            .pattern
+            .as_ref()
+            .map(Regex::as_str)
+            .filter(|_| subject.selector.name.is_none()),
+        value: text(matches, "update").filter(|_| command == "update"),
+        node: subject.node.as_deref(),
+        set: subject.selector.set.as_deref(),
+        utilization: given(matches, "utilization"),
+        sync_point: text(matches, "wait").filter(|wait| matches!(*wait, "local" | "cluster")),
+        ..Update::default()
+    };
+    match node::cluster("crm_attribute").update_transient(&update) {
+        Ok(()) => exit::OK,
         Err(error) => {
             out.error(format!(
                 "crm_attribute: Could not send request to the attribute manager: {error}"
             ));
-            node::exit_of(&error)
+            exit::of_error(&error)
         }
     }
 }
@@ -375,11 +353,7 @@ pub fn run_as_standby(arguments: &[OsString]) -> u8 {
             let is_set = Source::open("crm_standby").and_then(|mut source| {
                 let found = node_id(&mut source, &node)?;
                 let Some((id, _)) = found else { return Ok(false) };
-                let path = format!(
-                    "//cib/configuration/nodes//node[@id='{id}']//instance_attributes//nvpair[@name='standby']"
-                );
-                let query = Call { section: Some(&path), options: XPATH, data: None };
-                Ok(source.call(Operation::Query, &query).is_ok())
+                Ok(!subject::find(&mut source, &Selector::of_node(&id, "standby"))?.is_empty())
             });
             match is_set {
                 Ok(true) => call("forever", &["-G"]),

@@ -1,32 +1,30 @@
 //! Which settings are meant, and where they are in the CIB.
 
-use cib_model::operation::{CallOptions, Operation};
-use cib_model::{Document, Element};
+use cib_model::operation::Operation;
+use cluster_client::edit::attribute::{Selector, Setting, query};
 use regex::Regex;
 
 use crate::output::Output;
-use crate::source::{Call, Failure, Source};
+use crate::source::{Failure, Source};
 use crate::{exit, node};
 
-pub const XPATH: u32 = CallOptions::XPATH.0;
-
-/// What is to be looked at or changed.
+/// The settings that a command line selects.
 pub struct Subject {
-    pub section: String,
+    pub selector: Selector,
+    /// The name of the node.
     pub node: Option<String>,
-    pub node_id: Option<String>,
-    pub kind: &'static str,
-    pub name: Option<String>,
     pub pattern: Option<Regex>,
-    pub set: Option<String>,
-    pub id: Option<String>,
 }
 
-/// One setting that was found.
-pub struct Found {
-    pub id: String,
-    pub name: String,
-    pub value: String,
+/// The settings that a selector matches.
+///
+/// # Errors
+/// When the CIB cannot be read.
+pub fn find(source: &mut Source, selector: &Selector) -> Result<Vec<Setting>, Failure> {
+    match source.call(Operation::Query, &query(&selector.xpath())) {
+        Err(Failure { code: -6, .. }) => Ok(Vec::new()),
+        answer => Ok(answer?.iter().flat_map(Setting::in_answer).collect()),
+    }
 }
 
 /// The id and the name of a node, by its name in any case.
@@ -72,7 +70,7 @@ impl Subject {
         source: &mut Source,
         out: &mut Output,
     ) -> Result<(), u8> {
-        if matches!(self.section.as_str(), "crm_config" | "tickets") {
+        if matches!(self.selector.section.as_str(), "crm_config" | "tickets") {
             return Ok(());
         }
         let wanted = name.filter(|node| !matches!(*node, "auto" | "localhost"));
@@ -92,135 +90,16 @@ impl Subject {
             out.error(format!("crm_attribute: Could not map name={node} to a UUID"));
             return Err(exit::NO_SUCH);
         };
-        (self.node, self.node_id) = (Some(name), Some(id));
+        (self.node, self.selector.node_id) = (Some(name), Some(id));
         Ok(())
     }
 
     /// The settings there are.
-    pub fn find(&self, source: &mut Source) -> Result<Vec<Found>, Failure> {
-        let path = self.xpath();
-        let found = match source
-            .call(Operation::Query, &Call { section: Some(&path), options: XPATH, data: None })
-        {
-            Ok(found) => found,
-            Err(Failure { code: -6, .. }) => None,
-            Err(failure) => return Err(failure),
-        };
-        let Some(found) = found else { return Ok(Vec::new()) };
-        let root = found.root();
-        let read = |pair: Element<'_>| {
-            let text = |name| pair.attribute(name).unwrap_or_default().to_owned();
-            Found { id: text("id"), name: text("name"), value: text("value") }
-        };
-        let mut settings: Vec<Found> = match root.name() {
-            "nvpair" => vec![read(root)],
-            _ => root.children_named("nvpair").map(read).collect(),
-        };
+    pub fn find(&self, source: &mut Source) -> Result<Vec<Setting>, Failure> {
+        let mut settings = find(source, &self.selector)?;
         if let Some(pattern) = &self.pattern {
             settings.retain(|setting| pattern.is_match(&setting.name));
         }
         Ok(settings)
-    }
-
-    /// The section of the CIB it is in.
-    pub fn stored_in(&self) -> &str {
-        if self.section == "tickets" { "status" } else { &self.section }
-    }
-
-    fn xpath(&self) -> String {
-        let quoted = |text: &str| text.replace('\'', "");
-        let mut path = match self.section.as_str() {
-            "status" | "tickets" => "//cib/status".to_owned(),
-            section => format!("//cib/configuration/{section}"),
-        };
-        let set = match (self.section.as_str(), &self.node_id) {
-            ("nodes", Some(id)) => {
-                path.push_str(&format!("//node[@id='{}']", quoted(id)));
-                self.kind
-            }
-            ("status", Some(id)) => {
-                path.push_str(&format!("//node_state[@id='{}']//transient_attributes", quoted(id)));
-                self.kind
-            }
-            ("crm_config", _) => "cluster_property_set",
-            ("tickets", _) => {
-                path.push_str("//tickets");
-                "instance_attributes"
-            }
-            _ => "meta_attributes",
-        };
-        path.push_str("//");
-        path.push_str(set);
-        if let Some(set) = &self.set {
-            path.push_str(&format!("[@id='{}']", quoted(set)));
-        }
-        path.push_str("//nvpair");
-        let conditions: Vec<String> = [("id", &self.id), ("name", &self.name)]
-            .into_iter()
-            .filter_map(|(key, value)| Some(format!("@{key}='{}'", quoted(value.as_deref()?))))
-            .collect();
-        if !conditions.is_empty() {
-            path.push_str(&format!("[{}]", conditions.join(" and ")));
-        }
-        path
-    }
-
-    /// Where a setting that is not there yet is to stand.
-    pub fn skeleton(&self, name: &str, value: &str) -> Document {
-        let set_kind = match self.section.as_str() {
-            "crm_config" => "cluster_property_set",
-            "nodes" | "status" => self.kind,
-            "tickets" => "instance_attributes",
-            _ => "meta_attributes",
-        };
-        let set_id =
-            self.set.clone().unwrap_or_else(|| match (self.section.as_str(), &self.node_id) {
-                ("crm_config", _) => "cib-bootstrap-options".to_owned(),
-                ("nodes" | "status", Some(id)) if self.kind == "utilization" => {
-                    format!("{}-{id}-utilization", self.section)
-                }
-                ("nodes" | "status", Some(id)) => format!("{}-{id}", self.section),
-                ("tickets", _) => "status-tickets".to_owned(),
-                (section, _) => format!("{section}-options"),
-            });
-        let id = self.id.clone().unwrap_or_else(|| format!("{set_id}-{name}"));
-        let id: String = id
-            .chars()
-            .map(|c| if c.is_alphanumeric() || matches!(c, '-' | '_' | '.') { c } else { '.' })
-            .collect();
-        let (mut document, parent) = match (self.section.as_str(), &self.node_id) {
-            ("nodes", Some(node)) => {
-                let mut document = Document::new("node");
-                let root = document.root_id();
-                document.set_attribute(root, "id", node);
-                (document, root)
-            }
-            ("status", Some(node)) => {
-                let mut document = Document::new("node_state");
-                let root = document.root_id();
-                document.set_attribute(root, "id", node);
-                let transient = document.append_element(root, "transient_attributes");
-                document.set_attribute(transient, "id", node);
-                (document, transient)
-            }
-            ("tickets", _) => {
-                let mut document = Document::new("status");
-                let root = document.root_id();
-                let tickets = document.append_element(root, "tickets");
-                (document, tickets)
-            }
-            (section, _) => {
-                let document = Document::new(section);
-                let root = document.root_id();
-                (document, root)
-            }
-        };
-        let set = document.append_element(parent, set_kind);
-        document.set_attribute(set, "id", &set_id);
-        let pair = document.append_element(set, "nvpair");
-        for (key, text) in [("id", id.as_str()), ("name", name), ("value", value)] {
-            document.set_attribute(pair, key, text);
-        }
-        document
     }
 }

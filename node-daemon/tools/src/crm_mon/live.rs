@@ -6,17 +6,16 @@ use std::thread;
 use std::time::Duration;
 
 use clap::ArgMatches;
-use cluster_client::cib::Changes;
-use cluster_client::{ClientError, Place};
+use cluster_client::Watch;
 use crossterm::event::{Event, KeyCode, KeyEvent, KeyModifiers};
 use crossterm::terminal::{self, Clear, ClearType, EnterAlternateScreen, LeaveAlternateScreen};
 use crossterm::{cursor, execute, queue, style};
 
 use super::{Look, View, listing};
 use crate::commands::text;
-use crate::exit;
+use crate::{exit, node};
 
-/// How often to look when nothing is said, and how often to try again.
+/// How often to redraw when nothing changes.
 const INTERVAL: Duration = Duration::from_secs(5);
 /// Changes within this time are shown together.
 const TOGETHER: Duration = Duration::from_millis(50);
@@ -101,9 +100,7 @@ fn follow(view: &View, interval: Duration, screen: &Screen) -> io::Result<()> {
     let (sender, news) = channel();
     listen_to_user(sender.clone());
     listen_to_signals(sender.clone())?;
-    // Before the first look: what changes after it is told.
-    let changes = subscribe().ok();
-    listen_to_cluster(changes, sender, interval);
+    listen_to_cluster(node::cluster("crm_mon").watch().map_err(io::Error::other)?, sender);
     loop {
         let shown = match Look::take(view) {
             Ok(look) => listing(view, &look),
@@ -162,26 +159,8 @@ fn listen_to_signals(news: Sender<News>) -> io::Result<()> {
     Ok(())
 }
 
-fn listen_to_cluster(mut changes: Option<Changes>, news: Sender<News>, interval: Duration) {
-    thread::spawn(move || {
-        loop {
-            match changes.as_mut().map(|changes| changes.next(Duration::from_secs(3_600))) {
-                Some(Ok(_)) if news.send(News::Changed).is_err() => return,
-                Some(Ok(_) | Err(ClientError::Timeout(_))) => {}
-                Some(Err(_)) | None => {
-                    thread::sleep(interval.min(Duration::from_secs(1)));
-                    changes = subscribe().ok();
-                    if changes.is_some() && news.send(News::Changed).is_err() {
-                        return;
-                    }
-                }
-            }
-        }
-    });
-}
-
-fn subscribe() -> Result<Changes, ClientError> {
-    Changes::subscribe(&Place::from_environment(), "crm_mon")
+fn listen_to_cluster(mut watch: Watch, news: Sender<News>) {
+    thread::spawn(move || watch.try_for_each(|_| news.send(News::Changed)));
 }
 
 #[cfg(test)]

@@ -10,12 +10,13 @@ mod queries;
 mod restart;
 mod why;
 
-pub use queries::leaves;
+pub use cluster_client::leaves;
 
 use std::ffi::OsString;
 
 use cib_model::{Document, Element, schema};
 use clap::{Arg, ArgMatches, Command};
+use cluster_client::edit::{self, Edit};
 use policy_engine::report::monitor::{Monitored, PrimitiveLine, monitor};
 use policy_engine::report::status::Display;
 
@@ -203,20 +204,18 @@ impl Work {
 
     /// The element of a resource, by its id or the name of an instance.
     fn element(&self, name: &str) -> Option<Element<'_>> {
-        let resources = self.cib.root().child("configuration")?.child("resources")?;
-        let base = name.split(':').next().unwrap_or(name);
-        let kinds = ["primitive", "group", "clone", "master", "bundle"];
-        let is_resource = |e: &Element<'_>| kinds.contains(&e.name());
-        resources.descendants().filter(is_resource).find(|e| e.xml_id() == Some(base))
+        edit::resource::find(&self.cib, name)
     }
 
     /// The outermost resource that contains one.
     fn top(&self, name: &str) -> Option<Element<'_>> {
-        let mut element = self.element(name)?;
-        while let Some(parent) = element.parent().filter(|parent| parent.name() != "resources") {
-            element = parent;
-        }
-        Some(element)
+        edit::resource::top(&self.cib, name)
+    }
+
+    /// Applies edits; on failure, prints the error and returns the exit code.
+    fn apply(&mut self, edits: &[Edit], out: &mut Output) -> Result<(), u8> {
+        let applied = self.source.apply(edits);
+        applied.map_err(|failure| failed(out, exit::text(failure.exit()), failure.exit()))
     }
 
     /// Primitives that are the resource or in it.
@@ -324,9 +323,9 @@ fn execute(matches: &ArgMatches, out: &mut Output) -> u8 {
             Err(code) => code,
         },
         ("clear", resource) if given(matches, "expired") => {
-            changes::clear_expired(&mut work, matches, resource, out)
+            changes::clear(&mut work, matches, resource, out)
         }
-        ("wait", _) => cleanup::wait(&mut work, matches, out),
+        ("wait", _) => cleanup::wait(&work, matches, out),
         ("cleanup" | "refresh", resource) => {
             cleanup::run(&mut work, matches, command, resource, out)
         }
@@ -358,7 +357,7 @@ fn execute(matches: &ArgMatches, out: &mut Output) -> u8 {
         ) => local::run(&work, matches, command, resource, out),
         ("move", Some(resource)) => changes::relocate(&mut work, matches, resource, out),
         ("ban", Some(resource)) => changes::ban(&mut work, matches, resource, out),
-        ("clear", Some(resource)) => changes::clear(&mut work, matches, resource, out),
+        ("clear", Some(resource)) => changes::clear(&mut work, matches, Some(resource), out),
         ("fail", Some(resource)) => cleanup::fail(&work, matches, resource, out),
         ("delete", Some(resource)) => changes::delete(&mut work, matches, resource, out),
         (other, _) => failed(out, &format!("--{other} is not available here"), exit::UNSUPPORTED),

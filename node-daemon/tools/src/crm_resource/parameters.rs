@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use cib_model::operation::Operation;
 use cib_model::{Document, Element, Score};
 use clap::ArgMatches;
+use cluster_client::edit::Edit;
+use cluster_client::edit::resource::{self, Ambiguous, Settings, Targets};
 use policy_engine::report::relations::{Relations, relations};
 use policy_engine::report::settings::{Purpose, setting};
 
 use super::{Work, changes, failed, refused};
 use crate::commands::{given, text};
 use crate::output::{Output, escape};
-use crate::source::{Call, Failure};
 use crate::{exit, source};
 
 const META: &str = "meta_attributes";
@@ -27,176 +28,79 @@ fn kind(matches: &ArgMatches) -> &'static str {
     }
 }
 
-/// Which settings of a resource are meant.
-#[derive(Debug, Clone, Copy)]
-pub struct Place<'m> {
-    kind: &'static str,
-    set: Option<&'m str>,
-    id: Option<&'m str>,
+fn selected(matches: &ArgMatches) -> Settings<'_> {
+    Settings { kind: kind(matches), set: text(matches, "set-name"), id: text(matches, "nvpair") }
 }
 
-impl<'m> Place<'m> {
-    /// Its meta-attributes.
-    pub const META: Place<'static> = Place { kind: META, set: None, id: None };
-
-    fn of(matches: &'m ArgMatches) -> Place<'m> {
-        let (set, id) = (text(matches, "set-name"), text(matches, "nvpair"));
-        Place { kind: kind(matches), set, id }
+/// The resources on which to `update` or `delete` a setting; prints why it is not the one named.
+fn targets(
+    work: &Work,
+    matches: &ArgMatches,
+    resource: &str,
+    name: &str,
+    verb: &str,
+    out: &mut Output,
+) -> Vec<String> {
+    if given(matches, "force") {
+        return vec![
+            work.element(resource).and_then(Element::xml_id).unwrap_or(resource).to_owned(),
+        ];
     }
-
-    /// Settings of a name directly in a resource, as far as sets and ids are given.
-    fn settings<'w>(self, work: &'w Work, resource: &str, name: &str) -> Vec<Element<'w>> {
-        work.element(resource).map(|element| self.within(element, name)).unwrap_or_default()
-    }
-
-    fn within<'w>(self, element: Element<'w>, name: &str) -> Vec<Element<'w>> {
-        let sets = element.children_named(self.kind);
-        sets.filter(|block| self.set.is_none_or(|set| block.xml_id() == Some(set)))
-            .flat_map(|block| block.children_named("nvpair"))
-            .filter(|pair| pair.attribute("name") == Some(name))
-            .filter(|pair| self.id.is_none_or(|id| pair.xml_id() == Some(id)))
-            .collect()
-    }
-
-    /// The value of a setting directly in a resource.
-    pub fn value(self, work: &Work, resource: &str, name: &str) -> Option<String> {
-        let found = self.settings(work, resource, name);
-        found.first().and_then(|pair| pair.attribute("value")).map(str::to_owned)
-    }
-
-    /// Resources to change so that a meta-attribute of a resource gets into effect: it belongs to a clone,
-    /// unless the primitive in it has one of its own; and what members of a group have of their own comes
-    /// before what the group has.
-    fn targets(
-        self,
-        work: &Work,
-        resource: &str,
-        name: &str,
-        verb: &str,
-        out: &mut Output,
-    ) -> Vec<String> {
-        let Some(element) = work.element(resource) else { return vec![resource.to_owned()] };
-        let id = |element: Element<'_>| element.xml_id().unwrap_or_default().to_owned();
-        if self.kind != META || self.id.is_some() {
-            return vec![id(element)];
-        }
-        let top = work.top(resource).unwrap_or(element);
+    let settings = selected(matches);
+    if let Some(top) = work.top(resource).filter(|_| settings.is_meta() && settings.id.is_none()) {
         let blocks = top.descendants().filter(|e| e.name() == META);
         let named = |e: &Element<'_>| e.attribute("name") == Some(name);
         list(blocks.flat_map(|block| block.children_named("nvpair")).filter(named), name, out);
-        if self.set.is_some() {
-            return vec![id(element)];
-        }
-        let has = |element: &Element<'_>| !self.within(*element, name).is_empty();
-        match element.name() {
-            "clone" | "master" => {
-                if let Some(child) = element.child("primitive").filter(has) {
-                    let child = id(child);
-                    out.line(format!(
-                        "A value for '{name}' already exists in child '{child}', performing {verb} on that instead \
-                         of '{resource}'"
-                    ));
-                    return vec![child];
-                }
-            }
-            "group" if has(&element) || clone_of(work, resource).is_none() => {
-                let members = element.children_named("primitive").filter(has);
-                let members = members.filter(|_| verb == "update").map(id);
-                return members.chain([id(element)]).collect();
-            }
-            _ => {}
-        }
-        match clone_of(work, resource).filter(|_| !has(&element)) {
-            Some(parent) => {
-                if !out.quiet {
-                    out.line(format!(
-                        "Performing {verb} of '{name}' on '{parent}', the parent of '{resource}'"
-                    ));
-                }
-                vec![parent.to_owned()]
-            }
-            None => vec![id(element)],
-        }
     }
-
-    /// Sets one; gives the code with which to end.
-    pub fn set(
-        self,
-        work: &mut Work,
-        resource: &str,
-        setting: (&str, &str),
-        out: &mut Output,
-    ) -> u8 {
-        self.change(work, resource, setting, out).map_or_else(|code| code, |_| exit::OK)
+    let targets = settings.targets(&work.cib, resource, name, verb == "update");
+    match &targets {
+        Targets::Child(child) => out.line(format!(
+            "A value for '{name}' already exists in child '{child}', performing {verb} on that instead \
+             of '{resource}'"
+        )),
+        Targets::Parent(parent) if !out.quiet => out.line(format!(
+            "Performing {verb} of '{name}' on '{parent}', the parent of '{resource}'"
+        )),
+        _ => {}
     }
+    targets.into_ids()
+}
 
-    /// Sets one; gives the resource's element with nothing but the setting.
-    fn change(
-        self,
-        work: &mut Work,
-        resource: &str,
-        (name, value): (&str, &str),
-        out: &mut Output,
-    ) -> Result<Document, u8> {
-        let found = self.settings(work, resource, name);
-        let (set, id, is_new) = match &found[..] {
-            [pair] => {
-                let set = pair.parent().and_then(Element::xml_id).unwrap_or_default().to_owned();
-                (set, pair.xml_id().unwrap_or_default().to_owned(), false)
-            }
-            [] => {
-                let set =
-                    self.set.map_or_else(|| format!("{resource}-{}", self.kind), str::to_owned);
-                let id = self.id.map_or_else(|| format!("{set}-{name}"), str::to_owned);
-                (set, id, true)
-            }
-            many => {
-                list(many.iter().copied(), name, out);
-                return Err(failed(out, exit::text(exit::MULTIPLE), exit::MULTIPLE));
-            }
-        };
-        let whole = self.skeleton(work, resource, &set, (&id, name, value));
-        let data = if is_new { whole.clone() } else { pair(&id, name, Some(value)) };
-        apply(work, Operation::Modify, data, out)?;
-        let set = if is_new { format!(" set={set}") } else { String::new() };
-        out.line(format!("Set '{resource}' option: id={id}{set} name={name} value={value}"));
-        Ok(whole)
-    }
+fn ambiguous(found: Ambiguous<'_>, name: &str, out: &mut Output) -> u8 {
+    list(found.0.into_iter(), name, out);
+    failed(out, exit::text(exit::MULTIPLE), exit::MULTIPLE)
+}
 
-    /// Deletes one; gives the code with which to end.
-    pub fn delete(self, work: &mut Work, resource: &str, name: &str, out: &mut Output) -> u8 {
-        let found = self.settings(work, resource, name);
-        let id = match &found[..] {
-            [] => return exit::OK,
-            [pair] => pair.xml_id().unwrap_or_default().to_owned(),
-            many => {
-                list(many.iter().copied(), name, out);
-                return failed(out, exit::text(exit::MULTIPLE), exit::MULTIPLE);
-            }
-        };
-        if let Err(code) = apply(work, Operation::Delete, pair(&id, name, None), out) {
-            return code;
-        }
+/// Sets a value; returns the resource's element with only this setting, or the exit code.
+pub fn assign(
+    work: &mut Work,
+    settings: Settings<'_>,
+    resource: &str,
+    (name, value): (&str, &str),
+    out: &mut Output,
+) -> Result<Document, u8> {
+    let assigned = settings.assign(&work.cib, resource, name, value);
+    let assigned = assigned.map_err(|found| ambiguous(found, name, out))?;
+    work.apply(&[assigned.edit], out)?;
+    let set = assigned.added_to.map(|set| format!(" set={set}")).unwrap_or_default();
+    out.line(format!("Set '{resource}' option: id={}{set} name={name} value={value}", assigned.id));
+    Ok(assigned.excerpt)
+}
+
+/// Deletes a setting if it exists; the error is the exit code.
+pub fn unset(
+    work: &mut Work,
+    settings: Settings<'_>,
+    resource: &str,
+    name: &str,
+    out: &mut Output,
+) -> Result<(), u8> {
+    let found = settings.unset(&work.cib, resource, name);
+    if let Some((id, edit)) = found.map_err(|found| ambiguous(found, name, out))? {
+        work.apply(&[edit], out)?;
         out.line(format!("Deleted '{resource}' option: id={id} name={name}"));
-        exit::OK
     }
-
-    fn skeleton(
-        self,
-        work: &Work,
-        resource: &str,
-        set: &str,
-        (id, name, value): (&str, &str, &str),
-    ) -> Document {
-        let element = work.element(resource);
-        let mut document = Document::new(element.map_or("primitive", Element::name));
-        let root = document.root_id();
-        document.set_attribute(root, "id", resource);
-        let block = document.append_element(root, self.kind);
-        document.set_attribute(block, "id", set);
-        document.copy_subtree(block, pair(id, name, Some(value)).root());
-        document
-    }
+    Ok(())
 }
 
 /// Lists settings of the same name, if there are several.
@@ -216,11 +120,11 @@ fn list<'w>(settings: impl Iterator<Item = Element<'w>>, name: &str, out: &mut O
 /// `-g`
 pub fn get(work: &Work, matches: &ArgMatches, resource: &str, out: &mut Output) -> u8 {
     let name = text(matches, "get-parameter").unwrap_or_default();
-    let place = Place::of(matches);
+    let place = selected(matches);
     let value = if given(matches, "element") {
         work.element(resource).and_then(|element| element.attribute(name)).map(str::to_owned)
     } else if place.set.is_some() || place.id.is_some() {
-        place.value(work, resource, name)
+        place.value(&work.cib, resource, name).map(str::to_owned)
     } else {
         let purpose = match place.kind {
             META => Purpose::Cluster,
@@ -256,32 +160,7 @@ fn single(out: &mut Output, list: &str, name: &str, value: &str) {
 
 /// The clone that a resource is the only child of.
 pub fn clone_of<'w>(work: &'w Work, resource: &str) -> Option<&'w str> {
-    let parent = work.element(resource)?.parent()?;
-    matches!(parent.name(), "clone" | "master").then(|| parent.xml_id())?
-}
-
-fn apply(
-    work: &mut Work,
-    operation: Operation,
-    data: Document,
-    out: &mut Output,
-) -> Result<(), u8> {
-    let call = Call { section: Some("resources"), options: 0, data: Some(data) };
-    work.source
-        .call(operation, &call)
-        .map(drop)
-        .map_err(|failure: Failure| failed(out, exit::text(failure.exit()), failure.exit()))
-}
-
-fn pair(id: &str, name: &str, value: Option<&str>) -> Document {
-    let mut pair = Document::new("nvpair");
-    let root = pair.root_id();
-    pair.set_attribute(root, "id", id);
-    pair.set_attribute(root, "name", name);
-    if let Some(value) = value {
-        pair.set_attribute(root, "value", value);
-    }
-    pair
+    resource::clone_of(&work.cib, resource)
 }
 
 /// `-p … -v …`
@@ -298,19 +177,15 @@ pub fn set(work: &mut Work, matches: &ArgMatches, resource: &str, out: &mut Outp
         }
         return code;
     }
-    let place = Place::of(matches);
+    let place = selected(matches);
     let mut resources = vec![resource.to_owned()];
     if given(matches, "recursive") && place.kind == META {
         resources = with_dependents(work, resource);
     }
     let mut settings = Document::new("resource-settings");
     for resource in resources {
-        let targets = match given(matches, "force") {
-            true => vec![base(work, &resource)],
-            false => place.targets(work, &resource, &name, "update", out),
-        };
-        for target in targets {
-            match place.change(work, &target, (&name, value), out) {
+        for target in targets(work, matches, &resource, &name, "update", out) {
+            match assign(work, place, &target, (&name, value), out) {
                 Ok(made) => drop(settings.copy_subtree(settings.root_id(), made.root())),
                 Err(code) => return code,
             }
@@ -318,11 +193,6 @@ pub fn set(work: &mut Work, matches: &ArgMatches, resource: &str, out: &mut Outp
     }
     out.element(settings.root());
     exit::OK
-}
-
-/// The id of a resource's element.
-fn base(work: &Work, resource: &str) -> String {
-    work.element(resource).and_then(Element::xml_id).unwrap_or(resource).to_owned()
 }
 
 /// A resource and what is placed with it, directly or by way of others.
@@ -368,7 +238,7 @@ fn set_attribute(
         Some(value) => data.set_attribute(root, name, value),
         None => drop(data.remove_attribute(root, name)),
     }
-    match apply(work, Operation::Replace, data, out) {
+    match work.apply(&[Edit::new(Operation::Replace, "resources", data)], out) {
         Ok(()) => exit::OK,
         Err(code) => code,
     }
@@ -384,14 +254,8 @@ pub fn delete(work: &mut Work, matches: &ArgMatches, resource: &str, out: &mut O
         }
         return code;
     }
-    let place = Place::of(matches);
-    let targets = match given(matches, "force") {
-        true => vec![base(work, resource)],
-        false => place.targets(work, resource, &name, "delete", out),
-    };
-    for target in targets {
-        let code = place.delete(work, &target, &name, out);
-        if code != exit::OK {
+    for target in targets(work, matches, resource, &name, "delete", out) {
+        if let Err(code) = unset(work, selected(matches), &target, &name, out) {
             return code;
         }
     }

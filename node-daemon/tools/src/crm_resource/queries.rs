@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use cib_model::{Document, Element};
 use clap::ArgMatches;
+use cluster_client::leaves;
 use policy_engine::report::digests::digests;
 use policy_engine::report::monitor::{PrimitiveLine, monitor_some};
 use policy_engine::report::selection::Filter;
@@ -17,18 +18,6 @@ use super::{Work, failed, refused};
 use crate::commands::text;
 use crate::output::{Output, escape};
 use crate::{exit, source};
-
-/// Every primitive in a resource.
-pub fn leaves(status: &ResourceStatus) -> Vec<&PrimitiveStatus> {
-    match status {
-        ResourceStatus::Primitive(primitive) => vec![primitive],
-        ResourceStatus::Group { members, .. } => members.iter().flat_map(leaves).collect(),
-        ResourceStatus::Clone { instances, .. } => instances.iter().flat_map(leaves).collect(),
-        ResourceStatus::Bundle { replicas, .. } => {
-            replicas.iter().flatten().flat_map(leaves).collect()
-        }
-    }
-}
 
 /// The primitives that are a resource or in it, and whether they are active.
 pub fn primitives<'w>(work: &'w Work, name: &str) -> Vec<&'w PrimitiveStatus> {

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use clap::ArgMatches;
+use cluster_client::edit::resource::Settings;
 use policy_engine::report::snapshot::{PrimitiveStatus, ResourceStatus};
 use policy_engine::transition::ActionKind;
 use policy_engine::{Options, plan};
 
-use super::parameters::{Place, clone_of};
+use super::parameters::{assign, clone_of, unset};
 use super::{Work, failed, leaves};
 use crate::commands::{given, text};
 use crate::output::Output;
@@ -146,9 +147,11 @@ struct Restart {
 impl Restart {
     fn run(&self, work: &mut Work, matches: &ArgMatches, out: &mut Output) -> Result<u8, Failure> {
         let before = names(&units(work), Unit::is_active);
-        let role = Place::META.value(work, &self.owner, ROLE);
+        let role = Settings::META.value(&work.cib, &self.owner, ROLE).map(str::to_owned);
         self.announce("update", out);
-        let code = quietly(out, |out| Place::META.set(work, &self.owner, (ROLE, "stopped"), out));
+        let code = quietly(out, |out| {
+            assign(work, Settings::META, &self.owner, (ROLE, "stopped"), out).map(drop)
+        });
         if code != exit::OK {
             return Ok(code);
         }
@@ -171,8 +174,8 @@ impl Restart {
         // Whatever became of it, it is to run again.
         self.announce("delete", out);
         let code = quietly(out, |out| match &role {
-            Some(role) => Place::META.set(work, &self.owner, (ROLE, role), out),
-            None => Place::META.delete(work, &self.owner, ROLE, out),
+            Some(role) => assign(work, Settings::META, &self.owner, (ROLE, role), out).map(drop),
+            None => unset(work, Settings::META, &self.owner, ROLE, out),
         });
         if code != exit::OK || !ended? {
             let owner = &self.owner;
@@ -205,9 +208,9 @@ impl Restart {
 }
 
 /// Does something without a word, if no words are wanted.
-fn quietly(out: &mut Output, mut act: impl FnMut(&mut Output) -> u8) -> u8 {
+fn quietly(out: &mut Output, mut act: impl FnMut(&mut Output) -> Result<(), u8>) -> u8 {
     out.hold(out.quiet);
-    let code = act(out);
+    let code = act(out).err().unwrap_or(exit::OK);
     out.hold(false);
     code
 }

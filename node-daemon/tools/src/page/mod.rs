@@ -8,28 +8,27 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::thread;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use cib_model::{DateTime, Document, acl};
 use clap::Args;
-use cluster_client::cib::Changes;
-use cluster_client::{ClientError, Place};
+use cluster_client::{Event, Status, Watch};
 use cluster_configuration::settings;
 use cluster_ipc::server::Authority;
 use cluster_page::{Access, Board, Contact, Server};
 
 use crate::crm_verify::advised_timeouts;
 use crate::simulate::{Voice, input};
-use crate::source::{Source, USER_VARIABLE, now};
+use crate::source::{USER_VARIABLE, now};
 
 const TOOL: &str = "node-daemon page";
 const VOICE: Voice = Voice { tool: TOOL, classic: false };
 
-/// How often a file is looked at, and a cluster that does not answer.
+/// How often a file is checked for changes.
 const INTERVAL: Duration = Duration::from_millis(100);
 /// Changes within this time are shown together.
 const TOGETHER: Duration = Duration::from_millis(10);
-/// A cluster that has said nothing for so long is asked.
+/// An unchanged CIB is shown again after this time, because rules depend on the date.
 const SILENCE: Duration = Duration::from_secs(60);
 
 /// Options of `page`.
@@ -78,7 +77,8 @@ fn serve(arguments: &Arguments) -> Result<(), String> {
             // Only here are agents asked: a file from elsewhere must not choose programs to run.
             let board = Arc::new(board.with_agents(advised_timeouts()));
             let shown = Arc::clone(&board);
-            thread::spawn(move || follow_cluster(&shown));
+            let watch = crate::node::cluster(TOOL).watch().map_err(|error| error.to_string())?;
+            thread::spawn(move || follow_cluster(&shown, watch));
             access = access.with_readers(readers(Arc::clone(&board)));
             board
         }
@@ -173,31 +173,31 @@ fn follow_file(board: &Board, path: &Path, mut shown: Option<SystemTime>) {
     }
 }
 
-fn follow_cluster(board: &Board) {
+fn follow_cluster(board: &Board, mut watch: Watch) {
+    let mut last = None;
     loop {
-        let Err(reason) = watch(board);
-        board.lose(&reason);
-        thread::sleep(INTERVAL);
+        if let Some(mut event) = watch.next_timeout(SILENCE) {
+            let end = Instant::now() + TOGETHER;
+            while let Some(left) = end.checked_duration_since(Instant::now())
+                && let Some(next) = watch.next_timeout(left)
+            {
+                event = next;
+            }
+            if let Event::Disconnected(error) = &event {
+                board.lose(&error.to_string());
+            }
+            last = event.status().cloned();
+        }
+        if let Some(status) = &last {
+            show_cluster(board, status);
+        }
     }
 }
 
-/// Shows the cluster after each change until it does not answer any more; says why.
-fn watch(board: &Board) -> Result<std::convert::Infallible, String> {
-    let place = Place::from_environment();
-    let mut changes = Changes::subscribe(&place, TOOL).map_err(|error| error.to_string())?;
-    let mut source = Source::open(TOOL).map_err(|failure| failure.text().to_owned())?;
-    loop {
-        let cib = source.legible().map_err(|failure| failure.text().to_owned())?;
-        let cib = input::complete(VOICE, cib, &mut |line| log::debug!("{line}"));
-        board.show(cib.map_err(|error| error.to_string())?, now());
-        match changes.next(SILENCE) {
-            Ok(_) => {
-                thread::sleep(TOGETHER);
-                while changes.next(Duration::ZERO).is_ok() {}
-            }
-            Err(ClientError::Timeout(_)) => {}
-            Err(error) => return Err(error.to_string()),
-        }
+fn show_cluster(board: &Board, status: &Status) {
+    match input::complete(VOICE, status.cib().clone(), &mut |line| log::debug!("{line}")) {
+        Ok(cib) => board.show(cib, now()),
+        Err(error) => board.lose(&error.to_string()),
     }
 }
 

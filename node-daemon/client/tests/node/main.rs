@@ -1,8 +1,9 @@
 //! Connections to a node that runs in a thread.
 
-#[path = "../../subsystems/tests/clients_under_load/node.rs"]
+#[path = "../../../subsystems/tests/clients_under_load/node.rs"]
 #[allow(dead_code)] // other tests need more of it
 mod node;
+mod typed;
 
 use std::time::Duration;
 

@@ -1,0 +1,141 @@
+//! The difference between two states of the cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use crate::{Failure, Node, NodeState, Role, Status};
+
+/// One difference between two [`Status`] values.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the variants document their fields")]
+pub enum Change {
+    /// The configuration has a new version.
+    Configuration,
+    /// Quorum was gained (true) or lost.
+    Quorum(bool),
+    /// The new designated controller, if any.
+    Dc(Option<String>),
+    /// The membership of a node. A node that the CIB does not list counts as offline.
+    #[non_exhaustive]
+    Node { node: String, from: NodeState, to: NodeState },
+    /// A node entered or left standby.
+    #[non_exhaustive]
+    Standby { node: String, standby: bool },
+    /// An entry of [`Node::attributes`] has a new value, or none.
+    #[non_exhaustive]
+    Attribute { node: String, name: String, value: Option<String> },
+    /// The role of a primitive on one node. A move is a stop on one node and a start on another.
+    #[non_exhaustive]
+    Role { resource: String, node: String, from: Role, to: Role },
+    /// An operation failed.
+    Failure(Failure),
+    /// A failure was cleaned up, expired or was replaced by a later one, or its node left.
+    FailureCleared(Failure),
+}
+
+impl Status {
+    /// What differs from an earlier status.
+    pub fn changes_since(&self, earlier: &Status) -> Vec<Change> {
+        let mut changes = Vec::new();
+        if self.version().fields()[..2] != earlier.version().fields()[..2] {
+            changes.push(Change::Configuration);
+        }
+        if self.has_quorum() != earlier.has_quorum() {
+            changes.push(Change::Quorum(self.has_quorum()));
+        }
+        if self.dc() != earlier.dc() {
+            changes.push(Change::Dc(self.dc().map(str::to_owned)));
+        }
+        for (name, before, after) in differing(nodes(earlier), nodes(self)) {
+            node_changes(name, before, after, &mut changes);
+        }
+        changes.extend(missing_in(self, earlier).map(Change::FailureCleared));
+        changes.extend(missing_in(earlier, self).map(Change::Failure));
+        for ((resource, node), from, to) in differing(roles(earlier), roles(self)) {
+            let (from, to) = (from.unwrap_or(Role::Stopped), to.unwrap_or(Role::Stopped));
+            if from != to {
+                changes.push(Change::Role {
+                    resource: resource.into(),
+                    node: node.into(),
+                    from,
+                    to,
+                });
+            }
+        }
+        changes
+    }
+}
+
+fn nodes(status: &Status) -> BTreeMap<&str, &Node> {
+    status.nodes().iter().map(|node| (node.name.as_str(), node)).collect()
+}
+
+/// By resource and node, because the numbers of anonymous clone instances are not stable.
+fn roles(status: &Status) -> BTreeMap<(&str, &str), Role> {
+    let all = status.resources().iter();
+    all.flat_map(|part| part.nodes.iter().map(move |node| ((&*part.id, &**node), part.role)))
+        .collect()
+}
+
+fn attributes(node: Option<&Node>) -> BTreeMap<&String, &String> {
+    node.into_iter().flat_map(|node| &node.attributes).collect()
+}
+
+/// The failures of `other` that `status` lacks.
+fn missing_in(status: &Status, other: &Status) -> impl Iterator<Item = Failure> {
+    other.failures().iter().filter(|failure| !status.failures().contains(failure)).cloned()
+}
+
+/// The keys whose values differ, with both values.
+fn differing<K: Ord + Copy, V: PartialEq + Copy>(
+    before: BTreeMap<K, V>,
+    after: BTreeMap<K, V>,
+) -> impl Iterator<Item = (K, Option<V>, Option<V>)> {
+    let keys: BTreeSet<K> = before.keys().chain(after.keys()).copied().collect();
+    keys.into_iter()
+        .map(move |key| (key, before.get(&key).copied(), after.get(&key).copied()))
+        .filter(|(_, before, after)| before != after)
+}
+
+fn node_changes(node: &str, before: Option<&Node>, after: Option<&Node>, out: &mut Vec<Change>) {
+    let [from, to] = [before, after].map(|node| node.map_or(NodeState::Offline, |node| node.state));
+    if from != to {
+        out.push(Change::Node { node: node.into(), from, to });
+    }
+    let [was_standby, standby] = [before, after].map(|node| node.is_some_and(|node| node.standby));
+    if was_standby != standby {
+        out.push(Change::Standby { node: node.into(), standby });
+    }
+    for (name, _, value) in differing(attributes(before), attributes(after)) {
+        out.push(Change::Attribute {
+            node: node.into(),
+            name: name.clone(),
+            value: value.cloned(),
+        });
+    }
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Change::Configuration => f.write_str("configuration changed"),
+            Change::Quorum(true) => f.write_str("quorum gained"),
+            Change::Quorum(false) => f.write_str("quorum lost"),
+            Change::Dc(Some(node)) => write!(f, "{node} is the DC"),
+            Change::Dc(None) => f.write_str("no DC"),
+            Change::Node { node, from, to } => write!(f, "{node}: {from} -> {to}"),
+            Change::Standby { node, standby: true } => write!(f, "{node} entered standby"),
+            Change::Standby { node, standby: false } => write!(f, "{node} left standby"),
+            Change::Attribute { node, name, value: Some(value) } => {
+                write!(f, "{node}: {name}={value}")
+            }
+            Change::Attribute { node, name, value: None } => write!(f, "{node}: {name} unset"),
+            Change::Role { resource, node, from, to } => {
+                write!(f, "{resource} on {node}: {from} -> {to}")
+            }
+            Change::Failure(failure) => failure.fmt(f),
+            Change::FailureCleared(failure) => write!(f, "cleared: {failure}"),
+        }
+    }
+}

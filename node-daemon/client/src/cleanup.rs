@@ -1,0 +1,205 @@
+//! Clearing failures and operation history.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::controller::Request;
+use crate::fencer::element;
+use crate::history::{FailureAttribute, History, failure_attributes, histories};
+use crate::status::without_number;
+use crate::wait::Waiter;
+use crate::{Cluster, Error, ErrorKind, Node, Result, Status, TIMEOUT, edit};
+
+/// A request for [`Cluster::cleanup`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[must_use]
+pub struct Cleanup {
+    resource: Option<String>,
+    node: Option<String>,
+    operation: Option<(String, Duration)>,
+    refresh: bool,
+}
+
+/// A resource on a node that a [`Cleanup`] covered.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Cleaned {
+    /// The id of the primitive.
+    pub resource: String,
+    /// The name of the node.
+    pub node: String,
+    /// Its history was to be erased, so that it is probed again; otherwise only its fail counts.
+    pub erased: bool,
+}
+
+impl Cleanup {
+    /// The failures of all resources.
+    pub fn all() -> Cleanup {
+        Cleanup { resource: None, node: None, operation: None, refresh: false }
+    }
+
+    /// The failures of one resource, with all its members and instances.
+    pub fn resource(resource: &str) -> Cleanup {
+        Cleanup { resource: Some(resource.to_owned()), ..Cleanup::all() }
+    }
+
+    /// Only on this node.
+    pub fn on(self, node: &str) -> Cleanup {
+        Cleanup { node: Some(node.to_owned()), ..self }
+    }
+
+    /// Resets only the fail count of this operation. The interval is zero unless it recurs.
+    pub fn operation(self, name: &str, interval: Duration) -> Cleanup {
+        Cleanup { operation: Some((name.to_owned(), interval)), ..self }
+    }
+
+    /// Also erases histories without a failure, as `crm_resource --refresh` does.
+    pub fn refresh(self) -> Cleanup {
+        Cleanup { refresh: true, ..self }
+    }
+
+    pub(crate) fn execute(&self, cluster: &Cluster) -> Result<Vec<Cleaned>> {
+        let waiter = Waiter::new(cluster, TIMEOUT)?;
+        let before = waiter.status().clone();
+        let node = self.node.as_deref().map(|node| before.known_node(node)).transpose()?;
+        let node = node.map(|node| node.name.as_str());
+        let primitives = self.primitives(&before)?;
+        let covers = |resource: &str, on: &str| {
+            node.is_none_or(|node| node.eq_ignore_ascii_case(on))
+                && primitives.as_ref().is_none_or(|ids| ids.contains(&without_number(resource)))
+        };
+        let covered: Vec<_> =
+            histories(before.cib()).filter(|h| covers(h.resource, h.node)).collect();
+        let counts: Vec<_> = failure_attributes(before.cib())
+            .filter(|count| covers(count.resource, count.node) && self.resets(count))
+            .collect();
+        let erased: Vec<_> = covered.iter().copied().filter(|h| self.erases(*h)).collect();
+
+        self.reset_counts(cluster, node, &covered, &counts)?;
+        self.erase(cluster, &before, node, &erased)?;
+        let mut remaining = Remaining { before: &before, histories: erased, counts };
+        waiter.eventually("the CIB to show the cleanup", |status| remaining.is_done(status))?;
+        let cleaned = covered.into_iter().map(|history| Cleaned {
+            resource: history.resource.to_owned(),
+            node: history.node.to_owned(),
+            erased: self.erases(history),
+        });
+        Ok(cleaned.collect())
+    }
+
+    /// The ids of the primitives that are meant; `None` for all.
+    fn primitives<'s>(&self, status: &'s Status) -> Result<Option<Vec<&'s str>>> {
+        let Some(resource) = &self.resource else { return Ok(None) };
+        let primitives = status.primitives(resource);
+        if primitives.is_empty() && edit::resource::find(status.cib(), resource).is_none() {
+            return Err(Error::new(
+                ErrorKind::NotFound,
+                format!("resource '{resource}' not found"),
+            ));
+        }
+        Ok(Some(primitives))
+    }
+
+    /// One request makes the controllers erase everything but the connections to remote nodes.
+    fn is_reprobe(&self) -> bool {
+        self.refresh && self.resource.is_none()
+    }
+
+    fn erases(&self, history: History<'_>) -> bool {
+        match self.refresh {
+            true => !(self.is_reprobe() && history.is_connection()),
+            false => history.failed_runs().next().is_some(),
+        }
+    }
+
+    fn resets(&self, count: &FailureAttribute<'_>) -> bool {
+        let key =
+            |(name, interval): &(String, Duration)| format!("{name}_{}", interval.as_millis());
+        self.operation.as_ref().is_none_or(|operation| key(operation) == count.operation)
+    }
+
+    fn reset_counts(
+        &self,
+        cluster: &Cluster,
+        node: Option<&str>,
+        histories: &[History<'_>],
+        counts: &[FailureAttribute<'_>],
+    ) -> Result<()> {
+        let mut attributes = cluster.connect_attributes()?;
+        let operation = self.operation.as_ref().map(|(name, interval)| (name.as_str(), *interval));
+        // Without a resource, the attribute manager would disregard the operation.
+        if self.resource.is_none() && operation.is_none() {
+            return attributes.clear_failures(&cluster.name, None, node, None);
+        }
+        // The fail count of a recent failure may not be in the CIB yet.
+        let failed = histories.iter().filter(|history| history.failed_runs().next().is_some());
+        let recorded = failed.map(|history| (history.resource, history.node));
+        let counted = counts.iter().map(|count| (count.resource, count.node));
+        for (resource, node) in recorded.chain(counted).collect::<BTreeSet<_>>() {
+            attributes.clear_failures(&cluster.name, Some(resource), Some(node), operation)?;
+        }
+        Ok(())
+    }
+
+    fn erase(
+        &self,
+        cluster: &Cluster,
+        status: &Status,
+        node: Option<&str>,
+        histories: &[History<'_>],
+    ) -> Result<()> {
+        let mut controller = cluster.connect_controller()?;
+        if self.is_reprobe() {
+            let payload = element("data_for_probe_again", node.map(|n| ("on_node", n)).as_slice());
+            let request =
+                Request { system: "crmd", host: node, payload: Some(&payload), attributes: &[] };
+            controller.ask("probe_again", &request)?;
+            return Ok(());
+        }
+        for history in histories {
+            match history.request(&mut controller, "lrm_delete") {
+                Err(error)
+                    if error.kind() == ErrorKind::Rejected && !is_online(status, history.node) => {}
+                other => other?,
+            }
+        }
+        Ok(())
+    }
+}
+
+fn is_online(status: &Status, node: &str) -> bool {
+    status.node(node).is_some_and(Node::is_online)
+}
+
+/// The records that the CIB still has. Each is done once one version lacks it, because a resource
+/// that is still broken brings its failure back at once.
+struct Remaining<'s> {
+    before: &'s Status,
+    histories: Vec<History<'s>>,
+    counts: Vec<FailureAttribute<'s>>,
+}
+
+impl Remaining<'_> {
+    fn is_done(&mut self, status: &Status) -> bool {
+        let (old, new) = (index(self.before), index(status));
+        let counts: BTreeSet<_> = failure_attributes(status.cib()).collect();
+        self.histories.retain(|history| {
+            let current = new.get(&(history.node, history.resource));
+            let mut runs = current.into_iter().flat_map(|current| current.runs());
+            runs.any(|run| history.runs().any(|old| old == run))
+        });
+        // The attribute manager may merge the reset with the next failure, and write nothing.
+        let failed_again = |key| {
+            let known: Vec<_> = old.get(&key).into_iter().flat_map(|old| old.runs()).collect();
+            new.get(&key).is_some_and(|new| new.failed_runs().any(|run| !known.contains(&run)))
+        };
+        self.counts
+            .retain(|count| counts.contains(count) && !failed_again((count.node, count.resource)));
+        let nodes = self.histories.iter().map(|history| history.node);
+        !nodes.chain(self.counts.iter().map(|count| count.node)).any(|node| is_online(status, node))
+    }
+}
+
+fn index(status: &Status) -> BTreeMap<(&str, &str), History<'_>> {
+    histories(status.cib()).map(|history| ((history.node, history.resource), history)).collect()
+}

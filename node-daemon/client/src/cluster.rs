@@ -1,0 +1,333 @@
+//! The entry type.
+
+use std::time::Duration;
+
+use cib_model::operation::Operation;
+use cib_model::{Document, Element};
+
+use crate::attributes::{self, Attributes};
+use crate::cib::{Cib, CibError};
+use crate::controller::Controller;
+use crate::edit::attribute::{self, Selector, Setting};
+use crate::edit::{location, resource};
+use crate::history::histories;
+use crate::wait::Waiter;
+use crate::{
+    Cleaned, Cleanup, Constraint, Error, ErrorKind, Fence, Node, Place, Result, Status, TIMEOUT,
+    Watch,
+};
+
+const STANDBY: &str = "standby";
+
+/// How long a node attribute lasts. A node may have both kinds under one name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Lifetime {
+    /// It is part of the configuration.
+    #[doc(alias = "forever")]
+    Permanent,
+    /// It lasts until the node leaves the cluster. It reaches the CIB, and so [`Status`] and the
+    /// scheduler, shortly after the call, or after the attribute's dampening.
+    #[doc(alias = "reboot")]
+    Transient,
+}
+
+/// A cluster, reached through the sockets of one of its nodes.
+///
+/// Each call opens its own connection, so a `Cluster` can be shared between threads and stays valid
+/// when the node restarts. Calls block, and are never retried: each answer may take [`TIMEOUT`].
+///
+/// A call that changes the configuration returns when the change is committed. The cluster acts on
+/// it afterwards: see [`wait_idle`](Cluster::wait_idle) and [`wait_until`](Cluster::wait_until).
+#[derive(Debug, Clone)]
+pub struct Cluster {
+    pub(crate) place: Place,
+    pub(crate) name: String,
+}
+
+impl Cluster {
+    /// Through the node on this host, or the one that `UNDERSTUDY_IPC_DIRECTORY` names.
+    pub fn local() -> Cluster {
+        Cluster::at(Place::from_environment())
+    }
+
+    /// Through the node whose sockets are at this place.
+    pub fn at(place: Place) -> Cluster {
+        Cluster { place, name: env!("CARGO_PKG_NAME").to_owned() }
+    }
+
+    /// Sets the client name that logs, the CIB's `update-client` and the fencing history show.
+    #[must_use]
+    pub fn with_name(self, name: &str) -> Cluster {
+        Cluster { name: name.to_owned(), ..self }
+    }
+
+    /// The current status, from this node's copy of the CIB.
+    pub fn status(&self) -> Result<Status> {
+        Ok(self.open()?.1)
+    }
+
+    /// Starts a watch. It also starts while the node is down.
+    ///
+    /// # Errors
+    /// Only when the process is out of threads or descriptors.
+    pub fn watch(&self) -> Result<Watch> {
+        Watch::start(self.clone())
+    }
+
+    /// Waits for a status that satisfies a condition, and returns it. The condition sees the current
+    /// status, and then each one that a [`Watch`] would report.
+    ///
+    /// # Errors
+    /// [`ErrorKind::Timeout`], or [`ErrorKind::Unavailable`] as soon as the node is down.
+    pub fn wait_until(
+        &self,
+        timeout: Duration,
+        condition: impl FnMut(&Status) -> bool,
+    ) -> Result<Status> {
+        Waiter::new(self, timeout)?.until("the condition", condition)
+    }
+
+    /// Waits until there is a DC and no action is scheduled or in flight, and returns that status.
+    /// Check it: a cluster is also idle when a resource cannot start anywhere.
+    ///
+    /// # Errors
+    /// As [`wait_until`](Cluster::wait_until). A timeout names the pending actions.
+    pub fn wait_idle(&self, timeout: Duration) -> Result<Status> {
+        Waiter::new(self, timeout)?.until_idle()
+    }
+
+    /// Sets a resource's `target-role` to `Started`, also where a member overrides it. For the child
+    /// of a clone, this applies to the clone.
+    #[doc(alias = "enable")]
+    pub fn start(&self, resource: &str) -> Result<()> {
+        self.set_target_role(resource, "Started")
+    }
+
+    /// Sets a resource's `target-role` to `Stopped`, in the same places as [`start`](Cluster::start).
+    #[doc(alias = "disable")]
+    pub fn stop(&self, resource: &str) -> Result<()> {
+        self.set_target_role(resource, "Stopped")
+    }
+
+    fn set_target_role(&self, resource: &str, role: &str) -> Result<()> {
+        let mut cib = self.connect_cib()?;
+        let document = cib.query()?;
+        check_resource(&document, resource)?;
+        let edits = resource::target_role(&document, resource, role).map_err(|found| {
+            let ids = found.0.into_iter().filter_map(Element::xml_id);
+            ambiguous(&format!("target-role of resource '{resource}'"), ids)
+        })?;
+        Ok(cib.apply(&edits)?)
+    }
+
+    /// Moves a resource to a node, and prefers that node until [`clear`](Cluster::clear).
+    pub fn move_to(&self, resource: &str, node: &str) -> Result<()> {
+        self.constrain(Constraint::move_to(resource, node))
+    }
+
+    /// Keeps a resource off a node until [`clear`](Cluster::clear).
+    pub fn ban(&self, resource: &str, node: &str) -> Result<()> {
+        self.constrain(Constraint::ban(resource, node))
+    }
+
+    /// Adds a move or a ban, which may expire or apply only to the promoted role.
+    pub fn constrain(&self, mut constraint: Constraint) -> Result<()> {
+        let (mut cib, status) = self.open()?;
+        check_resource(status.cib(), &constraint.resource)?;
+        constraint.node = status.known_node(&constraint.node)?.name.clone();
+        Ok(cib.apply(&constraint.edits(status.cib()))?)
+    }
+
+    /// Removes the moves and bans of a resource, and returns the ids of these constraints.
+    pub fn clear(&self, resource: &str) -> Result<Vec<String>> {
+        self.remove_constraints(resource, None)
+    }
+
+    /// As [`clear`](Cluster::clear), but only the move to this node and the ban from it.
+    pub fn clear_on(&self, resource: &str, node: &str) -> Result<Vec<String>> {
+        self.remove_constraints(resource, Some(node))
+    }
+
+    fn remove_constraints(&self, resource: &str, node: Option<&str>) -> Result<Vec<String>> {
+        let (mut cib, status) = self.open()?;
+        check_resource(status.cib(), resource)?;
+        let node = node.map(|node| status.known_node(node)).transpose()?;
+        let found = location::select(status.cib(), Some(resource), node.map(|node| &*node.name));
+        cib.apply(&found.iter().map(location::Existing::deletion).collect::<Vec<_>>())?;
+        Ok(found.iter().map(|old| old.id.to_owned()).collect())
+    }
+
+    /// Resets fail counts and erases failed histories, so that the cluster probes these resources and
+    /// may run them there again.
+    ///
+    /// Returns once this node's CIB shows the effect. The history of an offline node stays.
+    pub fn cleanup(&self, cleanup: Cleanup) -> Result<Vec<Cleaned>> {
+        cleanup.execute(self)
+    }
+
+    /// Puts a node in standby permanently, or takes it out of permanent and transient standby.
+    pub fn set_standby(&self, node: &str, standby: bool) -> Result<()> {
+        if standby {
+            self.set_attribute(node, STANDBY, "on", Lifetime::Permanent)?;
+        } else {
+            self.delete_attribute(node, STANDBY, Lifetime::Permanent)?;
+        }
+        // A transient value would override the permanent one.
+        if self.attribute(node, STANDBY, Lifetime::Transient)?.is_some() {
+            self.delete_attribute(node, STANDBY, Lifetime::Transient)?;
+            Waiter::new(self, TIMEOUT)?.until("the CIB to show the standby state", |status| {
+                status.node(node).is_none_or(|node| node.standby == standby || !node.is_online())
+            })?;
+        }
+        Ok(())
+    }
+
+    /// The value of a node attribute, if it is set.
+    pub fn attribute(&self, node: &str, name: &str, lifetime: Lifetime) -> Result<Option<String>> {
+        let (mut cib, status) = self.open()?;
+        let node = status.known_node(node)?;
+        Ok(match lifetime {
+            Lifetime::Permanent => permanent(&mut cib, node, name)?.map(|setting| setting.value),
+            Lifetime::Transient => {
+                self.query_transient(name, Some(&node.name))?.pop().map(|(_, value)| value)
+            }
+        })
+    }
+
+    /// Sets a node attribute.
+    ///
+    /// # Errors
+    /// [`ErrorKind::InvalidInput`] for an empty name or one with an apostrophe, and for a transient
+    /// value that the attribute manager would evaluate as an increment, such as `value++`.
+    pub fn set_attribute(
+        &self,
+        node: &str,
+        name: &str,
+        value: &str,
+        lifetime: Lifetime,
+    ) -> Result<()> {
+        self.write_attribute(node, name, Some(value), lifetime)
+    }
+
+    /// Deletes a node attribute. It is no error if it is not set.
+    pub fn delete_attribute(&self, node: &str, name: &str, lifetime: Lifetime) -> Result<()> {
+        self.write_attribute(node, name, None, lifetime)
+    }
+
+    fn write_attribute(
+        &self,
+        node: &str,
+        name: &str,
+        value: Option<&str>,
+        lifetime: Lifetime,
+    ) -> Result<()> {
+        check_name(name)?;
+        let (mut cib, status) = self.open()?;
+        let node = status.known_node(node)?;
+        if lifetime == Lifetime::Transient {
+            return self.update_transient(&attributes::Update::literal(node, name, value)?);
+        }
+        let old = permanent(&mut cib, node, name)?;
+        let mut selector = Selector::of_node(&node.id, name);
+        while old.is_none() && status.cib().get_by_id(&selector.new_id(name)).is_some() {
+            selector.id = Some(selector.new_id(name) + "-1");
+        }
+        let edits = match value {
+            Some(value) => selector.assign(old.as_slice(), value),
+            None => old.iter().map(|old| selector.unset(old)).collect(),
+        };
+        Ok(cib.apply(&edits)?)
+    }
+
+    /// Fences a node, and returns when a device has reported success. The node may be this one.
+    pub fn fence(&self, fence: Fence) -> Result<()> {
+        fence.execute(self)
+    }
+
+    /// Declares that a node is off, without using a device. If it is not, its resources may run on
+    /// two nodes and corrupt data.
+    pub fn confirm_fenced(&self, node: &str) -> Result<()> {
+        Fence::off(node).confirm(self)
+    }
+
+    /// Updates transient attributes, with every option of `attrd_updater`.
+    #[doc(hidden)]
+    pub fn update_transient(&self, update: &attributes::Update<'_>) -> Result<()> {
+        self.connect_attributes()?.update(&self.name, update)
+    }
+
+    /// The nodes that have a transient attribute, with their values. `localhost` is this node.
+    #[doc(hidden)]
+    pub fn query_transient(&self, name: &str, node: Option<&str>) -> Result<Vec<(String, String)>> {
+        self.connect_attributes()?.query(&self.name, name, node)
+    }
+
+    /// Makes the cluster treat a primitive as failed on a node.
+    #[doc(hidden)]
+    pub fn inject_failure(&self, primitive: &str, node: &str) -> Result<()> {
+        let cib = self.connect_cib()?.query()?;
+        let history = histories(&cib).find(|h| h.resource == primitive && h.node == node);
+        let history = history.ok_or_else(|| {
+            Error::new(ErrorKind::NotFound, format!("'{primitive}' has no history on {node}"))
+        })?;
+        history.request(&mut self.connect_controller()?, "lrm_fail")
+    }
+
+    fn open(&self) -> Result<(Cib, Status)> {
+        let mut cib = self.connect_cib()?;
+        let status = Status::from_cib(cib.query()?)?;
+        Ok((cib, status))
+    }
+
+    pub(crate) fn connect_cib(&self) -> Result<Cib> {
+        Ok(Cib::connect(&self.place, &self.name)?)
+    }
+
+    pub(crate) fn connect_controller(&self) -> Result<Controller> {
+        Ok(Controller::connect(&self.place, &self.name)?)
+    }
+
+    pub(crate) fn connect_attributes(&self) -> Result<Attributes> {
+        Ok(Attributes::connect(&self.place)?)
+    }
+}
+
+fn check_resource(cib: &Document, resource: &str) -> Result<()> {
+    match resource::find(cib, resource).and_then(Element::xml_id) {
+        Some(id) if id == resource => Ok(()),
+        Some(id) => Err(Error::new(
+            ErrorKind::InvalidInput,
+            format!("'{resource}' is a clone instance; use '{id}'"),
+        )),
+        None => Err(Error::new(ErrorKind::NotFound, format!("resource '{resource}' not found"))),
+    }
+}
+
+/// Attributes are addressed by XPath, which cannot escape an apostrophe.
+fn check_name(name: &str) -> Result<()> {
+    if name.is_empty() || name.contains('\'') {
+        let message = format!("attribute name {name:?} is empty or contains an apostrophe");
+        return Err(Error::new(ErrorKind::InvalidInput, message));
+    }
+    Ok(())
+}
+
+fn permanent(cib: &mut Cib, node: &Node, name: &str) -> Result<Option<Setting>> {
+    check_name(name)?;
+    let xpath = Selector::of_node(&node.id, name).xpath();
+    let mut found = match cib.call(Operation::Query, &attribute::query(&xpath)) {
+        Err(CibError::Refused { code: -6, .. }) => Vec::new(),
+        answer => answer?.iter().flat_map(Setting::in_answer).collect(),
+    };
+    if found.len() > 1 {
+        let subject = format!("attribute '{name}' of node {}", node.name);
+        return Err(ambiguous(&subject, found.iter().map(|setting| &*setting.id)));
+    }
+    Ok(found.pop())
+}
+
+fn ambiguous<'a>(subject: &str, ids: impl Iterator<Item = &'a str>) -> Error {
+    let ids = ids.collect::<Vec<_>>().join(", ");
+    Error::new(ErrorKind::Ambiguous, format!("{subject} is set more than once: {ids}"))
+}

@@ -1,0 +1,171 @@
+//! The location constraints `cli-prefer-*` and `cli-ban-*`, which move and ban resources.
+
+use std::time::SystemTime;
+
+use cib_model::operation::Operation;
+use cib_model::{DateTime, Document, Element};
+
+use super::Edit;
+use crate::fencer::element;
+
+/// A move or a ban, for [`Cluster::constrain`](crate::Cluster::constrain).
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[must_use]
+pub struct Constraint {
+    pub(crate) resource: String,
+    pub(crate) node: String,
+    is_ban: bool,
+    promoted_only: bool,
+    end: Option<SystemTime>,
+}
+
+impl Constraint {
+    /// Runs a resource on this node whenever it can. Replaces the resource's earlier move, and its
+    /// ban from this node.
+    pub fn move_to(resource: &str, node: &str) -> Constraint {
+        let (resource, node) = (resource.to_owned(), node.to_owned());
+        Constraint { resource, node, is_ban: false, promoted_only: false, end: None }
+    }
+
+    /// Keeps a resource off this node, even if no other node is left.
+    pub fn ban(resource: &str, node: &str) -> Constraint {
+        Constraint { is_ban: true, ..Constraint::move_to(resource, node) }
+    }
+
+    /// Applies only to the promoted role of a promotable clone or bundle.
+    pub fn promoted_only(self) -> Constraint {
+        Constraint { promoted_only: true, ..self }
+    }
+
+    /// Expires at this time, to the second. It stays in the configuration until it is cleared.
+    pub fn until(self, end: SystemTime) -> Constraint {
+        Constraint { end: Some(end), ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn id(&self) -> String {
+        match self.is_ban {
+            true => format!("cli-ban-{}-on-{}", self.resource, self.node),
+            false => format!("cli-prefer-{}", self.resource),
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn edits(&self, cib: &Document) -> Vec<Edit> {
+        let replaces = |old: &Existing<'_>| match (self.is_ban, old.is_ban) {
+            (false, false) => true,
+            (false, true) => old.is_on(&self.node),
+            // Merging a constraint with a rule and one without would violate the schema.
+            (true, true) => {
+                old.is_on(&self.node) && old.ends().next().is_some() != self.end.is_some()
+            }
+            (true, false) => false,
+        };
+        let replaced = existing(cib).filter(|old| old.resource == self.resource && replaces(old));
+        let mut constraints = Document::new("constraints");
+        constraints.copy_subtree(constraints.root_id(), self.element().root());
+        let create = Edit::new(Operation::Modify, "constraints", constraints);
+        replaced.map(|old| old.deletion()).chain([create]).collect()
+    }
+
+    fn element(&self) -> Document {
+        let Constraint { resource, node, .. } = self;
+        let id = self.id();
+        let role = if self.promoted_only { "Promoted" } else { "Started" };
+        let score = if self.is_ban { "-INFINITY" } else { "INFINITY" };
+        let head = [("id", id.as_str()), ("rsc", resource), ("role", role)];
+        let Some(end) = self.end else {
+            return element(
+                "rsc_location",
+                &[&head[..], &[("node", node), ("score", score)]].concat(),
+            );
+        };
+        let [rule, expression, lifetime] = match self.is_ban {
+            true => ["rule", "expr", "lifetime"].map(|part| format!("{id}-{part}")),
+            false => {
+                ["rule", "expr", "lifetime-end"].map(|part| format!("cli-prefer-{part}-{resource}"))
+            }
+        };
+        let mut location = element("rsc_location", &head);
+        let rule = element("rule", &[("id", &rule), ("score", score), ("boolean-op", "and")]);
+        let rule = location.copy_subtree(location.root_id(), rule.root());
+        let on_node = [
+            ("id", expression.as_str()),
+            ("attribute", "#uname"),
+            ("operation", "eq"),
+            ("value", node),
+            ("type", "string"),
+        ];
+        location.copy_subtree(rule, element("expression", &on_node).root());
+        let before_end = [("id", lifetime.as_str()), ("operation", "lt"), ("end", &date(end))];
+        location.copy_subtree(rule, element("date_expression", &before_end).root());
+        location
+    }
+}
+
+/// A time as the constraints contain it, limited to the years 1970 to 9999.
+pub fn date(time: SystemTime) -> String {
+    let time = jiff::Timestamp::try_from(time.max(SystemTime::UNIX_EPOCH));
+    time.unwrap_or(jiff::Timestamp::MAX).strftime("%Y-%m-%d %H:%M:%SZ").to_string()
+}
+
+/// A move or a ban in the configuration.
+#[derive(Debug, Clone, Copy)]
+pub struct Existing<'d> {
+    pub id: &'d str,
+    resource: &'d str,
+    node: Option<&'d str>,
+    is_ban: bool,
+    element: Element<'d>,
+}
+
+impl<'d> Existing<'d> {
+    fn read(element: Element<'d>) -> Option<Existing<'d>> {
+        let (id, resource) = (element.xml_id()?, element.attribute("rsc")?);
+        if id.strip_prefix("cli-prefer-") == Some(resource) {
+            let by_rule =
+                element.descendants().find(|e| e.attribute("attribute") == Some("#uname"));
+            let node = element.attribute("node").or_else(|| by_rule?.attribute("value"));
+            return Some(Existing { id, resource, node, is_ban: false, element });
+        }
+        let node = id.strip_prefix("cli-ban-")?.strip_prefix(resource)?.strip_prefix("-on-")?;
+        Some(Existing { id, resource, node: Some(node), is_ban: true, element })
+    }
+
+    fn is_on(&self, node: &str) -> bool {
+        self.node.is_some_and(|own| own.eq_ignore_ascii_case(node))
+    }
+
+    fn ends(&self) -> impl Iterator<Item = &'d str> {
+        let dates = self.element.descendants().filter(|e| e.name() == "date_expression");
+        dates.filter_map(|date| date.attribute("end"))
+    }
+
+    pub fn has_expired(&self, now: DateTime) -> bool {
+        self.ends().any(|end| DateTime::parse(end, now).is_ok_and(|end| end.epoch() < now.epoch()))
+    }
+
+    pub fn deletion(&self) -> Edit {
+        Edit::new(Operation::Delete, "constraints", element("rsc_location", &[("id", self.id)]))
+    }
+}
+
+fn existing(cib: &Document) -> impl Iterator<Item = Existing<'_>> {
+    let section = cib.root().child("configuration").and_then(|c| c.child("constraints"));
+    section
+        .into_iter()
+        .flat_map(|all| all.children_named("rsc_location"))
+        .filter_map(Existing::read)
+}
+
+/// The moves and bans of one resource or all, for one node or all.
+pub fn select<'d>(
+    cib: &'d Document,
+    resource: Option<&str>,
+    node: Option<&str>,
+) -> Vec<Existing<'d>> {
+    existing(cib)
+        .filter(|old| resource.is_none_or(|resource| old.resource == resource))
+        .filter(|old| node.is_none_or(|node| old.is_on(node)))
+        .collect()
+}

@@ -1,0 +1,469 @@
+//! The state of the cluster at one version of the CIB.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, SystemTime};
+
+use cib_model::model::CibVersion;
+use cib_model::{DateTime, Document, Score, schema};
+use policy_engine::report::monitor::{self, Monitored};
+use policy_engine::report::snapshot::{NodeStatus, PrimitiveStatus, ResourceStatus};
+use policy_engine::report::status::Display;
+use policy_engine::report::tables::{execution_text, result_text};
+
+use crate::{Error, ErrorKind, Result};
+
+/// The cluster at one version of the CIB, as `crm_mon` shows it. Cheap to clone.
+///
+/// A method that takes a resource accepts the id of a primitive, group, clone or bundle.
+#[derive(Clone)]
+pub struct Status(Arc<Inner>);
+
+struct Inner {
+    cib: Document,
+    time: DateTime,
+    /// Computed on first use: a watch makes a status for every change, and many are never read.
+    view: OnceLock<View>,
+}
+
+struct View {
+    dc: Option<String>,
+    quorate: bool,
+    maintenance: bool,
+    nodes: Vec<Node>,
+    resources: Vec<Resource>,
+    failures: Vec<Failure>,
+    /// By resource and node.
+    fail_counts: BTreeMap<(String, String), u32>,
+    /// Each primitive instance, removed ones included, with the ids by which it can be addressed.
+    lineage: BTreeMap<String, Vec<String>>,
+}
+
+/// A cluster node, or a Pacemaker Remote or guest node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Node {
+    /// Its name.
+    pub name: String,
+    /// Its id in the CIB.
+    pub id: String,
+    /// Whether it is a member.
+    pub state: NodeState,
+    /// It may not run resources.
+    pub standby: bool,
+    /// The cluster leaves its resources alone.
+    pub maintenance: bool,
+    /// It is a Pacemaker Remote or guest node.
+    pub remote: bool,
+    /// Permanent and transient attributes, while it is online. Those that the cluster itself uses,
+    /// such as `standby` and fail counts, are left out.
+    pub attributes: BTreeMap<String, String>,
+}
+
+/// The membership of a [`Node`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum NodeState {
+    /// It has joined.
+    Online,
+    /// It is joining.
+    Pending,
+    /// It left cleanly, or was fenced.
+    Offline,
+    /// It has to be fenced before its resources can run elsewhere.
+    Unclean,
+}
+
+/// A primitive resource, or one instance of a cloned one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Resource {
+    /// Its id. Instances of a globally unique clone have a number, as in `ip:1`; others share an id.
+    pub id: String,
+    /// The ids of the clone, bundle or group that contain it, outermost first.
+    pub parents: Vec<String>,
+    /// `class[:provider]:type`.
+    pub agent: String,
+    /// What it is doing.
+    pub role: Role,
+    /// The nodes on which it is active: more than one only during a migration or after a fault.
+    pub nodes: Vec<String>,
+    /// It has failed and is not recovered yet.
+    pub failed: bool,
+    /// The cluster does nothing with it until an administrator steps in.
+    pub blocked: bool,
+    /// The cluster starts and stops it.
+    pub managed: bool,
+    /// `target-role` keeps it stopped or unpromoted.
+    pub disabled: bool,
+    instance: String,
+}
+
+/// The role of a [`Resource`], or the operation in flight that changes it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Role {
+    /// Not active.
+    Stopped,
+    /// A start is in flight.
+    Starting,
+    /// Active, and not promotable.
+    Started,
+    /// Active and promotable, but not promoted.
+    Unpromoted,
+    /// A promotion is in flight.
+    Promoting,
+    /// Active and promoted.
+    Promoted,
+    /// A demotion is in flight.
+    Demoting,
+    /// A live migration is in flight.
+    Migrating,
+    /// A stop is in flight.
+    Stopping,
+    /// The history does not determine it.
+    Unknown,
+}
+
+/// A failed operation. It stays in the status until it is cleaned up or expires.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Failure {
+    /// The id of the primitive.
+    pub resource: String,
+    /// The node on which it failed.
+    pub node: String,
+    /// Such as `start` or `monitor`.
+    pub operation: String,
+    /// Zero unless the operation recurs.
+    pub interval: Duration,
+    /// The agent's OCF exit code.
+    pub exit_code: i32,
+    /// The agent's exit reason, or else a description of the result, such as `Timed out`.
+    pub reason: String,
+    /// When it failed, to the second.
+    pub time: Option<SystemTime>,
+    /// Distinguishes two failures within a second.
+    call: String,
+}
+
+impl Status {
+    /// Interprets a CIB, such as the output of `cibadmin --query`, at the current time.
+    ///
+    /// # Errors
+    /// When its schema is unknown, or it cannot be upgraded to the current one.
+    pub fn from_cib(cib: Document) -> Result<Status> {
+        let status = Status::lazy(cib);
+        let view = View::read(&status.upgraded()?, status.0.time);
+        status.0.view.get_or_init(|| view);
+        Ok(status)
+    }
+
+    /// For a CIB that the CIB manager has validated since [`Status::from_cib`] accepted it.
+    pub(crate) fn lazy(cib: Document) -> Status {
+        let cib = crate::cib::with_schema(cib);
+        Status(Arc::new(Inner { cib, time: crate::now(), view: OnceLock::new() }))
+    }
+
+    /// The CIB in the schema that the scheduler reads.
+    pub(crate) fn upgraded(&self) -> Result<Document> {
+        let mut cib = self.0.cib.clone();
+        match schema::upgrade(&mut cib) {
+            Ok(_) => Ok(cib),
+            Err(error) => {
+                Err(Error::new(ErrorKind::Protocol, format!("cannot interpret the CIB: {error}")))
+            }
+        }
+    }
+
+    fn view(&self) -> &View {
+        self.0.view.get_or_init(|| match self.upgraded() {
+            Ok(cib) => View::read(&cib, self.0.time),
+            Err(_) => View::read(&self.0.cib, self.0.time),
+        })
+    }
+
+    /// The CIB itself, as far as the user may read it.
+    pub fn cib(&self) -> &Document {
+        &self.0.cib
+    }
+
+    /// The version of the CIB.
+    pub fn version(&self) -> CibVersion {
+        CibVersion::of(self.0.cib.root(), 0)
+    }
+
+    /// The name of the designated controller, if one is elected.
+    pub fn dc(&self) -> Option<&str> {
+        self.view().dc.as_deref()
+    }
+
+    /// Whether this partition has quorum.
+    pub fn has_quorum(&self) -> bool {
+        self.view().quorate
+    }
+
+    /// Whether the cluster option `maintenance-mode` is on.
+    pub fn in_maintenance(&self) -> bool {
+        self.view().maintenance
+    }
+
+    /// All nodes.
+    pub fn nodes(&self) -> &[Node] {
+        &self.view().nodes
+    }
+
+    /// The node with this name, in any case, or else with this id.
+    pub fn node(&self, name: &str) -> Option<&Node> {
+        let named = self.nodes().iter().find(|node| node.name.eq_ignore_ascii_case(name));
+        named.or_else(|| self.nodes().iter().find(|node| node.id == name))
+    }
+
+    /// All primitives, with one entry for each instance of a clone.
+    pub fn resources(&self) -> &[Resource] {
+        &self.view().resources
+    }
+
+    /// The primitives that are this resource or part of it.
+    pub fn instances<'s>(&'s self, resource: &str) -> impl Iterator<Item = &'s Resource> {
+        self.resources().iter().filter(move |part| {
+            part.instance == resource
+                || without_number(&part.id) == resource
+                || part.parents.iter().any(|parent| parent == resource)
+        })
+    }
+
+    /// The nodes on which any part of a resource is active, also while it starts or stops.
+    pub fn active_on(&self, resource: &str) -> Vec<&str> {
+        nodes_of(self.instances(resource))
+    }
+
+    /// The nodes on which any part of a resource is promoted.
+    pub fn promoted_on(&self, resource: &str) -> Vec<&str> {
+        nodes_of(self.instances(resource).filter(|part| part.role == Role::Promoted))
+    }
+
+    /// Whether every primitive of a resource has an instance that has started and not failed.
+    /// False for an unknown resource.
+    pub fn is_running(&self, resource: &str) -> bool {
+        let mut running = BTreeMap::<&str, bool>::new();
+        for part in self.instances(resource) {
+            let started = matches!(part.role, Role::Started | Role::Unpromoted | Role::Promoted);
+            *running.entry(&part.id).or_default() |= started && !part.failed;
+        }
+        !running.is_empty() && running.into_values().all(|running| running)
+    }
+
+    /// Whether no part of a resource is active or starting. False for an unknown resource.
+    pub fn is_stopped(&self, resource: &str) -> bool {
+        let mut parts = self.instances(resource).peekable();
+        parts.peek().is_some()
+            && parts.all(|part| part.role == Role::Stopped && part.nodes.is_empty())
+    }
+
+    /// The failed operations on online nodes.
+    pub fn failures(&self) -> &[Failure] {
+        &self.view().failures
+    }
+
+    /// The fail count of a primitive on an online node; 1,000,000 stands for `INFINITY`.
+    pub fn fail_count(&self, primitive: &str, node: &str) -> u32 {
+        let key = self.node(node).map(|node| (primitive.to_owned(), node.name.clone()));
+        key.and_then(|key| self.view().fail_counts.get(&key).copied()).unwrap_or(0)
+    }
+
+    pub(crate) fn known_node(&self, name: &str) -> Result<&Node> {
+        self.node(name)
+            .ok_or_else(|| Error::new(ErrorKind::NotFound, format!("node '{name}' not found")))
+    }
+
+    /// The ids of a resource's primitives, without instance numbers. Unlike [`Status::instances`],
+    /// this covers resources that exist only in the history.
+    pub(crate) fn primitives(&self, resource: &str) -> Vec<&str> {
+        let all = self.view().lineage.iter();
+        all.filter(|(id, within)| *id == resource || within.iter().any(|outer| outer == resource))
+            .map(|(id, _)| without_number(id))
+            .collect()
+    }
+}
+
+impl fmt::Debug for Status {
+    // Omits the CIB, which may contain passwords.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Status")
+            .field("version", &format_args!("{}", self.version()))
+            .field("dc", &self.dc())
+            .field("quorum", &self.has_quorum())
+            .field("nodes", &self.nodes())
+            .field("resources", &self.resources())
+            .field("failures", &self.failures())
+            .finish_non_exhaustive()
+    }
+}
+
+/// `web` for the clone instance `web:1`.
+pub(crate) fn without_number(id: &str) -> &str {
+    id.split(':').next().unwrap_or(id)
+}
+
+fn nodes_of<'s>(parts: impl Iterator<Item = &'s Resource>) -> Vec<&'s str> {
+    let mut nodes = Vec::new();
+    for node in parts.flat_map(|part| &part.nodes) {
+        if !nodes.contains(&node.as_str()) {
+            nodes.push(node.as_str());
+        }
+    }
+    nodes
+}
+
+/// Every primitive in a resource.
+#[doc(hidden)]
+pub fn leaves(status: &ResourceStatus) -> Vec<&PrimitiveStatus> {
+    match status {
+        ResourceStatus::Primitive(primitive) => vec![primitive],
+        ResourceStatus::Group { members, .. } => members.iter().flat_map(leaves).collect(),
+        ResourceStatus::Clone { instances, .. } => instances.iter().flat_map(leaves).collect(),
+        ResourceStatus::Bundle { replicas, .. } => {
+            replicas.iter().flatten().flat_map(leaves).collect()
+        }
+    }
+}
+
+impl View {
+    fn read(cib: &Document, time: DateTime) -> View {
+        View::of(&monitor::monitor(cib, time, &Display::monitor()))
+    }
+
+    fn of(report: &Monitored) -> View {
+        let lineage: BTreeMap<_, _> =
+            report.lines.iter().map(|line| (line.id.clone(), line.within.clone())).collect();
+        let primitives = report.snapshot.resources.iter().flat_map(leaves);
+        let mut fail_counts = BTreeMap::new();
+        for history in &report.details.histories {
+            for resource in &history.resources {
+                let count = resource.fail_count.as_deref().and_then(|n| Score::parse(n).ok());
+                let key = (resource.id.clone(), history.node.clone());
+                fail_counts.extend(count.map(|count| (key, count.value().unsigned_abs())));
+            }
+        }
+        View {
+            dc: report.facts.dc.as_ref().map(|dc| dc.name.clone()),
+            quorate: report.facts.quorate,
+            maintenance: report.facts.maintenance_mode,
+            nodes: report.snapshot.nodes.iter().map(|node| Node::of(node, report)).collect(),
+            resources: primitives.map(|primitive| Resource::of(primitive, &lineage)).collect(),
+            failures: report.details.failures.iter().map(Failure::of).collect(),
+            fail_counts,
+            lineage,
+        }
+    }
+}
+
+impl Node {
+    fn of(node: &NodeStatus, report: &Monitored) -> Node {
+        let own = report.details.node_attributes.iter().filter(|(name, _)| *name == node.name);
+        let attributes = own.flat_map(|(_, attributes)| attributes);
+        Node {
+            name: node.name.clone(),
+            id: node.id.clone(),
+            state: match node {
+                NodeStatus { unclean: true, .. } => NodeState::Unclean,
+                NodeStatus { pending: true, .. } => NodeState::Pending,
+                NodeStatus { online: true, .. } => NodeState::Online,
+                _ => NodeState::Offline,
+            },
+            // The scheduler also puts a joining node in standby.
+            standby: node.standby && !node.pending,
+            maintenance: node.maintenance,
+            remote: node.kind == "remote",
+            attributes: attributes.map(|one| (one.name.clone(), one.value.clone())).collect(),
+        }
+    }
+
+    /// Whether its state is [`NodeState::Online`].
+    pub fn is_online(&self) -> bool {
+        self.state == NodeState::Online
+    }
+}
+
+impl Resource {
+    fn of(primitive: &PrimitiveStatus, lineage: &BTreeMap<String, Vec<String>>) -> Resource {
+        let within = lineage.get(&primitive.facts.id).and_then(|within| within.split_last());
+        let parents = within.into_iter().flat_map(|(_, parents)| parents);
+        Resource {
+            id: primitive.shown_id.clone(),
+            parents: parents.map(|parent| without_number(parent).to_owned()).collect(),
+            agent: primitive.resource_agent.clone(),
+            role: Role::named(primitive.role),
+            nodes: primitive.nodes.iter().map(|(name, ..)| name.clone()).collect(),
+            failed: primitive.facts.failed,
+            blocked: primitive.blocked,
+            managed: primitive.facts.managed,
+            disabled: primitive.facts.disabled,
+            instance: primitive.facts.id.clone(),
+        }
+    }
+}
+
+impl Role {
+    fn named(name: &str) -> Role {
+        match name {
+            "Stopped" => Role::Stopped,
+            "Starting" => Role::Starting,
+            "Started" => Role::Started,
+            "Unpromoted" => Role::Unpromoted,
+            "Promoting" => Role::Promoting,
+            "Promoted" => Role::Promoted,
+            "Demoting" => Role::Demoting,
+            "Migrating" => Role::Migrating,
+            "Stopping" => Role::Stopping,
+            _ => Role::Unknown,
+        }
+    }
+}
+
+impl Failure {
+    fn of(failure: &monitor::Failure) -> Failure {
+        // The key is `RESOURCE_OPERATION_INTERVAL`, and both names may contain underscores.
+        let key = failure.op_key.as_str();
+        let named = key.rsplit_once('_').map_or(key, |(named, _)| named);
+        let resource = named.strip_suffix(&failure.task).and_then(|rest| rest.strip_suffix('_'));
+        let resource = resource.or_else(|| Some(named.rsplit_once('_')?.0)).unwrap_or(named);
+        let result = match failure.status {
+            0 => result_text(failure.exit_code),
+            status => execution_text(status),
+        };
+        let reason = failure.exit_reason.as_deref().filter(|reason| !reason.is_empty());
+        let since_epoch = failure.last_rc_change.map(|at| Duration::from_secs(at.unsigned_abs()));
+        Failure {
+            resource: resource.to_owned(),
+            node: failure.node.clone(),
+            operation: failure.task.clone(),
+            interval: Duration::from_millis(failure.interval.parse().unwrap_or(0)),
+            exit_code: failure.exit_code,
+            reason: reason.unwrap_or(result).to_owned(),
+            time: since_epoch.and_then(|since| SystemTime::UNIX_EPOCH.checked_add(since)),
+            call: failure.call.clone(),
+        }
+    }
+}
+
+impl fmt::Display for Role {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(self, f)
+    }
+}
+
+impl fmt::Display for NodeState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(self, f)
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Failure { operation, resource, node, reason, .. } = self;
+        write!(f, "{operation} of {resource} on {node} failed: {reason}")
+    }
+}
