@@ -1,6 +1,7 @@
 //! What clients ask of a controller.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use cib_model::Document;
 use cluster_mailbox::{
@@ -17,6 +18,35 @@ use crate::state::State;
 pub(super) struct Clients {
     passed_on: BTreeMap<u64, (Address, u64, NodeId)>,
     last: u64,
+    pub refresh: Refresh,
+}
+
+/// Limits the writes of `last-lrm-refresh`: each is a new version of the configuration, and a cleanup
+/// sends one request per resource.
+#[derive(Debug, Default)]
+pub(super) struct Refresh {
+    next_allowed: Duration,
+    is_owed: bool,
+}
+
+impl Refresh {
+    const PAUSE: Duration = Duration::from_millis(500);
+
+    fn request(&mut self, cx: &mut Context) {
+        self.is_owed = true;
+        self.write_if_due(cx);
+    }
+
+    pub fn poll_timeout(&self) -> Option<Duration> {
+        self.is_owed.then_some(self.next_allowed)
+    }
+
+    pub fn write_if_due(&mut self, cx: &mut Context) {
+        if self.poll_timeout().is_some_and(|due| due <= cx.now.elapsed) {
+            *self = Refresh { next_allowed: cx.now.elapsed + Refresh::PAUSE, is_owed: false };
+            note_refresh(cx);
+        }
+    }
 }
 
 /// Most requests passed on and not answered; the oldest are forgotten.
@@ -55,7 +85,7 @@ impl Clients {
                     return;
                 }
                 resources.delete_resource(cx, &cx.place_of(node), resource);
-                note_refresh(cx);
+                self.refresh.request(cx);
                 done(cx, from, token, Ok(()));
             }
             ControllerRequest::Fail { token, ref node, ref resource, ref agent } => {
@@ -76,10 +106,14 @@ impl Clients {
                 Some(node) if pass_on(cx, &from, token, node, &request) => {}
                 Some(node) => {
                     resources.delete_all_resources(cx, &cx.place_of(node));
-                    note_refresh(cx);
+                    self.refresh.request(cx);
                     done(cx, from, token, Ok(()));
                 }
-                None => reprobe_everywhere(cx, resources, from, token),
+                None => {
+                    reprobe_everywhere(cx, resources);
+                    self.refresh.request(cx);
+                    done(cx, from, token, Ok(()));
+                }
             },
             ControllerRequest::ForgetNode { id, name } => {
                 cx.tell_all(ControllerPeer::Forget { id, name });
@@ -183,7 +217,7 @@ fn pass_on(
     true
 }
 
-fn reprobe_everywhere(cx: &mut Context, resources: &mut Resources, from: Address, token: u64) {
+fn reprobe_everywhere(cx: &mut Context, resources: &mut Resources) {
     for node in cx.peers.active() {
         let name = cx.peers.name(node).to_owned();
         let request = ControllerRequest::Reprobe { token: 0, node: Some(name) };
@@ -198,8 +232,6 @@ fn reprobe_everywhere(cx: &mut Context, resources: &mut Resources, from: Address
         let request = ControllerRequest::Reprobe { token: 0, node: Some(name) };
         cx.tell_node(host, ControllerPeer::Request(Box::new(request)));
     }
-    note_refresh(cx);
-    done(cx, from, token, Ok(()));
 }
 
 /// Makes the DC run the scheduler, which the removal of a history alone does not.

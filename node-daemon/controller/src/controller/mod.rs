@@ -295,11 +295,13 @@ impl Subsystem for Controller {
                 controller.proceed();
             }
             controller.election_timeout();
+            controller.clients.refresh.write_if_due(&mut controller.cx);
         });
     }
 
     fn poll_timeout(&self) -> Option<Duration> {
-        [self.timers.next(), self.role.poll_timeout(), self.election.poll_timeout()]
+        let refresh = self.clients.refresh.poll_timeout();
+        [self.timers.next(), self.role.poll_timeout(), self.election.poll_timeout(), refresh]
             .into_iter()
             .flatten()
             .min()
