@@ -59,7 +59,7 @@ impl Cleanup {
     }
 
     pub(crate) fn execute(&self, cluster: &Cluster) -> Result<Vec<Cleaned>> {
-        let waiter = Waiter::new(cluster, TIMEOUT)?;
+        let mut waiter = Waiter::new(cluster, TIMEOUT)?;
         let before = waiter.status().clone();
         let node = self.node.as_deref().map(|node| before.known_node(node)).transpose()?;
         let node = node.map(|node| node.name.as_str());
@@ -70,15 +70,20 @@ impl Cleanup {
         };
         let covered: Vec<_> =
             histories(before.cib()).filter(|h| covers(h.resource, h.node)).collect();
-        let counts: Vec<_> = failure_attributes(before.cib())
+        let erased: Vec<_> = covered.iter().copied().filter(|h| self.erases(*h)).collect();
+        // Histories go first. A reset lets the resource start, and erasing the history of that start
+        // would leave its failure counted but not listed.
+        self.erase(cluster, &before, node, &erased)?;
+        waiter.eventually("the CIB to show the erased history", |now| are_erased(&erased, now))?;
+
+        let between = waiter.status().clone();
+        let counts: Vec<_> = failure_attributes(between.cib())
             .filter(|count| covers(count.resource, count.node) && self.resets(count))
             .collect();
-        let erased: Vec<_> = covered.iter().copied().filter(|h| self.erases(*h)).collect();
-
         self.reset_counts(cluster, node, &covered, &counts)?;
-        self.erase(cluster, &before, node, &erased)?;
-        let mut remaining = Remaining { before: &before, histories: erased, counts };
-        waiter.eventually("the CIB to show the cleanup", |status| remaining.is_done(status))?;
+        let is_done = |now: &Status| are_reset(&counts, &between, now);
+        waiter.eventually("the CIB to show the reset fail counts", is_done)?;
+
         let cleaned = covered.into_iter().map(|history| Cleaned {
             resource: history.resource.to_owned(),
             node: history.node.to_owned(),
@@ -171,33 +176,27 @@ fn is_online(status: &Status, node: &str) -> bool {
     status.node(node).is_some_and(Node::is_online)
 }
 
-/// The records that the CIB still has. Each is done once one version lacks it, because a resource
-/// that is still broken brings its failure back at once.
-struct Remaining<'s> {
-    before: &'s Status,
-    histories: Vec<History<'s>>,
-    counts: Vec<FailureAttribute<'s>>,
+/// Compares single runs, because a probe soon creates a new history.
+fn are_erased(histories: &[History<'_>], now: &Status) -> bool {
+    let current = index(now);
+    histories.iter().filter(|old| is_online(now, old.node)).all(|old| {
+        let mut runs =
+            current.get(&(old.node, old.resource)).into_iter().flat_map(|new| new.runs());
+        !runs.any(|run| old.runs().any(|old| old == run))
+    })
 }
 
-impl Remaining<'_> {
-    fn is_done(&mut self, status: &Status) -> bool {
-        let (old, new) = (index(self.before), index(status));
-        let counts: BTreeSet<_> = failure_attributes(status.cib()).collect();
-        self.histories.retain(|history| {
-            let current = new.get(&(history.node, history.resource));
-            let mut runs = current.into_iter().flat_map(|current| current.runs());
-            runs.any(|run| history.runs().any(|old| old == run))
-        });
-        // The attribute manager may merge the reset with the next failure, and write nothing.
-        let failed_again = |key| {
-            let known: Vec<_> = old.get(&key).into_iter().flat_map(|old| old.runs()).collect();
-            new.get(&key).is_some_and(|new| new.failed_runs().any(|run| !known.contains(&run)))
-        };
-        self.counts
-            .retain(|count| counts.contains(count) && !failed_again((count.node, count.resource)));
-        let nodes = self.histories.iter().map(|history| history.node);
-        !nodes.chain(self.counts.iter().map(|count| count.node)).any(|node| is_online(status, node))
-    }
+/// A resource that is still broken may bring the same count back before the reset is seen, or even
+/// written, so a new failure also counts as done.
+fn are_reset(counts: &[FailureAttribute<'_>], before: &Status, now: &Status) -> bool {
+    let (old, new) = (index(before), index(now));
+    let failed_again = |key| {
+        let known: Vec<_> = old.get(&key).into_iter().flat_map(|old| old.runs()).collect();
+        new.get(&key).is_some_and(|new| new.failed_runs().any(|run| !known.contains(&run)))
+    };
+    let current: BTreeSet<_> = failure_attributes(now.cib()).collect();
+    let mut unchanged = counts.iter().filter(|count| current.contains(count));
+    unchanged.all(|count| failed_again((count.node, count.resource)) || !is_online(now, count.node))
 }
 
 fn index(status: &Status) -> BTreeMap<(&str, &str), History<'_>> {

@@ -70,7 +70,7 @@ impl<'c> Waiter<'c> {
     }
 
     /// For a costly condition that need not see every version. The timeout starts again.
-    pub fn eventually(mut self, goal: &str, mut holds: impl FnMut(&Status) -> bool) -> Result<()> {
+    pub fn eventually(&mut self, goal: &str, mut holds: impl FnMut(&Status) -> bool) -> Result<()> {
         self.deadline = Instant::now() + self.timeout.min(LONGEST);
         while !holds(self.status()) {
             if let Some(error) = self.expired(goal) {

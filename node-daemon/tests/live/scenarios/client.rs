@@ -163,6 +163,7 @@ fn a_cleanup_returns_only_when_the_cib_shows_it() {
     for _ in 0..3 {
         client.wait_until(LIMIT, |status| status.fail_count("d", "node3") == 1_000_000).unwrap();
         let before = client.wait_idle(LIMIT).unwrap();
+        assert_eq!(before.failures().len(), 1, "a counted failure is listed");
         client.cleanup(Cleanup::resource("d")).unwrap();
         assert!(!client.status().unwrap().failures().contains(&before.failures()[0]));
     }
