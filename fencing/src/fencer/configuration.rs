@@ -50,6 +50,10 @@ impl Fencer {
         }
         let Configuration { devices, levels, attributes, node_ids, watchdog_timeout } =
             configuration;
+        if node_ids.keys().any(|id| !self.node_ids.contains_key(id)) {
+            // A cached list of targets would make the new node unfenceable until it expires.
+            self.executor.registry.iter_mut().for_each(|device| device.listed_at = None);
+        }
         self.attributes = attributes;
         self.node_ids = node_ids;
         for refused in self.topology.replace(&levels) {
