@@ -262,7 +262,7 @@ impl<S: StateMachine> Node<S> {
         while self.core.is_resigning() {
             self.turn(None)?;
         }
-        Ok(())
+        self.unless_failed(|node| node.core.store_commit(&mut node.disk))
     }
 }
 

@@ -38,7 +38,9 @@ pub(super) fn read<S>(state: &RwLock<S>) -> RwLockReadGuard<'_, S> {
 }
 
 pub(super) fn undecodable(what: &str, reason: impl std::fmt::Display) -> Error {
-    Error::Incompatible(format!("failed to decode {what}: {reason}; upgrade this node's program"))
+    Error::Incompatible(format!(
+        "failed to decode {what}: {reason}; it was written by another version of the program, whose types this one must accept"
+    ))
 }
 
 /// The roster of a snapshot.

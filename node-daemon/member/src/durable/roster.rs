@@ -126,7 +126,7 @@ impl Roster {
         ConfState::from((ids(true), ids(false)))
     }
 
-    /// Applies a request, or returns the reason for its refusal. Repeating a request changes nothing.
+    /// Applies a request, or returns the reason for its refusal. Repeating one that is in progress changes nothing.
     pub fn change(&mut self, change: Change) -> Result<(), String> {
         let (Change::Add(node, _) | Change::Replace(node, _) | Change::Remove(node)) = change;
         match (change, self.wanted.get(&node).copied()) {
@@ -144,7 +144,8 @@ impl Roster {
                 Ok(())
             }
             (Change::Add(_, address) | Change::Replace(_, address), _) => self.want(node, address),
-            (Change::Remove(_), None) => Ok(()),
+            (Change::Remove(_), None) if self.role(node).is_some() => Ok(()),
+            (Change::Remove(_), None) => Err(format!("node {node} is not a member")),
             (Change::Remove(_), Some(_)) => {
                 if self.voters().all(|voter| voter.node() == node || !self.is_wanted(voter)) {
                     return Err(format!("node {node} is the last voter"));

@@ -68,7 +68,8 @@ pub enum Role {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Event {
-    /// This node has become the leader, and its state is current.
+    /// This node has become the leader, and its state is current. After a short lapse of its lease, with no other
+    /// leader in between, the token is the same as before.
     Elected(FencingToken),
     /// This node is no longer the leader. The event may be late: check `leadership` before each action.
     Deposed,
@@ -161,7 +162,11 @@ impl fmt::Display for Stall {
                 write!(f, "node {node} is not a member of the cluster; call add_node on a member")
             }
             Stall::NotReplaced(node) => {
-                write!(f, "node {node} has lost its state directory; call replace_node on a member")
+                write!(
+                    f,
+                    "node {node} has lost its state directory; call replace_node on a member, or if a majority of the \
+                     directories is lost, create a new cluster from a survivor's state"
+                )
             }
             Stall::Removed => write!(
                 f,

@@ -46,6 +46,16 @@ fn a_majority_with_a_stale_copy_restarts_with_the_latest_write() {
 }
 
 #[test]
+fn an_idle_node_replays_all_its_state_alone() {
+    let mut cluster = three();
+    swap(&mut cluster, 1, 1).unwrap();
+    cluster.run_for(SECOND / 2);
+    (1..=3).for_each(|node| cluster.crash(node));
+    cluster.start(3);
+    assert_eq!(cluster.state(3).unwrap().get(0), 1);
+}
+
+#[test]
 fn a_minority_says_whom_it_misses_and_resumes() {
     let mut cluster = three();
     [2, 3].into_iter().for_each(|node| cluster.crash(node));
@@ -94,9 +104,13 @@ fn a_replaced_node_counts_for_quorum_again() {
     let healthy = cluster.replace_node(1, 2);
     assert!(matches!(cluster.wait(healthy), Err(RequestError::Refused(_))));
     cluster.wipe(2);
-    cluster.run_for(SECOND);
+    cluster.run_for(3 * SECOND);
+    for wrong in [cluster.add_node(1, 2), cluster.remove_node(1, 9)] {
+        assert!(matches!(cluster.wait(wrong), Err(RequestError::Refused(_))));
+    }
     let pending = cluster.replace_node(1, 2);
     cluster.wait(pending).unwrap();
+    assert!(cluster.leader() == Some(1) && !events(&mut cluster, 1).contains(&Event::Deposed));
     cluster.crash(1);
     assert_eq!(swap(&mut cluster, 2, 2).unwrap(), 1);
 }

@@ -39,7 +39,8 @@ pub(super) struct Election {
 
 struct LeaderTerm {
     number: u64,
-    began: Duration,
+    /// The start of the term, or the latest end of a lease. A change of the voters can move that end back.
+    confirmed_until: Duration,
     /// When the grant of each node expires.
     grants: BTreeMap<Instance, Duration>,
     resignation: Option<Resignation>,
@@ -80,6 +81,11 @@ impl<S: StateMachine> Core<S> {
         let mut times: Vec<Duration> = self.roster().voters().map(until).collect();
         times.sort_unstable_by(|a, b| b.cmp(a));
         times.get(times.len() / 2).copied()
+    }
+
+    /// Whether a member's grant has not expired.
+    pub(super) fn has_granted(&self, member: Instance) -> bool {
+        self.own_term().and_then(|term| term.grants.get(&member)).is_some_and(|at| self.now < *at)
     }
 
     /// A leader has a lease only once it has applied an entry of its own term, and so all earlier ones.
@@ -145,8 +151,10 @@ impl<S: StateMachine> Core<S> {
             }
             return;
         };
-        let last_majority = self.granted_until().unwrap_or_default().max(term.began);
-        match term.resignation {
+        let resignation = term.resignation;
+        let last_majority = self.granted_until().unwrap_or_default().max(term.confirmed_until);
+        self.election.term.iter_mut().for_each(|term| term.confirmed_until = last_majority);
+        match resignation {
             Some(Resignation::Announced) => self.transfer(),
             Some(Resignation::Transferring { .. }) if is_due => self.abdicate(),
             _ if self.now > last_majority + timeout => self.abdicate(),
@@ -170,7 +178,7 @@ impl<S: StateMachine> Core<S> {
         } else if self.own_term().is_none() {
             let (number, grants) = (self.raft.raft.term, BTreeMap::new());
             self.election.term =
-                Some(LeaderTerm { number, began: self.now, grants, resignation: None });
+                Some(LeaderTerm { number, confirmed_until: self.now, grants, resignation: None });
             self.request_lease();
         }
     }

@@ -19,15 +19,23 @@ impl<S: StateMachine> Core<S> {
         if self.was_removed() {
             return Some(RequestError::Removed);
         }
-        let Request::Change(Change::Replace(node, address), _) = request else { return None };
-        let wanted = self.roster().wanted.get(node)?;
-        let is_healthy = wanted.address == *address
-            && self.roster().role(*node) == Some(Role::Voter)
-            && (*node == self.me.node()
-                || self.peer(*node).is_some_and(|(latest, _)| wanted.instance == Some(latest)));
-        is_healthy.then(|| {
-            RequestError::Refused(format!("node {node} is reachable and has its state directory"))
-        })
+        let Request::Change(
+            change @ (Change::Add(node, address) | Change::Replace(node, address)),
+            _,
+        ) = request
+        else {
+            return None;
+        };
+        let is_voter = self.roster().role(*node) == Some(Role::Voter);
+        let wanted =
+            self.roster().wanted.get(node).filter(|one| is_voter && one.address == *address)?;
+        let running = if *node == self.me.node() { self.me } else { self.peer(*node)?.0 };
+        let reason = match (change, wanted.instance == Some(running)) {
+            (Change::Replace(..), true) => "is reachable and has its state directory",
+            (Change::Add(..), false) => "is a member that has lost its state directory; replace it",
+            _ => return None,
+        };
+        Some(RequestError::Refused(format!("node {node} {reason}")))
     }
 
     /// The last index that the leader knows a member to have.
@@ -64,7 +72,9 @@ impl<S: StateMachine> Core<S> {
             Some(voter) if self.roster().votes(voter) => None,
             Some(learner) if self.is_reachable(learner) => {
                 let needed = self.raft.raft.raft_log.committed.saturating_sub(PROMOTION_LAG);
-                (self.matched(learner) > needed).then_some(Step::Promote(learner))
+                // The larger majority may need its grant at once.
+                (self.matched(learner) > needed && self.has_granted(learner))
+                    .then_some(Step::Promote(learner))
             }
             // A learner has no vote to lose, so a new state directory may take its place.
             _ => {

@@ -68,6 +68,8 @@ pub(super) struct Core<S: StateMachine> {
     outbox: Vec<(Instance, Body)>,
     now: Duration,
     next_heartbeat: Duration,
+    /// The commit index at the last heartbeat.
+    earlier_commit: u64,
     /// Term and leader to which requests were last sent.
     route: (u64, u64),
     /// The oldest write in flight, and since when it has been that.
@@ -124,6 +126,7 @@ impl<S: StateMachine> Core<S> {
             outbox: Vec::new(),
             now,
             next_heartbeat: now,
+            earlier_commit: 0,
             route: (0, 0),
             oldest_write: (0, now),
             is_removed: false,
@@ -229,12 +232,25 @@ impl<S: StateMachine> Core<S> {
         }
         network.flush();
         self.complete_requests();
+        if is_heartbeat {
+            let commit = self.log().meta.commit;
+            if std::mem::replace(&mut self.earlier_commit, commit) == commit {
+                self.store_commit(disk)?;
+            }
+        }
         if self.log().needs_compaction(self.settings.compaction) {
             let snapshot = self.snapshot()?;
             self.raft.mut_store().compact(disk, snapshot)?;
         }
         self.report();
         Ok(())
+    }
+
+    /// The commit index is stored with the next entries. An idle node stores it alone, so that its log replays to the
+    /// whole state without a leader.
+    pub fn store_commit(&mut self, disk: &mut impl Disk) -> Result<(), Error> {
+        let log = self.raft.mut_store();
+        if log.meta.commit > log.stored_commit { log.append(disk, Vec::new()) } else { Ok(()) }
     }
 
     fn encode(&self, body: Body) -> Bytes {

@@ -81,7 +81,9 @@ impl<S: StateMachine> Core<S> {
         }
         self.peers.values_mut().for_each(|peer| peer.heard += stalled);
         if gap > self.settings.timeout {
-            log::warn!("member: the node stalled for {gap:.1?}, longer than the failure timeout");
+            let text = "this node did not run for longer than the failure timeout; raise that if a large state or \
+                        a slow disk is the cause";
+            self.warn(text.to_owned());
         }
     }
 

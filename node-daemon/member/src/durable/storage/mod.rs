@@ -31,6 +31,8 @@ pub(super) struct Log {
     codec: Codec,
     /// Written with each record.
     pub meta: Meta,
+    /// The commit index on disk.
+    pub stored_commit: u64,
     /// The configuration that Raft starts with: that of the snapshot.
     pub configuration: ConfState,
     pub applied: u64,
@@ -81,6 +83,7 @@ impl Log {
         Log {
             codec,
             meta: Meta::default(),
+            stored_commit: 0,
             configuration: ConfState::default(),
             applied: 0,
             base: (0, 0),
@@ -139,6 +142,7 @@ impl Log {
         self.extend(entries)?;
         let bytes = self.codec.record(&record, Vec::new());
         self.appended_bytes += bytes.len();
+        self.stored_commit = self.meta.commit;
         disk.append(&bytes)
     }
 
@@ -172,7 +176,7 @@ impl Log {
 
     fn rewrite(&mut self, disk: &mut impl Disk, snapshot: Option<Snapshot>) -> Result<(), Error> {
         self.snapshot_bytes = snapshot.as_ref().map_or(0, |snapshot| snapshot.data.len());
-        self.appended_bytes = 0;
+        (self.appended_bytes, self.stored_commit) = (0, self.meta.commit);
         let entries = self.entries.range(self.after(self.snapshot_index)..);
         let record = Record {
             meta: self.meta,
