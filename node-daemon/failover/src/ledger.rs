@@ -336,6 +336,7 @@ impl Ledger {
                 match self.close(&key).map(|done| (done.order.work, done.ticket)) {
                     Some((Work::Fence { target, .. }, Some(ticket))) => {
                         if self.tenures.fenced(&ticket) {
+                            log::info!("failover: node {node} has fenced node {target}");
                             self.forget_process(target);
                         }
                         self.failed_fencings = 0;

@@ -126,9 +126,11 @@ impl Report {
     pub fn failure(&self) -> Option<String> {
         match &self.0 {
             Ending::Ran(result) if is_failure(result) => {
-                let exit = result.outcome.exit.code();
-                let reason = result.outcome.reason.as_deref().unwrap_or("no reason given");
-                Some(format!("{} ended with {exit}: {reason}", result.key()))
+                let Outcome { exit, reason, .. } = &result.outcome;
+                let expected = lrm::history::expected_exit(&result.user_data);
+                let reason = reason.as_deref().map(|text| format!(": {text}")).unwrap_or_default();
+                let (key, code, text) = (result.key(), exit.code(), exit.text());
+                Some(format!("{key} returned {code} ({text}) instead of {expected}{reason}"))
             }
             Ending::NotFenced { reason, .. } => Some(format!("fencing failed: {reason}")),
             _ => None,

@@ -281,6 +281,21 @@ fn an_added_node_takes_over() {
     assert_eq!(hosts.position("fence"), None);
 }
 
+#[test]
+fn a_node_can_be_fenced_as_soon_as_it_is_configured() {
+    let mut hosts = Hosts::running(1, "");
+    for absent in [2, 3] {
+        hosts.size = absent;
+        std::fs::create_dir(hosts.directory.path().join(format!("node{absent}"))).unwrap();
+        let cib = hosts.document(&PLAIN.replace("id='r'", &format!("id='r{absent}'")));
+        let configured = hosts.cib(1).configure(cib).unwrap();
+        hosts.wait(configured).unwrap();
+        hosts.place(&format!("r{absent}"), Activity::Running, 0);
+        assert!(hosts.position(&format!("fence node{absent}")).is_some());
+    }
+    assert_eq!(hosts.position("fencing failed"), None);
+}
+
 /// Runs the scheduler with an executor of the program's own until nothing is left to do. Returns the orders for `r`.
 fn execute(cib: &mut DurableCib, is_running: &mut bool) -> Vec<String> {
     let (end, mut orders) = (Instant::now() + DEADLINE, Vec::new());
