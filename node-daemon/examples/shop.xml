@@ -28,7 +28,7 @@
         </primitive>
         <primitive id="shop-web" class="ocf" provider="heartbeat" type="nginx">
           <operations>
-            <op id="shop-web-monitor-10s" name="monitor" interval="10s" timeout="20s"/>
+            <op id="shop-web-monitor-10s" name="monitor" interval="10s" timeout="30s"/>
           </operations>
         </primitive>
       </group>
@@ -82,7 +82,7 @@
           </lrm_resource>
           <lrm_resource id="shop-web" class="ocf" provider="heartbeat" type="nginx">
             <lrm_rsc_op id="shop-web_last_0" operation_key="shop-web_start_0" operation="start" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="bert" call-id="2" rc-code="0" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="f2317cad3d54cec5d7d7aa7d0bf35cf8"/>
-            <lrm_rsc_op id="shop-web_monitor_10000" operation_key="shop-web_monitor_10000" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="bert" call-id="3" rc-code="0" op-status="0" interval="10000" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="4811cef7f7f94e3a35a70be7916cb2fd"/>
+            <lrm_rsc_op id="shop-web_monitor_10000" operation_key="shop-web_monitor_10000" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="bert" call-id="3" rc-code="0" op-status="0" interval="10000" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="02a5bcf940fc8d3239701acb11438d6a"/>
           </lrm_resource>
           <lrm_resource id="mount" class="ocf" provider="heartbeat" type="Filesystem">
             <lrm_rsc_op id="mount_last_0" operation_key="mount_start_0" operation="start" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="bert" call-id="2" rc-code="0" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="f2317cad3d54cec5d7d7aa7d0bf35cf8"/>

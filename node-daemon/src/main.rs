@@ -23,7 +23,7 @@ enum Command {
     /// Plan and simulate a cluster offline (options of crm_simulate)
     Simulate(Box<simulate::Arguments>),
     /// Tell what would come of every failure, and every pair of failures
-    Survey(survey::Arguments),
+    Survey(survey::Invocation),
     /// Show the cluster on a page in the browser, which answers: why there, what if
     Page(page::Arguments),
     /// Show a cluster of three nodes on this machine that survives the death of one
@@ -82,7 +82,7 @@ fn main() -> ExitCode {
         }
         _ => match Cli::parse_from(args).command {
             Command::Simulate(arguments) => simulate::run("node-daemon simulate", *arguments),
-            Command::Survey(arguments) => survey::run(&arguments),
+            Command::Survey(arguments) => survey::invoke(&arguments),
             Command::Page(arguments) => page::run(&arguments),
             Command::Demo(arguments) => {
                 let links: Vec<&str> =

@@ -5,7 +5,8 @@
 //! Pacemaker 3.0 (feature set [`FEATURE_SET`](transition::FEATURE_SET)) down to the numbering of actions.
 //! [`simulate()`] lets events happen and the cluster react until it comes to rest; the module of that name
 //! has the classic simulator with its reports as well. [`explain`] tells why a plan is as it is,
-//! and [`survey()`] what would come of every failure.
+//! and [`survey()`] what would come of every failure. [`lint`] finds mistakes in a configuration,
+//! [`forecast`] predicts what a change will do, and [`expect`] checks what must hold under failures.
 //! [`fence_devices()`] tells which fence devices a node may use.
 //! [`transition::executor`] is the state machine that executes a transition, for the simulator as for a
 //! live controller.
@@ -26,9 +27,14 @@
 
 mod actions;
 mod cluster;
+pub mod expect;
 pub mod explain;
 pub mod fence_devices;
+pub mod forecast;
+pub mod lint;
 mod model;
+#[doc(hidden)]
+pub mod options;
 mod ordering;
 mod placement;
 mod plan;
@@ -39,6 +45,8 @@ pub mod survey;
 pub mod transition;
 
 pub use fence_devices::fence_devices;
+#[doc(hidden)]
+pub use model::nearest::nearest;
 pub use model::notes::{Level, Message};
 pub use model::score_line::{AssignStage, ScoreLine};
 pub use plan::{Options, Plan, plan};

@@ -2,8 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-const LAYERS: [&str; 13] = [
+const LAYERS: [&str; 17] = [
     "model",
+    "options",
     "cluster",
     "fence_devices",
     "start_rules",
@@ -13,9 +14,12 @@ const LAYERS: [&str; 13] = [
     "transition",
     "report",
     "explain",
+    "lint",
     "plan",
     "simulate",
     "survey",
+    "forecast",
+    "expect",
 ];
 
 fn files(path: PathBuf) -> Vec<PathBuf> {

@@ -3,12 +3,13 @@
 use std::collections::HashMap;
 use std::ffi::OsString;
 use std::path::Path;
-use std::sync::Mutex;
+use std::sync::{Mutex, PoisonError};
 
-use cib_model::scalar::parse_interval_ms;
 use cib_model::{Document, schema, validate};
 use clap::{Arg, ArgAction, ArgMatches, Command};
-use policy_engine::explain::advice;
+use lrm::agent::{AgentSpec, Standard};
+use policy_engine::explain::advice::Topic;
+use policy_engine::lint::{Agent, AgentLookup, Agents, Assumptions, Code, lint};
 use policy_engine::report::monitor::monitor;
 use policy_engine::report::status::Display;
 use policy_engine::{Level, Message, Options, plan};
@@ -36,7 +37,7 @@ pub fn command() -> Command {
             Arg::new("advice")
                 .long("advice")
                 .action(ArgAction::SetTrue)
-                .help("Also tell what is valid and will not work as it is meant; asks the agents for their time-outs"),
+                .help("Also report probable mistakes, such as misspelt names; reads the metadata of the installed agents"),
         )
 }
 
@@ -201,27 +202,62 @@ fn shortened(finding: &str) -> String {
     }
 }
 
-/// A function of agent and operation that gives the advised time-out in milliseconds. It asks each agent once.
-pub(crate) fn advised_timeouts() -> impl Fn(&str, &str) -> Option<u64> + Send + Sync {
-    let known: Mutex<HashMap<String, Option<Document>>> = Mutex::default();
-    move |agent, operation| {
-        let mut known = known.lock().ok()?;
-        let described = known.entry(agent.to_owned()).or_insert_with(|| {
-            let text = agents::described(agent.parse().ok()?).ok()?;
-            Document::parse(&text).ok()
-        });
-        let actions = described.as_ref()?.root().child("actions")?;
-        let mut actions = actions.children_named("action");
-        let action = actions.find(|action| action.attribute("name") == Some(operation))?;
-        parse_interval_ms(action.attribute("timeout")?).ok()
+/// The agents that are installed on this node. Each is asked for its metadata once.
+#[derive(Debug, Default)]
+pub(crate) struct InstalledAgents(Mutex<HashMap<String, AgentLookup>>);
+
+impl Agents for InstalledAgents {
+    fn lookup(&self, agent: &str) -> AgentLookup {
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let ask = || installed(agent).unwrap_or(AgentLookup::Unknown);
+        known.entry(agent.to_owned()).or_insert_with(ask).clone()
     }
 }
 
-/// Tells what will not work as it is meant. The status of the tool does not depend on it.
+/// Only OCF and fence agents: units and init scripts have no parameters, and come with their services,
+/// which the node that checks a configuration need not have.
+fn installed(agent: &str) -> Option<AgentLookup> {
+    let (spec, paths) = (agent.parse::<AgentSpec>().ok()?, agents::paths());
+    let names = |prefix: String, provider: Option<&str>| {
+        let kinds = paths.agents(Some(spec.standard()), provider, &[]).unwrap_or_default();
+        kinds.into_iter().map(move |kind| format!("{prefix}:{kind}"))
+    };
+    let installed: Vec<String> = match spec.standard() {
+        Standard::Stonith => names("stonith".to_owned(), None).collect(),
+        Standard::Ocf => {
+            paths.providers().iter().flat_map(|p| names(format!("ocf:{p}"), Some(p))).collect()
+        }
+        _ => return None,
+    };
+    if !installed.iter().any(|name| name == agent) {
+        return Some(AgentLookup::Missing { installed });
+    }
+    let metadata = Document::parse(&agents::described(spec).ok()?).ok()?;
+    let is_metadata = metadata.root().name() == "resource-agent";
+    is_metadata.then(|| AgentLookup::Found(Agent::from_metadata(&metadata)))
+}
+
+/// A function of agent and operation that gives the advised timeout in milliseconds.
+pub(crate) fn advised_timeouts() -> impl Fn(&str, &str) -> Option<u64> + Send + Sync {
+    let agents = InstalledAgents::default();
+    move |agent, operation| match agents.lookup(agent) {
+        AgentLookup::Found(agent) => agent.timeout_ms(operation),
+        _ => None,
+    }
+}
+
+/// Prints the lint findings. The exit status does not depend on them.
 fn advise(document: &Document, out: &mut Output) {
-    for advice in advice::advise(document, source::now(), &advised_timeouts()) {
-        out.line(format!("advice: {}", advice.text));
-        let topic = format!("{:?}", advice.topic).to_lowercase();
-        out.xml(&format!("  <advice topic=\"{topic}\">{}</advice>\n", escape(&advice.text)));
+    let agents = InstalledAgents::default();
+    let findings = lint(document, source::now(), &Assumptions::default(), &agents);
+    // The scheduler's messages are the ordinary output of this tool.
+    for finding in findings.iter().filter(|finding| finding.code != Code::Scheduler) {
+        let (code, text) = (finding.code, shortened(&finding.message));
+        out.line(format!("advice: {text}"));
+        let topic = Topic::of(code).map_or(code.to_string(), |t| format!("{t:?}").to_lowercase());
+        out.xml(&format!(
+            "  <advice topic=\"{topic}\" code=\"{code}\">{}</advice>\n",
+            escape(&text)
+        ));
     }
 }

@@ -18,6 +18,7 @@ pub mod input;
 pub mod node;
 mod node_index;
 pub mod options;
+pub mod presumed;
 pub mod read;
 pub mod resource;
 pub mod situation;
@@ -68,6 +69,18 @@ pub struct Switches {
     /// Somebody looks at single actions once all is decided: none is kept as part of a
     /// sweep of probes.
     pub all_actions: bool,
+}
+
+impl Switches {
+    /// For a CIB of unknown origin. Private parameters count as masked only if a value is a row of
+    /// asterisks, as in reports: otherwise a new password would not be seen to restart its resource.
+    pub fn for_document(document: &Document) -> Switches {
+        let is_mask = |value: &str| value.len() >= 3 && value.bytes().all(|byte| byte == b'*');
+        let configuration = document.root().child("configuration");
+        let mut elements = configuration.into_iter().flat_map(Element::descendants);
+        let sanitized = elements.any(|element| element.attribute("value").is_some_and(is_mask));
+        Switches { sanitized, ..Switches::default() }
+    }
 }
 
 /// The cluster as it was found.

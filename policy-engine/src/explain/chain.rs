@@ -81,7 +81,7 @@ impl<'t> Chains<'t> {
 
     /// The steps of an entry in the range that matter: what was taken back is gone, what changed
     /// nothing is told only where a ban could also have come from somewhere else.
-    fn steps(&self, r: ResourceId, node: NodeId, upto: usize) -> Vec<(usize, &'t Step)> {
+    pub fn steps(&self, r: ResourceId, node: NodeId, upto: usize) -> Vec<(usize, &'t Step)> {
         let mut out: Vec<(usize, &Step)> = Vec::new();
         for (at, step) in &self.by_resource[r.index()] {
             if *at >= upto {

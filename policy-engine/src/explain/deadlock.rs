@@ -1,31 +1,29 @@
 //! Actions of a transition that never run, because they wait for a circle of orderings.
 
-use super::remarks::BLOCKED;
-use super::{ActionStory, Placement, Source, Wait};
+use super::{ActionStory, Wait};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Adds a remark to each resource whose change of role waits for ever.
-pub(super) fn remark(placements: &mut [Placement], actions: &[ActionStory]) {
+/// For each resource whose change of role waits for ever: which action waits, and for what.
+pub(super) fn by_resource(actions: &[ActionStory]) -> BTreeMap<String, String> {
     let stuck = stuck(actions);
     let changes_role = |key: &str| {
         ["_start_0", "_stop_0", "_promote_0", "_demote_0"].iter().any(|end| key.ends_with(end))
     };
-    for placement in placements {
-        let mut own = stuck.values().filter(|a| a.resource.as_ref() == Some(&placement.resource));
-        let Some(action) = own.find(|action| changes_role(&action.key)) else { continue };
-        let circle = circle(&stuck, action.number);
-        let mut names: BTreeSet<&str> =
-            circle.iter().filter_map(|wait| wait.constraint.as_deref()).collect();
-        if names.is_empty() {
-            names.extend(circle.iter().map(|wait| wait.key.as_str()));
-        }
-        let text = format!(
-            "{} waits for a circle of orderings: {}",
-            action.key,
-            Vec::from_iter(names).join(", ")
-        );
-        placement.remarks.push(Source { kind: BLOCKED, constraint: None, text });
+    let mut out = BTreeMap::new();
+    for action in stuck.values().filter(|action| changes_role(&action.key)) {
+        let Some(resource) = &action.resource else { continue };
+        out.entry(resource.clone()).or_insert_with(|| {
+            let circle = circle(&stuck, action.number);
+            let mut names: BTreeSet<&str> =
+                circle.iter().filter_map(|wait| wait.constraint.as_deref()).collect();
+            if names.is_empty() {
+                names.extend(circle.iter().map(|wait| wait.key.as_str()));
+            }
+            let names = Vec::from_iter(names).join(", ");
+            format!("{} waits for a circle of orderings: {names}", action.key)
+        });
     }
+    out
 }
 
 /// What a topological sort leaves over, by number. Each of these waits for another of them.

@@ -11,6 +11,17 @@ pub struct Explanation {
     pub actions: Vec<ActionStory>,
 }
 
+impl Explanation {
+    /// One sentence with the deciding reason: for the place of a resource, or for an action.
+    pub fn reason(&self) -> Option<String> {
+        if let Some(placement) = self.placements.first() {
+            return placement.reason().map(str::to_owned);
+        }
+        let needed = self.actions.iter().find(|action| action.standing != Standing::NotNeeded);
+        needed.or(self.actions.first()).map(super::reason::of_action)
+    }
+}
+
 /// Why there is no answer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ExplainError {
@@ -36,7 +47,12 @@ impl Record {
     /// `KEY@NODE`), or an action number (optionally `#NUMBER`).
     pub fn explain(&self, id: &str) -> Result<Explanation, ExplainError> {
         let wanted = self.family(id);
-        let placements: Vec<Placement> = wanted.iter().map(|p| (*p).clone()).collect();
+        let mut placements: Vec<Placement> = wanted.iter().map(|p| (*p).clone()).collect();
+        if let Some(first) = placements.first_mut()
+            && let Some(clone) = self.subject(id).filter(|whole| whole.resource != first.resource)
+        {
+            first.remarks.splice(0..0, clone.remarks.first().cloned());
+        }
         let actions: Vec<ActionStory> = if placements.is_empty() {
             self.named_actions(id)
         } else {
@@ -57,6 +73,20 @@ impl Record {
             });
         }
         Ok(Explanation { placements, actions })
+    }
+
+    /// One sentence with the deciding reason for the place of a resource; none if there is no such
+    /// resource.
+    pub fn reason(&self, id: &str) -> Option<&str> {
+        self.subject(id)?.reason()
+    }
+
+    /// The resource with this id; for an id that several instances share, their clone.
+    fn subject(&self, id: &str) -> Option<&Placement> {
+        let at = self.placements.iter().position(|p| p.resource == id || p.base_id == id)?;
+        let (before, named) = (&self.placements[..at], &self.placements[at]);
+        let is_whole = |p: &&Placement| matches!(p.variant, "clone" | "bundle");
+        if named.resource == id { Some(named) } else { before.iter().rfind(is_whole) }
     }
 
     /// The named resources and everything below them.

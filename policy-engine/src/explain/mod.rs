@@ -5,7 +5,7 @@
 //!
 //! Ask for it with [`Options::explain`](crate::Options), then [`Plan::explain`](crate::Plan::explain) with
 //! a resource, an action key, or an action number. What comes back is data (it serialises) and prints
-//! itself as text. What of a configuration cannot work as it is meant is told by [`advice`].
+//! itself as text. The text opens with [`Explanation::reason`], one sentence with the deciding reason.
 //!
 //! ```
 //! use cib_model::{DateTime, Document};
@@ -40,10 +40,12 @@
 pub mod advice;
 mod causes;
 mod chain;
+pub(crate) mod checks;
 mod deadlock;
 mod find;
 mod placement;
 mod promotion;
+mod reason;
 mod remarks;
 mod roots;
 mod source;
@@ -58,8 +60,13 @@ pub use promotion::{Promotion, RankContribution, Verdict};
 pub use source::Source;
 pub use together::{Reason, Reasons};
 
-use crate::actions::Graph;
-use chain::Chains;
+pub(crate) use reason::Decider;
+
+use crate::actions::{self, Graph};
+use crate::cluster::input::generate;
+use crate::cluster::{Cluster, Switches};
+use crate::ordering;
+use cib_model::{DateTime, Document};
 
 /// Everything that can be told about a plan; independent of the run it comes from.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize)]
@@ -73,12 +80,28 @@ pub struct Record {
 impl Record {
     /// Takes down what the traces of the stages tell.
     pub(crate) fn of(graph: &Graph<'_, '_>) -> Record {
-        let chains = Chains::of(graph);
-        let mut placements = placement::all(graph, &chains);
-        let actions = causes::all(graph, &chains);
-        deadlock::remark(&mut placements, &actions);
-        Record { placements, actions }
+        let decider = Decider::of(graph);
+        Record { placements: placement::all(graph, &decider), actions: decider.actions }
     }
+
+    /// Schedules a CIB for its record alone.
+    pub(crate) fn of_document(document: &Document, now: DateTime) -> Record {
+        with_graph(document, now, true, Record::of)
+    }
+}
+
+/// Schedules a CIB up to the settled graph; with `trace`, so that it can be explained.
+fn with_graph<T>(
+    document: &Document,
+    now: DateTime,
+    trace: bool,
+    read: impl FnOnce(&Graph<'_, '_>) -> T,
+) -> T {
+    let generated = generate(document);
+    let switches = Switches { trace, ..Switches::for_document(document) };
+    let cluster = Cluster::read(document, &generated, now, switches).for_planning();
+    let placement = crate::placement::assign(&cluster);
+    read(ordering::settle(actions::create(&placement)).select().graph())
 }
 
 /// Scores as numbers, ±1000000 standing for ±INFINITY.

@@ -1,7 +1,8 @@
 //! Explains the placement of resources.
 
 use super::chain::{Chains, Contribution};
-use super::promotion::{self, Promotion};
+use super::promotion::Promotion;
+use super::reason::Decider;
 use super::remarks;
 use super::source::Source;
 use crate::actions::Graph;
@@ -38,9 +39,18 @@ pub struct Placement {
     pub nodes: Vec<NodeStory>,
     /// Why it is promoted or not, for an instance of a promotable clone.
     pub promotion: Option<Promotion>,
-    /// What else its place follows from: constraints without effect, clusters in which nodes have to be named,
+    /// First, with the kind `decision`, the sentence that [`Placement::reason`] returns. Then what else
+    /// its place follows from: constraints without effect, clusters in which nodes have to be named,
     /// an operation that is not possible.
     pub remarks: Vec<Source>,
+}
+
+impl Placement {
+    /// One sentence with the deciding reason for its node and role.
+    pub fn reason(&self) -> Option<&str> {
+        let decision = self.remarks.iter().find(|remark| remark.kind == remarks::DECISION);
+        decision.map(|remark| remark.text.as_str())
+    }
 }
 
 /// How the node was chosen.
@@ -130,9 +140,11 @@ pub enum Loss {
 }
 
 /// Explanations of all resources, collectives before their parts.
-pub(super) fn all(graph: &Graph<'_, '_>, chains: &Chains<'_>) -> Vec<Placement> {
-    let roles = promotion::Roles::of(graph);
-    let teller = Teller { graph, chains, roles };
+pub(super) fn all<'t, 'd>(
+    graph: &'t Graph<'t, 'd>,
+    decider: &'t Decider<'t, 'd>,
+) -> Vec<Placement> {
+    let teller = Teller { graph, chains: &decider.chains, decider };
     let mut out = Vec::new();
     for top in graph.order() {
         teller.walk(*top, &mut out);
@@ -143,7 +155,7 @@ pub(super) fn all(graph: &Graph<'_, '_>, chains: &Chains<'_>) -> Vec<Placement> 
 struct Teller<'t, 'd> {
     graph: &'t Graph<'t, 'd>,
     chains: &'t Chains<'t>,
-    roles: promotion::Roles<'t>,
+    decider: &'t Decider<'t, 'd>,
 }
 
 impl Teller<'_, '_> {
@@ -179,8 +191,8 @@ impl Teller<'_, '_> {
             assigned: c.assigned_node(r).as_ref().map(name),
             decision: self.decision(r, choice),
             nodes: self.nodes(r, choice, end),
-            promotion: self.roles.tell(c, self.chains, r),
-            remarks: remarks::of(c, self.chains, r),
+            promotion: self.decider.roles.tell(c, self.chains, r),
+            remarks: remarks::of(c, self.decider, r),
         }
     }
 
@@ -238,15 +250,15 @@ impl Teller<'_, '_> {
 }
 
 /// Compares the nodes as they were when the choice was made.
-struct Comparison<'t, 'd> {
-    graph: &'t Graph<'t, 'd>,
-    candidates: &'t [Candidate],
-    preferred: Option<NodeId>,
-    current: Option<NodeId>,
+pub(super) struct Comparison<'t, 'd> {
+    pub graph: &'t Graph<'t, 'd>,
+    pub candidates: &'t [Candidate],
+    pub preferred: Option<NodeId>,
+    pub current: Option<NodeId>,
 }
 
 impl Comparison<'_, '_> {
-    fn outcome(&self, rank: usize, candidate: &Candidate, chosen: Option<NodeId>) -> Outcome {
+    pub fn outcome(&self, rank: usize, candidate: &Candidate, chosen: Option<NodeId>) -> Outcome {
         if chosen == Some(candidate.node) {
             return Outcome::Chosen;
         }

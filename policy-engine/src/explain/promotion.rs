@@ -71,8 +71,8 @@ impl Verdict {
 
 /// Choices of roles by instance.
 pub(super) struct Roles<'t> {
-    choices: Vec<Option<&'t RoleChoice>>,
-    steps: Vec<Vec<&'t RankStep>>,
+    pub choices: Vec<Option<&'t RoleChoice>>,
+    pub steps: Vec<Vec<&'t RankStep>>,
 }
 
 impl<'t> Roles<'t> {

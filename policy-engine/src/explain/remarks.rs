@@ -1,6 +1,7 @@
 //! What decides where a resource runs without being a part of a score.
 
 use super::chain::Chains;
+use super::reason::Decider;
 use super::source::Source;
 use crate::actions::Graph;
 use crate::cluster::constraint::{Colocation, Location};
@@ -13,20 +14,28 @@ use cib_model::{DateTime, Element, Score};
 /// Kind of the remark about an operation that is wanted and not possible.
 pub(super) const BLOCKED: &str = "blocked";
 
+/// Kind of the remark with the deciding reason.
+pub(super) const DECISION: &str = "decision";
+
 /// All remarks about a resource.
-pub(super) fn of(graph: &Graph<'_, '_>, chains: &Chains<'_>, r: ResourceId) -> Vec<Source> {
+pub(super) fn of(graph: &Graph<'_, '_>, decider: &Decider<'_, '_>, r: ResourceId) -> Vec<Source> {
+    let chains = &decider.chains;
+    let text = decider.decide(r).sentence();
+    let mut remarks = vec![Source { kind: DECISION, constraint: None, text }];
     let idle = graph.cluster.locations.iter().filter(|l| l.resource == r && l.nodes.is_empty());
-    let mut remarks: Vec<Source> = idle.filter_map(|l| without_effect(graph, l)).collect();
+    remarks.extend(idle.filter_map(|l| without_effect(graph, l)));
     remarks.extend(opt_in(graph, chains, r));
     remarks.extend(graph.placement.colocations().enumerate().filter_map(|(id, colocation)| {
         set_aside(graph, chains, r, ColocationId::from(id), colocation)
     }));
     remarks.extend(blocked(graph, r));
+    let deadlock = decider.deadlocks.get(&*graph.resource(r).id).cloned();
+    remarks.extend(deadlock.map(|text| Source { kind: BLOCKED, constraint: None, text }));
     remarks
 }
 
 /// A location constraint whose rule gives no node a score.
-fn without_effect(graph: &Graph<'_, '_>, location: &Location<'_>) -> Option<Source> {
+pub(super) fn without_effect(graph: &Graph<'_, '_>, location: &Location<'_>) -> Option<Source> {
     let (constraint, rule) = graph.cluster.lookups.locations().find_map(|constraint| {
         let rule = constraint.child("rule")?;
         (rule.xml_id() == Some(&*location.id)).then_some((constraint, rule))

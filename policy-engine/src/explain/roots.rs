@@ -163,7 +163,7 @@ fn of_clean_up(graph: &Graph<'_, '_>, r: ResourceId, reason: Option<&str>) -> Ve
 fn of_definition_change(graph: &Graph<'_, '_>, r: ResourceId) -> Vec<Because> {
     let id = graph.resource(r).id.to_string();
     let entry = graph.trace.redefined.get(&r).map(String::as_str);
-    let text = format!("the definition of {id} is not the one it runs with");
+    let text = format!("the definition of {id} changed");
     vec![about(Kind::DefinitionChange, entry.or(Some(&id)), text)]
 }
 

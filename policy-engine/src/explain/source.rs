@@ -1,5 +1,6 @@
 //! Where a change of a score comes from, in the words of the configuration.
 
+use super::reason::origin;
 use crate::actions::Graph;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{ColocationId, LocationId, NodeId, ResourceId};
@@ -26,13 +27,15 @@ fn role_suffix(role: Role) -> String {
     if role == Role::Unknown { String::new() } else { format!(" in role {role}") }
 }
 
-fn location(graph: &Graph<'_, '_>, id: LocationId) -> Source {
+fn location(graph: &Graph<'_, '_>, id: LocationId, node: Option<NodeId>) -> Source {
     let l = graph.cluster.location(id);
     let of = &graph.resource(l.resource).id;
+    let values = node.and_then(|node| origin::rule_inputs(graph.cluster, id, node));
+    let values = values.map(|values| format!(", where {values}")).unwrap_or_default();
     Source {
         kind: "location",
         constraint: Some(l.id.to_string()),
-        text: format!("location of {of}{}", role_suffix(l.role)),
+        text: format!("location of {of}{}{values}", role_suffix(l.role)),
     }
 }
 
@@ -96,7 +99,7 @@ pub fn of_step(graph: &Graph<'_, '_>, cause: Cause, r: ResourceId, node: NodeId)
     let name = &graph.node(node).name;
     match cause {
         Cause::Symmetric => plain("symmetric", "every node is allowed, at the node's own score"),
-        Cause::Location(l) => location(graph, l),
+        Cause::Location(l) => location(graph, l, Some(node)),
         Cause::Stickiness => plain("stickiness", format!("resource-stickiness: active on {name}")),
         Cause::NotManaged => plain("unmanaged", format!("unmanaged and active on {name}")),
         Cause::ColocationWith(c) => colocation(graph, c, true),
@@ -110,7 +113,7 @@ pub fn of_step(graph: &Graph<'_, '_>, cause: Cause, r: ResourceId, node: NodeId)
         Cause::ShutdownLock => plain("shutdown-lock", "locked to a node that was shut down"),
         Cause::Discovery => plain("discovery", "exclusive discovery on other nodes"),
         Cause::Removed => plain("removed", "no longer configured"),
-        Cause::TargetRole => plain("target-role", "shall be stopped"),
+        Cause::TargetRole => plain("target-role", origin::of_stop(graph, r)),
         Cause::Nesting => plain("nesting", "may not run on such a node"),
         Cause::Utilization => plain("utilization", capacity(graph, r, node)),
         Cause::InstanceLimit => {
@@ -133,7 +136,7 @@ pub fn of_rank(graph: &Graph<'_, '_>, cause: RankCause, instance: ResourceId) ->
         RankCause::TargetRole => plain("target-role", format!("{id} may not be promoted")),
         RankCause::MustPromote => plain("target-role", format!("{id} has to be promoted")),
         RankCause::NoNode => plain("placement", format!("{id} has no node")),
-        RankCause::Location(l) => location(graph, l),
+        RankCause::Location(l) => location(graph, l, graph.assigned_node(instance)),
         RankCause::Colocation(c) => colocation(graph, c, true),
         RankCause::CloneTable => plain("clone", "with the score of the whole clone on the node"),
     }

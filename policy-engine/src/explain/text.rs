@@ -1,6 +1,6 @@
 //! Explanations as text.
 
-use super::remarks::BLOCKED;
+use super::remarks::{BLOCKED, DECISION};
 use super::{
     ActionStory, Because, Contribution, Decision, Explanation, Loss, NodeStory, Outcome, Placement,
     Promotion, Source, Standing, Verdict, together,
@@ -10,19 +10,18 @@ use std::fmt::{self, Display, Formatter};
 
 impl Display for Explanation {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let mut first = true;
-        let mut gap = |f: &mut Formatter<'_>| {
-            if std::mem::take(&mut first) { Ok(()) } else { writeln!(f) }
-        };
+        if let Some(reason) = self.reason() {
+            writeln!(f, "{reason}")?;
+        }
         for placement in &self.placements {
-            gap(f)?;
+            writeln!(f)?;
             placement.write(f, self.roles(placement), &self.taken(placement))?;
         }
         if !self.placements.is_empty() {
             return together::write(f, &self.reasons());
         }
         for action in &self.actions {
-            gap(f)?;
+            writeln!(f)?;
             write!(f, "{action}")?;
         }
         Ok(())
@@ -93,7 +92,7 @@ impl Placement {
         if let Some(text) = self.decision.text() {
             writeln!(f, "  {text}")?;
         }
-        for remark in self.remarks.iter().filter(|remark| remark.kind != BLOCKED) {
+        for remark in self.remarks.iter().filter(|r| ![BLOCKED, DECISION].contains(&r.kind)) {
             writeln!(f, "  {}", remark.text)?;
         }
         self.write_nodes(f, taken)?;

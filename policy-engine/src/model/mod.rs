@@ -2,9 +2,11 @@
 //!
 //! Nothing here knows a stage or holds the state of a run.
 
+pub mod assumptions;
 pub mod duration;
 pub mod ids;
 pub mod merge_sort;
+pub mod nearest;
 pub mod notes;
 pub mod on_fail;
 pub mod role;

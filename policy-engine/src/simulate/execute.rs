@@ -19,29 +19,20 @@ pub struct Executed {
     pub transition: Transition,
 }
 
-/// What executed actions leave in the status section.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Records {
-    /// Results of operations and of fencing, as with `crm_simulate`.
-    Results,
-    /// Also the [`upkeep`] of a live controller.
-    All,
-}
-
 /// Executes a transition. `op_fail` lists operations that fail if they are executed, as
-/// `RESOURCE_TASK_INTERVALMS@NODE=RC`.
+/// `RESOURCE_TASK_INTERVALMS@NODE=RC`; `unfenceable` lists nodes whose fencing fails.
 pub fn execute(
     working: &mut Working,
     cluster: &Cluster<'_>,
     transition: Transition,
     op_fail: &[String],
-    records: Records,
+    unfenceable: &[String],
 ) -> Executed {
     let mut driver = SimulatedNodes {
         working,
         cluster,
         op_fail,
-        records,
+        unfenceable,
         steps: Vec::new(),
         errors: Vec::new(),
     };
@@ -61,7 +52,7 @@ struct SimulatedNodes<'a, 'd> {
     working: &'a mut Working,
     cluster: &'a Cluster<'d>,
     op_fail: &'a [String],
-    records: Records,
+    unfenceable: &'a [String],
     steps: Vec<Step>,
     errors: Vec<String>,
 }
@@ -74,7 +65,7 @@ impl Driver for SimulatedNodes<'_, '_> {
             ActionKind::Cluster => self.cluster_action(action),
             ActionKind::Resource => self.resource_action(action),
         };
-        if self.records == Records::All && outcome == Outcome::Confirmed {
+        if self.working.is_live() && outcome == Outcome::Confirmed {
             upkeep::record(self.working, action, self.cluster.now_epoch());
         }
         outcome
@@ -100,6 +91,9 @@ impl SimulatedNodes<'_, '_> {
     fn fence(&mut self, action: &GraphAction) -> Outcome {
         let (node, id) = action.head.node.as_deref().cloned().unwrap_or_default();
         let op = action.attributes.get("CRM_meta_stonith_action").unwrap_or("");
+        if op != "on" && self.unfenceable.contains(&node) {
+            return Outcome::Failed;
+        }
         self.steps.push(Step::Fencing { target: node.clone(), op: op.to_owned() });
         if !op.eq_ignore_ascii_case("on") {
             match self.working.node_state(&node, Some(&id)) {
@@ -185,6 +179,7 @@ impl SimulatedNodes<'_, '_> {
                 node_id: id.clone(),
             }));
         }
+        let parameters: Vec<(&str, &str)> = action.attributes.iter().collect();
         self.working.record(
             history,
             &Recorded {
@@ -195,7 +190,7 @@ impl SimulatedNodes<'_, '_> {
                 target_rc,
                 exit_reason: "User-injected result",
                 node: &node,
-                parameters: Some(&action.attributes),
+                parameters: Some(&parameters),
             },
         );
         self.working.commit();

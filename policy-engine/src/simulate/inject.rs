@@ -3,6 +3,8 @@
 use super::opspec::OperationSpec;
 use super::working::{Agent, Recorded, Working, WorkingError};
 use crate::cluster::Cluster;
+use crate::cluster::history::digest;
+use crate::model::notes::Notes;
 use crate::report::modification::{Modification, NodeChange, TicketChange};
 use crate::report::step::Step;
 
@@ -157,6 +159,16 @@ fn inject_operation(
         Modification::Wrote(Step::Attribute { name, value, node_id: id.clone() })
     }));
     let res = cluster.resource(r);
+    // Without a digest the scheduler takes the operation for redefined, and clears its fail count.
+    let node = cluster.find_node(None, Some(&spec.node)).filter(|_| working.is_live());
+    let digested = node.map(|node| {
+        digest::shown(cluster, r, node, (task, interval), None, &[], &mut Notes::default()).all.1
+    });
+    let interval_text = interval.to_string();
+    let parameters: Option<Vec<(&str, &str)>> = digested.as_ref().map(|pairs| {
+        let pairs = pairs.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        pairs.chain([("CRM_meta_interval", interval_text.as_str())]).collect()
+    });
     let agent = Agent { class: res.class, provider: res.provider, agent: res.agent };
     match working.history(state, &spec.resource, &spec.resource, Some(agent)) {
         Ok(history) => working.record(
@@ -169,7 +181,7 @@ fn inject_operation(
                 target_rc: 0,
                 exit_reason: "Simulated action result",
                 node: &spec.node,
-                parameters: None,
+                parameters: parameters.as_deref(),
             },
         ),
         Err(error) => out.skipped.push(error.to_string()),

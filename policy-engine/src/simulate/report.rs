@@ -237,13 +237,8 @@ fn stages(
     let mut completed = true;
     artifacts.transition = match transition {
         Some(transition) if request.simulate => {
-            let executed = execute::execute(
-                &mut working,
-                &cluster,
-                transition,
-                &request.op_fail,
-                execute::Records::Results,
-            );
+            let executed =
+                execute::execute(&mut working, &cluster, transition, &request.op_fail, &[]);
             completed = executed.end == Progress::Complete;
             Some(tell_executed(&working, executed, request, out, errors, data))
         }

@@ -1,20 +1,13 @@
 //! From events to rest: plan, execute, and plan again until nothing is left to do.
 
-use super::execute::Records;
-use super::inject::{self, Injections};
+use super::TicketChange;
 use super::places::Places;
-use super::working::{Working, WorkingError};
-use super::{TicketChange, execute, signature};
-use crate::cluster::{Cluster, Switches};
+use super::rounds::{Run, read};
+use super::working::Working;
 use crate::report::step::Step;
 use crate::report::summary::Summary;
-use crate::transition::executor::Progress;
-use crate::transition::{ActionKind, Transition};
-use crate::{actions, ordering, placement, transition};
 use cib_model::{DateTime, Document};
-use foldhash::{HashMap, HashMapExt};
 use serde::Serialize;
-use std::cell::OnceCell;
 use std::sync::Arc;
 
 /// Something that happens to a cluster.
@@ -108,11 +101,37 @@ pub struct Simulation {
     pub cib: Arc<Document>,
 }
 
+impl Simulation {
+    /// The transitions that repeat for ever; none unless it ended in a loop.
+    pub fn repeating(&self) -> &[Round] {
+        match self.ending {
+            Ending::Loop { first, .. } => self.rounds.get(first..).unwrap_or_default(),
+            _ => &[],
+        }
+    }
+
+    /// Nodes that were fenced, in order.
+    pub(crate) fn fenced(&self) -> Vec<String> {
+        let mut out: Vec<String> = Vec::new();
+        for step in self.rounds.iter().flat_map(|round| &round.steps) {
+            if let Step::Fencing { target, op } = step
+                && op != "on"
+                && !out.contains(target)
+            {
+                out.push(target.clone());
+            }
+        }
+        out
+    }
+}
+
 /// Lets events happen and the cluster react, until it comes to rest or a bound is hit.
 ///
-/// Time stands still at `now`: no failure expires, no rule changes. It has to be later than what the
-/// status records, or the recorded results outlive the simulated ones. The document is a CIB of the current
-/// schema, with or without `status`.
+/// Time stands still at `now`: no failure expires, no rule changes. When nodes come or go and no
+/// event is an [`Event::Quorum`], quorum needs more than half of the cluster nodes, or one of two. The
+/// document is a CIB of the current schema, with or without `status`.
+///
+/// [`forecast`](crate::forecast) has more kinds of events, and typed results.
 ///
 /// ```
 /// use cib_model::{DateTime, Document};
@@ -160,141 +179,7 @@ pub fn simulate_in(
 ) -> Simulation {
     let document = Arc::new(document);
     let before = Places::of(&read(&document, &crate::cluster::input::generate(&document), now));
-    run(Working::new(document, now.epoch()), before, events, now, bounds)
-}
-
-/// Unpacks a document. Simulations record digests of what they do as far as the graph tells parameters,
-/// private ones masked.
-fn read<'d>(document: &'d Document, generated: &'d Document, now: DateTime) -> Cluster<'d> {
-    Cluster::read(document, generated, now, Switches { sanitized: true, ..Switches::default() })
-}
-
-/// The same from a working copy of a document with these places.
-pub(crate) fn run(
-    mut working: Working,
-    before: Places,
-    events: &[Event],
-    now: DateTime,
-    bounds: &Bounds,
-) -> Simulation {
-    let mut story = Story {
-        working: &mut working,
-        rounds: Vec::new(),
-        skipped: Vec::new(),
-        seen: HashMap::new(),
-        fails: Vec::new(),
-        actions: 0,
-        terminated: false,
-        now,
-    };
-    let (ending, after) = match story.inject(events) {
-        Err(error) => (Ending::Invalid(error.to_string()), before.clone()),
-        Ok(()) => loop {
-            if let Some(end) = story.round(bounds) {
-                break end;
-            }
-        },
-    };
-    let (rounds, skipped) = (story.rounds, story.skipped);
-    Simulation { rounds, ending, before, after, skipped, cib: working.into_document() }
-}
-
-struct Story<'w> {
-    working: &'w mut Working,
-    rounds: Vec<Round>,
-    skipped: Vec<String>,
-    /// States seen, by signature: the round that began there.
-    seen: HashMap<u64, usize>,
-    /// Operations that fail whenever they are executed.
-    fails: Vec<String>,
-    actions: usize,
-    /// The last transition could not be completed.
-    terminated: bool,
-    now: DateTime,
-}
-
-impl Story<'_> {
-    fn inject(&mut self, events: &[Event]) -> Result<(), WorkingError> {
-        // Keeping the start costs a copy of the document, and only results need it.
-        let has_results = events.iter().any(|event| matches!(event, Event::Result(_)));
-        let start = has_results.then(|| self.working.snapshot());
-        let generated = OnceCell::new();
-        let mut cluster = None;
-        for event in events {
-            let mut one = Injections::default();
-            match event {
-                Event::NodeUp(node) => one.node_up.push(node.clone()),
-                Event::NodeDown(node) => one.node_down.push(node.clone()),
-                Event::NodeFails(node) => one.node_fail.push(node.clone()),
-                Event::Quorum(quorum) => one.quorum = Some(u8::from(*quorum).to_string()),
-                Event::Ticket { ticket, change } => {
-                    let list = match change {
-                        TicketChange::Grant => &mut one.ticket_grant,
-                        TicketChange::Revoke => &mut one.ticket_revoke,
-                        TicketChange::Standby => &mut one.ticket_standby,
-                        TicketChange::Activate => &mut one.ticket_activate,
-                    };
-                    list.push(ticket.clone());
-                }
-                Event::Result(operation) => one.operations.push(operation.clone()),
-                Event::Fails(operation) => {
-                    self.fails.push(operation.clone());
-                    continue;
-                }
-            }
-            self.working.create_nodes = matches!(event, Event::NodeUp(_));
-            let mut injected = inject::apply(self.working, &one)?;
-            self.working.create_nodes = false;
-            if let Some(start) = start.as_ref().filter(|_| !one.operations.is_empty()) {
-                let generated = generated.get_or_init(|| crate::cluster::input::generate(start));
-                let cluster = &*cluster.get_or_insert_with(|| read(start, generated, self.now));
-                inject::apply_operations(self.working, cluster, &one, &mut injected)?;
-            }
-            self.skipped.extend(injected.skipped);
-        }
-        Ok(())
-    }
-
-    /// Plans and executes once; how it all ends, if it does.
-    fn round(&mut self, bounds: &Bounds) -> Option<(Ending, Places)> {
-        let snapshot = self.working.snapshot();
-        let generated = crate::cluster::input::generate(&snapshot);
-        let cluster = read(&snapshot, &generated, self.now);
-        let places = Places::of(&cluster);
-        let number = self.rounds.len();
-        let cluster = cluster.for_planning();
-        let placement = placement::assign(&cluster);
-        let selected = ordering::settle(actions::create(&placement)).select();
-        let (transition, _) = transition::build(&selected, number as u32 + 1);
-        let actions = real_actions(&transition);
-        if actions == 0 {
-            return Some((Ending::Stable, places));
-        }
-        if let Some(first) = self.seen.insert(signature::of(&snapshot), number) {
-            if self.terminated && first + 1 == number {
-                return Some((Ending::Stuck, places));
-            }
-            return Some((Ending::Loop { first, length: number - first }, places));
-        }
-        if number >= bounds.transitions {
-            return Some((Ending::TransitionBound(number), places));
-        }
-        if self.actions + actions > bounds.actions {
-            return Some((Ending::ActionBound(self.actions), places));
-        }
-        self.actions += actions;
-        let summary = Summary::of(selected.graph());
-        let executed =
-            execute::execute(self.working, &cluster, transition, &self.fails, Records::All);
-
-        self.skipped.extend(executed.errors);
-        self.rounds.push(Round { summary, steps: executed.steps, actions });
-        self.terminated = executed.end != Progress::Complete;
-        None
-    }
-}
-
-/// Actions that somebody executes.
-fn real_actions(transition: &Transition) -> usize {
-    transition.synapses().iter().filter(|s| s.action.head.kind != ActionKind::Pseudo).count()
+    let mut run = Run::new(Working::live(document, now.epoch()), now);
+    let injected = run.inject(events).map(|()| run.recount_quorum());
+    run.finish(injected, before, bounds, &mut |_| {})
 }

@@ -34,14 +34,17 @@
 //! # Ok::<(), cib_model::ParseError>(())
 //! ```
 
+mod idle;
 mod outcome;
-mod scenario;
+pub(crate) mod scenario;
 
+pub use idle::Idle;
 pub use outcome::{Fewer, Move, Outcome};
-pub use scenario::{Depth, Fault, QuorumRule, Scenario, Survey};
+pub use scenario::{Depth, Fault, QuorumRule, Scenario, Survey, UnknownDomain};
 
-use crate::cluster::{Cluster, Switches};
-use crate::simulate::{Ending, Places, Simulation, Working, run_story, simulate};
+use crate::cluster::input::generate;
+use crate::cluster::presumed;
+use crate::simulate::{Ending, Places, Round, Run, Simulation, Working, read, simulate_in};
 use cib_model::{DateTime, Document};
 use serde::Serialize;
 use std::sync::Arc;
@@ -73,21 +76,48 @@ pub struct Surveyor {
     /// The baseline's end, indexed: every scenario starts from a copy.
     working: Working,
     scenarios: Vec<Scenario>,
+    idle: Vec<Idle>,
+    unknown_domains: Vec<UnknownDomain>,
     survey: Survey,
     now: DateTime,
 }
 
 impl Surveyor {
-    /// Brings the cluster to rest, and lists what shall fail.
+    /// Brings the cluster to rest, and lists what shall fail. If the status has no node, all are
+    /// assumed up.
     pub fn prepare(document: &Document, now: DateTime, survey: &Survey) -> Surveyor {
-        let baseline = simulate(document, &[], now, &survey.bounds);
-        let scenarios = {
-            let generated = crate::cluster::input::generate(&baseline.cib);
-            let cluster = Cluster::read(&baseline.cib, &generated, now, Switches::default());
-            scenario::all(&cluster, survey)
-        };
-        let working = Working::new(Arc::clone(&baseline.cib), now.epoch());
-        Surveyor { baseline, working, scenarios, survey: survey.clone(), now }
+        let baseline = simulate_in(presumed::running(document), &[], now, &survey.bounds);
+        let (cib, generated) = (Arc::clone(&baseline.cib), generate(&baseline.cib));
+        let cluster = read(&cib, &generated, now).with_constraints();
+        let up = scenario::members_up(&cluster);
+        let domains = survey.domains.iter().map(|name| scenario::domains(&cluster, &up, name));
+        Surveyor {
+            unknown_domains: domains.filter_map(Result::err).collect(),
+            scenarios: scenario::all(&cluster, survey),
+            idle: idle::all(&cluster, &baseline.after),
+            working: Working::live(Arc::clone(&cib), now.epoch()),
+            baseline,
+            survey: survey.clone(),
+            now,
+        }
+    }
+
+    /// Attributes in [`Survey::domains`] that give no scenario.
+    pub fn unknown_domains(&self) -> &[UnknownDomain] {
+        &self.unknown_domains
+    }
+
+    /// Resources that are meant to run, or to be promoted, and are not even without a failure.
+    pub fn idle(&self) -> &[Idle] {
+        &self.idle
+    }
+
+    /// The transitions that repeat for ever after a scenario, or without any; none if there is no loop.
+    pub fn repeating(&self, scenario: Option<&Scenario>) -> Vec<Round> {
+        match scenario {
+            Some(scenario) => self.simulate(scenario).repeating().to_vec(),
+            None => self.baseline.repeating().to_vec(),
+        }
     }
 
     /// What fails, scenario by scenario.
@@ -97,10 +127,17 @@ impl Surveyor {
 
     /// Simulates a scenario from the state in which the cluster is at rest.
     pub fn run(&self, scenario: &Scenario) -> Outcome {
-        let (working, before) = (self.working.clone(), self.baseline.after.clone());
-        let bounds = &self.survey.bounds;
-        let simulation = run_story(working, before, &scenario.events(), self.now, bounds);
-        Outcome::of(scenario.clone(), &simulation)
+        let simulation = self.simulate(scenario);
+        let mut outcome = Outcome::of(scenario.clone(), &simulation);
+        let idle = self.idle.iter().filter(|idle| idle.is_so_in(&simulation.after));
+        outcome.skipped.extend(idle.map(Idle::to_string));
+        outcome
+    }
+
+    fn simulate(&self, scenario: &Scenario) -> Simulation {
+        let mut run = Run::new(self.working.clone(), self.now);
+        let injected = run.inject(&scenario.events());
+        run.finish(injected, self.baseline.after.clone(), &self.survey.bounds, &mut |_| {})
     }
 
     /// Puts outcomes together; they have to be in the order of [`scenarios`](Self::scenarios).

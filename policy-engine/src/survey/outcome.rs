@@ -30,7 +30,8 @@ pub struct Outcome {
     pub overloaded: Vec<Overload>,
     /// Resources that may still be active on a lost node that was not fenced.
     pub uncertain: Vec<String>,
-    /// Events that could not happen and operations that could not be executed.
+    /// Events that could not happen and operations that could not be executed, including the start or
+    /// promotion of each [`Idle`](super::Idle) resource that is still missing at the end.
     pub skipped: Vec<String>,
 }
 
@@ -65,7 +66,7 @@ impl Outcome {
             ending: simulation.ending.clone(),
             transitions: simulation.rounds.len(),
             actions: simulation.rounds.iter().map(|r| r.actions).sum(),
-            fenced: fenced(simulation),
+            fenced: simulation.fenced(),
             lost: Vec::new(),
             fewer: Vec::new(),
             unpromoted: Vec::new(),
@@ -117,26 +118,13 @@ impl Outcome {
         self.moved.iter().filter(|m| m.needless)
     }
 
-    /// It came to rest, nothing is lost or uncertain, no node is overloaded.
+    /// It came to rest, nothing is lost, uncertain or skipped, no node is overloaded.
     pub fn is_harmless(&self) -> bool {
         self.ending == Ending::Stable
             && self.lost.is_empty()
             && self.uncertain.is_empty()
             && self.overloaded.is_empty()
             && self.unpromoted.is_empty()
+            && self.skipped.is_empty()
     }
-}
-
-fn fenced(simulation: &Simulation) -> Vec<String> {
-    use crate::simulate::Step;
-    let mut out: Vec<String> = Vec::new();
-    for step in simulation.rounds.iter().flat_map(|r| &r.steps) {
-        match step {
-            Step::Fencing { target, op } if op != "on" && !out.contains(target) => {
-                out.push(target.clone());
-            }
-            _ => {}
-        }
-    }
-    out
 }

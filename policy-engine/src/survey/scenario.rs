@@ -4,7 +4,9 @@ use crate::cluster::Cluster;
 use crate::cluster::node::NodeKind;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
+use crate::model::nearest::{did_you_mean, nearest};
 use crate::model::role::Role;
+use crate::simulate::quorum::Votes;
 use crate::simulate::{Bounds, Event};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -162,39 +164,22 @@ impl Scenario {
 
 /// All scenarios of a survey: singles before pairs, nodes before domains before resources.
 pub(super) fn all(cluster: &Cluster<'_>, survey: &Survey) -> Vec<Scenario> {
-    let members: Vec<NodeId> = cluster
-        .node_order
-        .iter()
-        .copied()
-        .filter(|n| cluster.node(*n).kind == NodeKind::Cluster)
-        .collect();
-    let up: Vec<NodeId> = members
-        .iter()
-        .copied()
-        .filter(|n| cluster.node(*n).online && !cluster.node(*n).unclean)
-        .collect();
+    let up = members_up(cluster);
     let name = |n: &NodeId| cluster.node(*n).name.to_string();
     let mut kinds: Vec<(Depth, Vec<Fault>)> = Vec::new();
     kinds.push((survey.nodes, up.iter().map(|n| Fault::Node(name(n))).collect()));
     for attribute in &survey.domains {
-        let mut domains: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        for node in &up {
-            if let Some(value) = cluster.node(*node).attributes.get(attribute.as_str()) {
-                domains.entry(value.to_string()).or_default().push(name(node));
-            }
-        }
-        let domain = |(value, nodes)| Fault::Domain { attribute: attribute.clone(), value, nodes };
-        kinds.push((survey.domain_depth, domains.into_iter().map(domain).collect()));
+        kinds.push((survey.domain_depth, domains(cluster, &up, attribute).unwrap_or_default()));
     }
     if survey.resources > Depth::None {
         kinds.push((survey.resources, resource_faults(cluster)));
     }
     let quorate = cluster.quorate && survey.quorum == QuorumRule::Majority;
+    let votes = Votes::of(cluster.document);
     let finish = |faults: Vec<Fault>| {
         let mut scenario = Scenario { faults, quorum_lost: false };
-        let left = up.len() - scenario.nodes().len();
-        let enough = 2 * left > members.len() || (members.len() == 2 && left == 1);
-        scenario.quorum_lost = quorate && !enough && !scenario.nodes().is_empty();
+        let lost = scenario.nodes();
+        scenario.quorum_lost = quorate && !lost.is_empty() && !votes.suffice_without(&lost);
         scenario
     };
     let mut out = Vec::new();
@@ -214,6 +199,50 @@ pub(super) fn all(cluster: &Cluster<'_>, survey: &Survey) -> Vec<Scenario> {
         }
     }
     out
+}
+
+/// Cluster nodes and remote nodes that can fail. Guest nodes are resources, and fail with their hosts.
+pub(crate) fn nodes_up<'c>(cluster: &'c Cluster<'_>) -> impl Iterator<Item = NodeId> + 'c {
+    let is_up = |n: &NodeId| cluster.presence(*n).is_sound() && !cluster.is_guest(*n);
+    cluster.node_order.iter().copied().filter(is_up)
+}
+
+/// The cluster nodes among them.
+pub(super) fn members_up(cluster: &Cluster<'_>) -> Vec<NodeId> {
+    nodes_up(cluster).filter(|n| cluster.node(*n).kind == NodeKind::Cluster).collect()
+}
+
+/// No node that is up has the attribute by which failure domains were asked for.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("no node that is up has the attribute {attribute}{}", did_you_mean(nearest.as_deref()))]
+#[non_exhaustive]
+pub struct UnknownDomain {
+    /// The name as it was given.
+    pub attribute: String,
+    /// An attribute with a similar name.
+    pub nearest: Option<String>,
+}
+
+/// One fault for each value that an attribute has on these nodes.
+pub(crate) fn domains(
+    cluster: &Cluster<'_>,
+    nodes: &[NodeId],
+    attribute: &str,
+) -> Result<Vec<Fault>, UnknownDomain> {
+    let nodes = || nodes.iter().map(|node| cluster.node(*node));
+    let mut domains: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for node in nodes() {
+        if let Some(value) = node.attributes.get(attribute) {
+            domains.entry(value.to_string()).or_default().push(node.name.to_string());
+        }
+    }
+    if domains.is_empty() {
+        let known = nodes().flat_map(|node| node.attributes.keys()).map(|name| &**name);
+        let nearest = nearest(attribute, known).map(str::to_owned);
+        return Err(UnknownDomain { attribute: attribute.to_owned(), nearest });
+    }
+    let domain = |(value, nodes)| Fault::Domain { attribute: attribute.to_owned(), value, nodes };
+    Ok(domains.into_iter().map(domain).collect())
 }
 
 /// One fault per active instance.
@@ -242,7 +271,7 @@ fn resource_faults(cluster: &Cluster<'_>) -> Vec<Fault> {
 }
 
 /// The interval of the monitor that watches a resource in its role.
-fn monitor_interval(cluster: &Cluster<'_>, r: ResourceId) -> u64 {
+pub(crate) fn monitor_interval(cluster: &Cluster<'_>, r: ResourceId) -> u64 {
     let res = cluster.resource(r);
     let promoted = res.current_role == Role::Promoted;
     let operations = &cluster.definitions[res.definition.index()].operations;
@@ -251,7 +280,8 @@ fn monitor_interval(cluster: &Cluster<'_>, r: ResourceId) -> u64 {
         op.name == "monitor"
             && op.interval_ms > 0
             && op.enabled
-            && if promoted { role == Some(Role::Promoted) } else { role.is_none() }
+            && role != Some(Role::Stopped)
+            && promoted == (role == Some(Role::Promoted))
     };
     operations.iter().find(watches).map_or(0, |op| op.interval_ms)
 }

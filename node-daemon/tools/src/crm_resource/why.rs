@@ -2,11 +2,13 @@
 
 use cib_model::{Document, Element, ElementId};
 use policy_engine::report::snapshot::PrimitiveStatus;
+use policy_engine::{Options, plan};
 
 use super::{Work, queries};
 use crate::cluster_option;
 use crate::exit;
 use crate::output::Output;
+use crate::source;
 
 /// What keeps a resource from running or from being promoted, as configured.
 #[derive(Debug, Default)]
@@ -110,6 +112,9 @@ pub fn show(work: &Work, resource: Option<&str>, node: Option<&str>, out: &mut O
         out.line(format!("Resource {name} is {not}running{host}"));
         let checks = Checks::of(work, name, node, &instances);
         checks.tell(out);
+        if let Some(sentence) = deciding_reason(work, name) {
+            out.line(sentence);
+        }
         checks.write(&mut reason, root);
         out.element(reason.root());
         return exit::OK;
@@ -133,6 +138,13 @@ pub fn show(work: &Work, resource: Option<&str>, node: Option<&str>, out: &mut O
     }
     out.element(reason.root());
     exit::OK
+}
+
+/// The first sentence of `simulate --explain`.
+fn deciding_reason(work: &Work, name: &str) -> Option<String> {
+    let options = Options { explain: true, ..Options::default() };
+    let record = plan(&work.current, source::now(), &options).record?;
+    record.reason(name).map(str::to_owned)
 }
 
 /// What runs on a node, or all that is configured.

@@ -1,70 +1,16 @@
 //! The options of a configuration, described for people and for programs: `--list-options`, and `metadata` of
 //! the classic daemons, which `pcs` asks.
 
-mod tables;
-
 use std::borrow::Cow;
 use std::ffi::OsString;
 
 use cluster_mailbox::PACEMAKER;
+use policy_engine::options::{Daemon, Described, Kind};
 
 use super::output::{Output, escape};
 use super::{exit, output};
 
-pub use tables::{cluster, fencing, primitive};
-
-/// What values an option has.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
-    Boolean,
-    Duration,
-    Integer,
-    NonNegative,
-    Percentage,
-    Port,
-    Score,
-    Select(&'static [&'static str]),
-    Text,
-    Timeout,
-    Version,
-}
-
-impl Kind {
-    fn name(self) -> &'static str {
-        match self {
-            Kind::Boolean => "boolean",
-            Kind::Duration => "duration",
-            Kind::Integer => "integer",
-            Kind::NonNegative => "nonnegative_integer",
-            Kind::Percentage => "percentage",
-            Kind::Port => "port",
-            Kind::Score => "score",
-            Kind::Select(_) => "select",
-            Kind::Text => "string",
-            Kind::Timeout => "timeout",
-            Kind::Version => "version",
-        }
-    }
-
-    /// The name in metadata of OCF agents, which know fewer kinds.
-    fn ocf_name(self) -> &'static str {
-        match self {
-            Kind::Duration | Kind::Timeout => "time",
-            Kind::NonNegative | Kind::Port | Kind::Score => "integer",
-            Kind::Version => "string",
-            other => other.name(),
-        }
-    }
-}
-
-/// The daemon of the classic stack that has an option in its metadata.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Daemon {
-    Cib,
-    Controller,
-    Fencer,
-    Scheduler,
-}
+pub use policy_engine::options::{cluster, fencing, primitive};
 
 /// Daemons by the names of their programs, with what they are.
 const DAEMONS: [(&str, Daemon, &str); 4] = [
@@ -74,87 +20,32 @@ const DAEMONS: [(&str, Daemon, &str); 4] = [
     ("pacemaker-schedulerd", Daemon::Scheduler, "Options of the scheduler"),
 ];
 
-/// An option with what manual pages and metadata tell of it.
-#[derive(Debug, Clone)]
-pub struct Described {
-    name: Cow<'static, str>,
-    daemon: Daemon,
-    kind: Kind,
-    default: Option<Cow<'static, str>>,
-    about: Cow<'static, str>,
-    /// Seldom needed.
-    advanced: bool,
-    /// The cluster sets it itself.
-    generated: bool,
-    deprecated: bool,
-    /// An older name that is understood, too.
-    former: Option<&'static str>,
+/// Under all its names: the present one, and an older one as something deprecated.
+fn names(option: Described) -> impl Iterator<Item = (Described, Option<Cow<'static, str>>)> {
+    let older = option.former.map(|former| {
+        let older = Described { name: Cow::Borrowed(former), deprecated: true, ..option.clone() };
+        (older, Some(option.name.clone()))
+    });
+    std::iter::once((option, None)).chain(older)
 }
 
-impl Described {
-    const fn new(
-        daemon: Daemon,
-        name: &'static str,
-        kind: Kind,
-        default: &'static str,
-        about: &'static str,
-    ) -> Described {
-        Described {
-            name: Cow::Borrowed(name),
-            daemon,
-            kind,
-            default: if default.is_empty() { None } else { Some(Cow::Borrowed(default)) },
-            about: Cow::Borrowed(about),
-            advanced: false,
-            generated: false,
-            deprecated: false,
-            former: None,
-        }
-    }
+fn content(option: &Described, kind: &str) -> String {
+    let default = option.default.as_ref();
+    let default = default.map(|value| format!(" default=\"{value}\"")).unwrap_or_default();
+    let Kind::Select(words) = option.kind else {
+        return format!("        <content type=\"{kind}\"{default}/>\n");
+    };
+    let words = words.iter().map(|word| format!("          <option value=\"{word}\"/>\n"));
+    let words: String = words.collect();
+    format!("        <content type=\"{kind}\"{default}>\n{words}        </content>\n")
+}
 
-    fn advanced(self) -> Described {
-        Described { advanced: true, ..self }
-    }
-
-    fn generated(self) -> Described {
-        Described { generated: true, ..self }
-    }
-
-    fn deprecated(self) -> Described {
-        Described { deprecated: true, ..self }
-    }
-
-    fn formerly(self, name: &'static str) -> Described {
-        Described { former: Some(name), ..self }
-    }
-
-    /// Under all its names: the present one, and an older one as something deprecated.
-    fn names(self) -> impl Iterator<Item = (Described, Option<Cow<'static, str>>)> {
-        let older = self.former.map(|former| {
-            let older = Described { name: Cow::Borrowed(former), ..self.clone() }.deprecated();
-            (older, Some(self.name.clone()))
-        });
-        std::iter::once((self, None)).chain(older)
-    }
-
-    fn content(&self, kind: &str) -> String {
-        let default = self.default.as_ref();
-        let default = default.map(|value| format!(" default=\"{value}\"")).unwrap_or_default();
-        let Kind::Select(words) = self.kind else {
-            return format!("        <content type=\"{kind}\"{default}/>\n");
-        };
-        let words = words.iter().map(|word| format!("          <option value=\"{word}\"/>\n"));
-        let words: String = words.collect();
-        format!("        <content type=\"{kind}\"{default}>\n{words}        </content>\n")
-    }
-
-    fn descriptions(&self) -> String {
-        let about = escape(&self.about);
-        let short = about.split(". ").next().unwrap_or_default().trim_end_matches('.');
-        format!(
-            "        <longdesc lang=\"en\">{about}</longdesc>\n        <shortdesc lang=\"en\">{short}</shortdesc>\n"
-        )
-    }
+fn descriptions(option: &Described) -> String {
+    let about = escape(&option.about);
+    let short = about.split(". ").next().unwrap_or_default().trim_end_matches('.');
+    format!(
+        "        <longdesc lang=\"en\">{about}</longdesc>\n        <shortdesc lang=\"en\">{short}</shortdesc>\n"
+    )
 }
 
 /// Metadata in the form of OCF agents.
@@ -189,7 +80,7 @@ pub fn list(listings: &[Listing], word: &str, all: bool, program: &str, out: &mu
         ));
         return exit::USAGE;
     };
-    let named = || (listing.options)().into_iter().flat_map(Described::names);
+    let named = || (listing.options)().into_iter().flat_map(names);
     let mut parameters = String::new();
     for (option, present) in named() {
         let flag = |set: bool| u8::from(set);
@@ -206,8 +97,8 @@ pub fn list(listings: &[Listing], word: &str, all: bool, program: &str, out: &mu
             None if option.deprecated => parameters.push_str("        <deprecated/>\n"),
             None => {}
         }
-        parameters.push_str(&option.descriptions());
-        parameters.push_str(&option.content(option.kind.name()));
+        parameters.push_str(&descriptions(&option));
+        parameters.push_str(&content(&option, option.kind.name()));
         parameters.push_str("      </parameter>\n");
     }
     out.xml(&agent(listing.name, listing.about, &parameters));
@@ -268,10 +159,10 @@ pub fn metadata(arguments: &[OsString]) -> u8 {
     };
     let all = cluster().into_iter().chain(fencing()).filter(|option| option.daemon == *daemon);
     let mut parameters = String::new();
-    for (option, _) in all.flat_map(Described::names) {
+    for (option, _) in all.flat_map(names) {
         parameters.push_str(&format!("      <parameter name=\"{}\">\n", option.name));
-        parameters.push_str(&option.descriptions());
-        parameters.push_str(&option.content(option.kind.ocf_name()));
+        parameters.push_str(&descriptions(&option));
+        parameters.push_str(&content(&option, option.kind.ocf_name()));
         parameters.push_str("      </parameter>\n");
     }
     anstream::print!("<?xml version=\"1.0\"?>\n{}", agent(name, about, &parameters));

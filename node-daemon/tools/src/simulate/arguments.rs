@@ -177,14 +177,13 @@ impl Arguments {
 
     /// Is a file given on its own, with nothing said about what to do with it?
     pub fn is_bare(&self) -> bool {
+        self.input.is_some() && self.xml_file.is_none() && self.has_no_task()
+    }
+
+    /// Does no option say what to calculate or save?
+    pub(super) fn has_no_task(&self) -> bool {
         let artifacts = [&self.save_input, &self.save_output, &self.save_graph, &self.save_dotfile];
-        self.input.is_some()
-            && self.xml_file.is_none()
-            && !(self.run
-                || self.simulate
-                || self.in_place
-                || self.show_scores
-                || self.show_utilization)
+        !(self.run || self.simulate || self.in_place || self.show_scores || self.show_utilization)
             && artifacts.iter().all(|a| a.is_none())
     }
 }

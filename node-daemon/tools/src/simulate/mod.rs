@@ -16,7 +16,7 @@ use cib_model::{DateTime, Document};
 use clap::{CommandFactory, FromArgMatches, Parser};
 use jiff::tz::TimeZone;
 use policy_engine::Options;
-use policy_engine::simulate::{End, Injections, Request, SimulationReport};
+use policy_engine::simulate::{End, Injections, Request, SimulationReport, unmatched_operations};
 
 use crate::source;
 use input::{InputError, cause};
@@ -164,7 +164,11 @@ fn execute(voice: Voice, arguments: &Arguments) -> Result<u8, Failure> {
         let text = input::read(voice, arguments.file()).map_err(failure)?;
         input::prepare(voice, text, &mut warn).map_err(failure)?
     };
-    let request = request(arguments, date);
+    let mut request = request(arguments, date);
+    // Events on the running cluster ask what would follow, as they do with a file.
+    request.simulate |=
+        !voice.classic && arguments.live() && arguments.has_no_task() && request.injections.any();
+    warn_of_unmatched(voice, arguments, &document, &request);
     if !arguments.explain.is_empty() {
         return explain(tool, arguments, document, &request);
     }
@@ -173,6 +177,21 @@ fn execute(voice: Voice, arguments: &Arguments) -> Result<u8, Failure> {
     // The process ends now: taking a large report apart would be a waste of time.
     std::mem::forget(report);
     finished
+}
+
+/// `crm_simulate` goes on without an operation that it cannot match, so this is only a warning.
+fn warn_of_unmatched(voice: Voice, a: &Arguments, document: &Document, request: &Request) {
+    let now = request.evaluation_time(document);
+    // It has messages of its own for --op-inject, and --node-up can add the node of an operation.
+    let injected = if voice.classic { &[][..] } else { &a.op_inject };
+    for (option, specs) in [("--op-fail", a.op_fail.as_slice()), ("--op-inject", injected)] {
+        let on_new_node =
+            |spec: &&String| a.node_up.iter().any(|n| spec.contains(&format!("@{n}=")));
+        let specs: Vec<String> = specs.iter().filter(|spec| !on_new_node(spec)).cloned().collect();
+        for mistake in unmatched_operations(document, now, &specs) {
+            eprintln!("{}: warning: {option} {mistake}", voice.tool);
+        }
+    }
 }
 
 fn request(a: &Arguments, date: Option<(String, DateTime)>) -> Request {

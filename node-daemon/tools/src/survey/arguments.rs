@@ -53,6 +53,19 @@ pub struct Arguments {
     pub table: bool,
 }
 
+/// The command line: [`Arguments`], whose fields are fixed by an earlier release, and later options.
+#[derive(Args, Debug, Clone)]
+#[command(mut_arg("cib", |cib| {
+    cib.required(false).required_unless_present("live_check").default_value_if("live_check", "true", "-")
+}))]
+pub struct Invocation {
+    #[command(flatten)]
+    pub(super) arguments: Arguments,
+    /// Survey the running cluster
+    #[arg(short = 'L', long, conflicts_with = "cib", help_heading = None)]
+    pub(super) live_check: bool,
+}
+
 impl Arguments {
     /// The input file, if it is not standard input.
     pub fn file(&self) -> Option<&Path> {
@@ -87,6 +100,7 @@ impl Arguments {
 const EXAMPLES: &str = "Examples:
   What if a node is lost, or two?
       survey cib.xml
+      survey -L
   What if a rack is lost, as told by the node attribute 'rack'?
       survey cib.xml --domain rack
   Which failing resource takes others along? As a page with plots:

@@ -1,16 +1,18 @@
 //! `survey`: what would come of every failure, and every pair of failures.
 
 mod arguments;
+mod findings;
 mod page;
 mod plots;
 mod table;
 
-pub use arguments::Arguments;
+pub use arguments::{Arguments, Invocation};
 
 use crate::simulate::{Voice, input, now};
+use findings::Findings;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use policy_engine::simulate::Request;
-use policy_engine::survey::{Outcome, Report, Surveyor};
+use policy_engine::survey::{Outcome, Surveyor, UnknownDomain};
 use rayon::prelude::*;
 use std::io::Write;
 use std::path::Path;
@@ -31,6 +33,8 @@ enum SurveyError {
     Input(#[from] input::InputError),
     #[error("{TOOL}: --threads: {0}")]
     Threads(#[from] rayon::ThreadPoolBuildError),
+    #[error("{TOOL}: --domain: {0}")]
+    Domain(#[from] UnknownDomain),
     #[error("{TOOL}: nothing to survey: no {0} is up or active")]
     Nothing(&'static str),
     #[error("{TOOL}: could not write '{path}': {reason}")]
@@ -41,7 +45,12 @@ enum SurveyError {
 
 /// Makes the survey and shows it.
 pub fn run(arguments: &Arguments) -> ExitCode {
-    match execute(arguments) {
+    invoke(&Invocation { arguments: arguments.clone(), live_check: false })
+}
+
+/// The same with all options of the command line.
+pub fn invoke(invocation: &Invocation) -> ExitCode {
+    match execute(invocation) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("{error}");
@@ -53,19 +62,28 @@ pub fn run(arguments: &Arguments) -> ExitCode {
     }
 }
 
-fn execute(arguments: &Arguments) -> Result<(), SurveyError> {
-    let bytes = input::read(VOICE, arguments.file())?;
-    let document = input::prepare(VOICE, bytes, &mut |line| eprintln!("{line}"))?;
+fn execute(invocation: &Invocation) -> Result<(), SurveyError> {
+    let arguments = &invocation.arguments;
+    let warn = &mut |line: &str| eprintln!("{line}");
+    let document = if invocation.live_check {
+        input::complete(VOICE, input::read_live(VOICE)?, warn)?
+    } else {
+        input::prepare(VOICE, input::read(VOICE, arguments.file())?, warn)?
+    };
     let time = Request { now: Some(now()), ..Request::default() }.evaluation_time(&document);
     let surveyor = Surveyor::prepare(&document, time, &arguments.survey());
+    if let Some(unknown) = surveyor.unknown_domains().first() {
+        return Err(unknown.clone().into());
+    }
     if surveyor.scenarios().is_empty() {
         let wanted = if arguments.resources_only { "resource" } else { "node" };
         return Err(SurveyError::Nothing(wanted));
     }
     let pool = rayon::ThreadPoolBuilder::new().num_threads(arguments.threads).build()?;
     let outcomes = pool.install(|| all(&surveyor));
-    let report = surveyor.report(outcomes);
-    write(arguments, &report)
+    let title =
+        if invocation.live_check { "the running cluster".into() } else { arguments.title() };
+    write(arguments, &title, &Findings::of(&surveyor, outcomes))
 }
 
 /// Runs all scenarios on all threads; their order stays.
@@ -93,16 +111,16 @@ fn all(surveyor: &Surveyor) -> Vec<Outcome> {
     outcomes
 }
 
-fn write(arguments: &Arguments, report: &Report) -> Result<(), SurveyError> {
+fn write(arguments: &Arguments, title: &str, findings: &Findings) -> Result<(), SurveyError> {
     if let Some(path) = &arguments.html {
-        save(path, &page::page(report, &arguments.title()))?;
+        save(path, &page::page(findings, title))?;
     }
     if arguments.json {
-        let mut json = serde_json::to_string_pretty(report)?;
+        let mut json = serde_json::to_string_pretty(findings)?;
         json.push('\n');
         save(Path::new("-"), &json)
     } else if arguments.html.is_none() || arguments.table {
-        save(Path::new("-"), &table::table(report))
+        save(Path::new("-"), &table::table(findings))
     } else {
         Ok(())
     }

@@ -1,9 +1,10 @@
 //! A survey as one self-contained page: no file beside it, nothing from the network.
 
+use super::findings::Findings;
 use super::plots::{self, Measure};
 use super::table;
 use policy_engine::simulate::Place;
-use policy_engine::survey::{Outcome, Report};
+use policy_engine::survey::Outcome;
 use std::fmt::Write;
 
 const STYLE: &str = include_str!("page.css");
@@ -15,14 +16,15 @@ fn escape(text: &str) -> String {
 }
 
 /// The report as one HTML page, with its style and script inside.
-pub fn page(report: &Report, title: &str) -> String {
+pub fn page(findings: &Findings, title: &str) -> String {
+    let report = &findings.report;
     let title = escape(title);
     let mut out = format!(
         "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width\">\n\
          <title>Survey of {title}</title>\n<style>\n{STYLE}</style>\n</head>\n<body>\n\
          <h1>Survey of {title}</h1>\n<p id=\"summary\">{}</p>\n",
-        escape(table::summary(report).trim()).replace('\n', "<br>")
+        escape(table::summary(findings).trim()).replace('\n', "<br>")
     );
     figure(
         &mut out,
@@ -45,7 +47,7 @@ pub fn page(report: &Report, title: &str) -> String {
         },
         &plots::pairs_plot(report),
     );
-    scenarios(&mut out, report);
+    scenarios(&mut out, findings);
     let _ = write!(out, "<script>\n{SCRIPT}</script>\n</body>\n</html>\n");
     out
 }
@@ -60,7 +62,7 @@ fn figure(out: &mut String, id: &str, caption: &str, svg: &str) {
     }
 }
 
-fn scenarios(out: &mut String, report: &Report) {
+fn scenarios(out: &mut String, findings: &Findings) {
     out.push_str(
         "<label><input type=\"checkbox\" id=\"harm\"> only scenarios with harm</label>\n\
          <table id=\"scenarios\">\n<thead><tr>",
@@ -79,16 +81,16 @@ fn scenarios(out: &mut String, report: &Report) {
         let _ = write!(out, "<th><button type=\"button\">{head}</button></th>");
     }
     out.push_str("</tr></thead>\n<tbody>\n");
-    for outcome in &report.outcomes {
-        row(out, outcome);
+    for outcome in &findings.report.outcomes {
+        row(out, findings, outcome);
     }
     out.push_str("</tbody>\n</table>\n");
 }
 
-fn row(out: &mut String, o: &Outcome) {
+fn row(out: &mut String, findings: &Findings, o: &Outcome) {
     let class = if o.is_harmless() { "calm" } else { "harm" };
     let _ = write!(out, "<tr class=\"{class}\"><td>{}", escape(&o.scenario.to_string()));
-    details(out, o);
+    details(out, findings, o);
     let _ = write!(out, "</td><td>{}</td>", escape(&table::ending(&o.ending)));
     for n in [
         o.actions,
@@ -105,7 +107,7 @@ fn row(out: &mut String, o: &Outcome) {
 }
 
 /// What a reader may unfold: everything that differs from the baseline.
-fn details(out: &mut String, o: &Outcome) {
+fn details(out: &mut String, findings: &Findings, o: &Outcome) {
     let mut lines: Vec<String> = Vec::new();
     if o.scenario.quorum_lost {
         lines.push("quorum is lost".to_owned());
@@ -123,7 +125,7 @@ fn details(out: &mut String, o: &Outcome) {
     if !o.uncertain.is_empty() {
         lines.push(format!("may still run on a lost node: {}", o.uncertain.join(", ")));
     }
-    lines.extend(o.skipped.iter().map(|s| format!("could not happen: {s}")));
+    lines.extend(table::causes(findings, o));
     if lines.is_empty() {
         return;
     }

@@ -1,7 +1,8 @@
 //! A survey as a table for terminals.
 
+use super::findings::Findings;
 use policy_engine::simulate::Ending;
-use policy_engine::survey::{Outcome, Report};
+use policy_engine::survey::Outcome;
 use std::fmt::Write;
 
 /// The head of the table.
@@ -21,7 +22,7 @@ pub fn ending(ending: &Ending) -> String {
 }
 
 /// Lines that no column has room for.
-fn remarks(outcome: &Outcome) -> Vec<String> {
+fn remarks(findings: &Findings, outcome: &Outcome) -> Vec<String> {
     let mut out = Vec::new();
     if outcome.scenario.quorum_lost {
         out.push("quorum is lost".to_owned());
@@ -39,12 +40,21 @@ fn remarks(outcome: &Outcome) -> Vec<String> {
         let resources = outcome.uncertain.join(", ");
         out.push(format!("may still run on a lost node: {resources}"));
     }
-    out.extend(outcome.skipped.iter().map(|s| format!("could not happen: {s}")));
+    out.extend(causes(findings, outcome));
     out
 }
 
+/// What repeats in a scenario, and what could not happen in it.
+pub fn causes(findings: &Findings, outcome: &Outcome) -> Vec<String> {
+    let repeating = findings.repeating(Some(&outcome.scenario));
+    let repeating = repeating.map(|actions| format!("repeats: {actions}"));
+    let skipped = findings.skipped(outcome).map(|text| format!("could not happen: {text}"));
+    repeating.into_iter().chain(skipped).collect()
+}
+
 /// The table, and a summary under it.
-pub fn table(report: &Report) -> String {
+pub fn table(findings: &Findings) -> String {
+    let report = &findings.report;
     let rows: Vec<[String; 8]> = report.outcomes.iter().map(row).collect();
     let mut widths = HEAD.map(str::len);
     for row in &rows {
@@ -57,12 +67,12 @@ pub fn table(report: &Report) -> String {
     line(&mut out, &HEAD.map(str::to_owned), &widths);
     for (row, outcome) in rows.iter().zip(&report.outcomes) {
         line(&mut out, row, &widths);
-        for remark in remarks(outcome) {
+        for remark in remarks(findings, outcome) {
             let _ = writeln!(out, "  - {remark}");
         }
     }
     out.push('\n');
-    out.push_str(&summary(report));
+    out.push_str(&summary(findings));
     out
 }
 
@@ -100,7 +110,8 @@ fn line(out: &mut String, cells: &[String; 8], widths: &[usize; 8]) {
 }
 
 /// The result of the survey in a few sentences.
-pub fn summary(report: &Report) -> String {
+pub fn summary(findings: &Findings) -> String {
+    let report = &findings.report;
     let count = |f: &dyn Fn(&Outcome) -> bool| report.outcomes.iter().filter(|o| f(o)).count();
     let harmless = count(&Outcome::is_harmless);
     let lossy = count(&|o| !o.lost.is_empty());
@@ -127,6 +138,13 @@ pub fn summary(report: &Report) -> String {
         let ending = ending(&report.baseline_ending);
         let _ = writeln!(out, "Even without a failure it does not come to rest: {ending}.");
     }
+    if let Some(actions) = findings.repeating(None) {
+        let _ = writeln!(out, "It repeats: {actions}.");
+    }
+    for idle in &findings.idle {
+        let never = if idle.unpromoted { "is never promoted" } else { "never runs" };
+        let _ = writeln!(out, "{} {never}, even without a failure: {}", idle.resource, idle.reason);
+    }
     out
 }
 
@@ -135,7 +153,7 @@ mod tests {
     use super::*;
     use crate::simulate::input;
     use cib_model::DateTime;
-    use policy_engine::survey::{Survey, survey};
+    use policy_engine::survey::{Survey, Surveyor};
 
     #[test]
     fn a_table_names_what_is_lost() {
@@ -152,7 +170,9 @@ mod tests {
         let document =
             input::prepare(crate::survey::VOICE, cib.to_vec(), &mut |_| {}).expect("a valid CIB");
         let now = DateTime::from_epoch(1_700_000_000, 0);
-        let text = table(&survey(&document, now, &Survey::default()));
+        let surveyor = Surveyor::prepare(&document, now, &Survey::default());
+        let outcomes = surveyor.scenarios().iter().map(|scenario| surveyor.run(scenario)).collect();
+        let text = table(&Findings::of(&surveyor, outcomes));
         let lines: Vec<&str> = text.lines().collect();
         assert!(lines[0].starts_with("Failure  End     Actions"), "{text}");
         assert!(lines[1].starts_with("a        stable") && lines[1].ends_with("web"), "{text}");

@@ -3,6 +3,7 @@
 use super::sections::Sections;
 use crate::cluster::Cluster;
 use crate::model::ids::{DefinitionId, ResourceId};
+use crate::model::nearest::{did_you_mean, nearest};
 use cib_model::document::References;
 use cib_model::nvpair::Blocks;
 use cib_model::{Document, Element};
@@ -125,5 +126,27 @@ impl<'d> Cluster<'d> {
             named.by_history.push(resource);
         }
         self.resource_mut(resource).history_id = id;
+    }
+}
+
+/// Names as users give them.
+impl Cluster<'_> {
+    /// The resource with this id; for what is cloned, its first instance.
+    pub fn resource_named(&self, id: &str) -> Option<ResourceId> {
+        let cloned = || self.resources.iter().position(|r| r.base_id == id).map(ResourceId::from);
+        self.find_resource(id).or_else(cloned)
+    }
+
+    /// The message for an unknown resource.
+    pub fn no_such_resource(&self, id: &str) -> String {
+        let configured = self.resources.iter().filter(|r| !r.flags.removed);
+        let hint = did_you_mean(nearest(id, configured.map(|r| &*r.base_id)));
+        format!("there is no resource {id}{hint}")
+    }
+
+    /// The message for an unknown node.
+    pub fn no_such_node(&self, name: &str) -> String {
+        let hint = did_you_mean(nearest(name, self.nodes.iter().map(|node| &*node.name)));
+        format!("there is no node {name}{hint}")
     }
 }

@@ -1,6 +1,7 @@
 //! Orderings that form a circle: what is in it never starts.
 
-use super::{Advice, Topic, constraints};
+use super::constraints::named as constraints;
+use super::{Code, Finding};
 use cib_model::Element;
 use cib_model::scalar::parse_boolean;
 use std::collections::BTreeSet;
@@ -28,7 +29,7 @@ struct Edge<'d> {
     constraint: Option<&'d str>,
 }
 
-pub(super) fn advice(configuration: Element<'_>) -> Vec<Advice> {
+pub(super) fn check(configuration: Element<'_>) -> Vec<Finding> {
     let mut edges = Vec::new();
     for resource in configuration.child("resources").into_iter().flat_map(Element::children) {
         starts(resource, &mut edges);
@@ -36,7 +37,7 @@ pub(super) fn advice(configuration: Element<'_>) -> Vec<Advice> {
     for order in constraints(configuration, "rsc_order") {
         ordering(order, &mut edges);
     }
-    circles(edges).into_iter().map(told).collect()
+    circles(edges).into_iter().map(finding).collect()
 }
 
 /// A whole begins before its parts and ends after them; members of a group follow each other.
@@ -128,15 +129,16 @@ fn circles(mut edges: Vec<Edge<'_>>) -> Vec<Vec<Edge<'_>>> {
     out
 }
 
-fn told(circle: Vec<Edge<'_>>) -> Advice {
+fn finding(circle: Vec<Edge<'_>>) -> Finding {
     let constraints: BTreeSet<&str> = circle.iter().filter_map(|edge| edge.constraint).collect();
     let ordered = circle.iter().filter(|edge| edge.constraint.is_some());
     let resources: BTreeSet<&str> =
         ordered.flat_map(|edge| [edge.first.resource(), edge.then.resource()]).collect();
     let list = |names: &BTreeSet<&str>| names.iter().copied().collect::<Vec<_>>().join(", ");
+    let subject = constraints.first().copied().unwrap_or_default();
     let (constraints, resources) = (list(&constraints), list(&resources));
     let text = format!(
         "orderings {constraints} form a circle: {resources} wait for each other and never start"
     );
-    Advice::new(Topic::Order, None, text)
+    Finding::new(Code::DependencyCycle, subject, text)
 }

@@ -1,15 +1,15 @@
 //! The CIB of a simulated cluster. It is changed in the same way as the managers of a live cluster
 //! change theirs.
 
-use crate::transition::{Attributes, FEATURE_SET};
-use cib_model::digest::ParameterSet;
+mod results;
+
+pub use results::Recorded;
+
+use crate::cluster::history::entry::Entry;
 use cib_model::scalar::{parse_integer, sanitize_id};
 use cib_model::{Document, Element, ElementId};
 use foldhash::HashMap;
 use std::sync::Arc;
-
-/// UUID part of simulated transition keys.
-const SIMULATED_UUID: &str = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
 
 /// Why the CIB cannot be changed as requested.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -54,27 +54,6 @@ pub struct Agent<'t> {
     pub agent: &'t str,
 }
 
-/// The result of an operation, for the history.
-#[derive(Debug, Clone)]
-pub struct Recorded<'t> {
-    /// Name of the resource in keys and ids.
-    pub resource: &'t str,
-    /// Name of the task.
-    pub task: &'t str,
-    /// Milliseconds; 0 if it does not recur.
-    pub interval_ms: u64,
-    /// Exit code of the agent.
-    pub rc: i32,
-    /// Exit code that counts as success.
-    pub target_rc: i32,
-    /// The agent's explanation, for a failure.
-    pub exit_reason: &'t str,
-    /// Name of the node.
-    pub node: &'t str,
-    /// Parameters of the action; none for an injected result.
-    pub parameters: Option<&'t Attributes>,
-}
-
 /// The CIB that a simulation changes.
 #[derive(Debug, Clone)]
 pub struct Working {
@@ -82,6 +61,9 @@ pub struct Working {
     document: Arc<Document>,
     /// Nodes that are not configured are added to the configuration when they are needed.
     pub create_nodes: bool,
+    /// Results are recorded as by a live controller, not as by `crm_simulate`: with all digests,
+    /// and each one later than all before it.
+    live: bool,
     now: i64,
     index: Option<Index>,
     /// There are changes since the version was last raised.
@@ -93,6 +75,8 @@ pub struct Working {
 struct Index {
     states: HashMap<String, Vec<ElementId>>,
     histories: HashMap<ElementId, Histories>,
+    /// Epoch seconds of the newest history entry.
+    latest: i64,
 }
 
 /// Histories of a node by id; none if several entries have the same id, which then identifies none
@@ -115,6 +99,8 @@ impl Index {
                         .and_modify(|known| *known = None)
                         .or_insert(Some(resource.id()));
                 }
+                let times = resource.children().filter_map(|op| Entry::read(op).last_change());
+                index.latest = times.fold(index.latest, i64::max);
             }
         }
         index
@@ -124,7 +110,29 @@ impl Index {
 impl Working {
     /// Begins with a document. `now`, in epoch seconds, is the time of all new entries.
     pub fn new(document: Arc<Document>, now: i64) -> Working {
-        Working { document, create_nodes: false, now, index: None, changed: false }
+        Working { document, create_nodes: false, live: false, now, index: None, changed: false }
+    }
+
+    /// The same for a simulation of several transitions, in which each reads the results of the last.
+    pub fn live(document: Arc<Document>, now: i64) -> Working {
+        Working { live: true, ..Working::new(document, now) }
+    }
+
+    pub fn is_live(&self) -> bool {
+        self.live
+    }
+
+    /// Replaces the configuration by that of another CIB.
+    pub fn replace_configuration(&mut self, other: &Document) {
+        let root = self.document.root_id();
+        if let Some(old) = self.document.root().child("configuration").map(Element::id) {
+            self.edit().remove(old);
+        }
+        if let Some(new) = other.root().child("configuration") {
+            self.edit().copy_node_at(root, 0, new.as_node());
+        }
+        self.changed = true;
+        self.commit_configuration();
     }
 
     fn index(&mut self) -> &mut Index {
@@ -210,7 +218,7 @@ impl Working {
         self.child(configuration, section, None)
     }
 
-    /// Sets the cluster property `have-watchdog`.
+    /// Sets a cluster property.
     pub fn set_property(&mut self, name: &str, value: &str) {
         let section = self.configuration("crm_config");
         let existing = self
@@ -452,101 +460,5 @@ impl Working {
         let known = self.index().histories.entry(state).or_default();
         known.insert(preferred.to_owned(), Some(made));
         Ok(made)
-    }
-
-    /// Adds a result to a history.
-    pub fn record(&mut self, history: ElementId, result: &Recorded<'_>) {
-        let call_id = self
-            .document
-            .element(history)
-            .children_named("lrm_rsc_op")
-            .filter_map(|op| op.attribute("call-id").and_then(parse_integer))
-            .max()
-            .unwrap_or(0)
-            .max(0)
-            .saturating_add(1);
-        let task = match result.task {
-            "reload" | "reload-agent" => "start",
-            other => other,
-        };
-        let (mut rc, mut reason) = (result.rc, result.exit_reason);
-        let key = format!("{}_{task}_{}", result.resource, result.interval_ms);
-        let meta = |name: &str| result.parameters.and_then(|p| p.get(&format!("CRM_meta_{name}")));
-        let failed = rc != result.target_rc;
-        let mut ids = Vec::new();
-        match task {
-            "notify" => {
-                rc = 0;
-                ids.push(format!(
-                    "{}_{}_notify_{}_0",
-                    result.resource,
-                    meta("notify_type").unwrap_or_default(),
-                    meta("notify_operation").unwrap_or_default()
-                ));
-            }
-            "migrate_to" | "migrate_from" => ids.push(key.clone()),
-            _ if failed => {
-                ids.push(format!("{}_last_failure_0", result.resource));
-                if result.interval_ms == 0 {
-                    ids.push(format!("{}_last_0", result.resource));
-                }
-            }
-            _ if result.interval_ms > 0 => ids.push(key.clone()),
-            _ => ids.push(format!("{}_last_0", result.resource)),
-        }
-        if !failed {
-            reason = "";
-        }
-        let transition_key = format!("{call_id}:-1:{}:{SIMULATED_UUID}", result.target_rc);
-        let mut values: Vec<(&str, String)> = vec![
-            ("operation_key", key),
-            ("operation", task.to_owned()),
-            ("crm-debug-origin", "crm_simulate".to_owned()),
-            ("crm_feature_set", FEATURE_SET.to_owned()),
-            ("transition-key", transition_key.clone()),
-            ("transition-magic", format!("0:{rc};{transition_key}")),
-            ("exit-reason", reason.to_owned()),
-            ("on_node", result.node.to_owned()),
-            ("call-id", call_id.to_string()),
-            ("rc-code", rc.to_string()),
-            ("op-status", "0".to_owned()),
-            ("interval", result.interval_ms.to_string()),
-            ("last-rc-change", self.now.to_string()),
-            ("exec-time", "0".to_owned()),
-            ("queue-time", "0".to_owned()),
-        ];
-        if matches!(task, "migrate_to" | "migrate_from") {
-            for (name, from) in
-                [("migrate_source", "migrate_source"), ("migrate_target", "migrate_target")]
-            {
-                if let Some(value) = meta(from) {
-                    values.push((name, value.to_owned()));
-                }
-            }
-        }
-        if let Some(parameters) = result.parameters {
-            let set: ParameterSet<'_> = parameters.iter().collect();
-            values.push(("op-digest", set.all()));
-        }
-        for id in ids {
-            self.write_entry(history, &id, &values);
-        }
-    }
-
-    fn write_entry(&mut self, history: ElementId, id: &str, values: &[(&str, String)]) {
-        let existing = self
-            .document
-            .element(history)
-            .children_named("lrm_rsc_op")
-            .find(|op| op.xml_id() == Some(id))
-            .map(Element::id);
-        let entry = existing.unwrap_or_else(|| {
-            let made = self.append(history, "lrm_rsc_op");
-            self.set(made, "id", id);
-            made
-        });
-        for (name, value) in values {
-            self.set(entry, name, value);
-        }
     }
 }

@@ -1,7 +1,10 @@
 //! Nodes that nobody can fence.
 
-use super::{Advice, Topic};
+use super::{Code, Finding};
+use crate::cluster::input::generate;
+use crate::cluster::{Cluster, presumed};
 use cib_model::{DateTime, Document, Element};
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 /// A fence device that names its targets.
@@ -10,33 +13,45 @@ struct Device<'d> {
     targets: Vec<&'d str>,
 }
 
-pub(super) fn advice(document: &Document, now: DateTime) -> Vec<Advice> {
+/// The names of the nodes that no other node can fence.
+pub fn unfenceable_nodes(document: &Document, now: DateTime) -> Vec<String> {
+    let generated = generate(document);
+    let findings = check(&Cluster::read_configuration(document, &generated, now));
+    findings.into_iter().map(|finding| finding.subject).collect()
+}
+
+pub(super) fn check(cluster: &Cluster<'_>) -> Vec<Finding> {
+    let (document, now) = (cluster.document, cluster.now);
+    if !cluster.options.fencing_enabled || cluster.options.have_watchdog {
+        return Vec::new();
+    }
     let Some(configuration) = document.root().child("configuration") else { return Vec::new() };
     let elements = || configuration.descendants();
     let primitives = elements().filter(|element| element.name() == "primitive");
-    let fences = primitives.filter(|primitive| primitive.attribute("class") == Some("stonith"));
+    let fences = primitives.filter(|primitive| {
+        let resource = primitive.xml_id().and_then(|id| cluster.resource_named(id));
+        resource.is_some_and(|r| cluster.resource(r).flags.fence_device)
+    });
     let all: Vec<Element<'_>> = fences.collect();
     let devices: Vec<Device<'_>> = all.iter().filter_map(|device| Device::of(*device)).collect();
     // A device that names no targets is asked for them, or fences any node.
     if devices.is_empty() || devices.len() < all.len() {
         return Vec::new();
     }
-    let members = elements().filter(|node| {
-        node.name() == "node" && node.attribute("type").is_none_or(|kind| kind == "member")
-    });
+    let members = presumed::members(document);
     let nodes: Vec<&str> = members.filter_map(|node| node.attribute("uname")).collect();
-    let usable: Vec<(&str, BTreeSet<String>)> = nodes
-        .iter()
-        .map(|node| {
-            let devices = crate::fence_devices(document, node, now).devices;
-            (*node, devices.into_iter().map(|device| device.id).collect())
+    // Each node costs a reading of the cluster, and mostly the first two settle the question.
+    let usable: Vec<OnceCell<BTreeSet<String>>> = vec![OnceCell::new(); nodes.len()];
+    let usable_by = |index: usize| {
+        usable[index].get_or_init(|| {
+            let devices = crate::fence_devices(document, nodes[index], now).devices;
+            devices.into_iter().map(|device| device.id).collect()
         })
-        .collect();
+    };
     let told = nodes.iter().filter_map(|target| {
         let of_target: Vec<&str> =
-            devices.iter().filter(|device| device.targets.contains(target)).map(|d| d.id).collect();
-        let by_others = usable.iter().filter(|(node, _)| node != target);
-        let mut by_others = by_others.flat_map(|(_, devices)| devices);
+            devices.iter().filter(|device| device.can_fence(target)).map(|d| d.id).collect();
+        let mut by_others = (0..nodes.len()).filter(|i| nodes[*i] != *target).flat_map(usable_by);
         let text = match &of_target[..] {
             [] => format!("nobody can fence {target}: no fence device has it among its hosts"),
             known if nodes.len() > 1 && !by_others.any(|id| known.contains(&id.as_str())) => {
@@ -44,19 +59,27 @@ pub(super) fn advice(document: &Document, now: DateTime) -> Vec<Advice> {
             }
             _ => return None,
         };
-        Some(Advice::new(Topic::Fencing, None, text))
+        Some(Finding::new(Code::UnfenceableNode, target, text))
     });
     told.collect()
 }
 
 impl<'d> Device<'d> {
-    /// None if it does not name its targets.
+    fn can_fence(&self, node: &str) -> bool {
+        self.targets.iter().any(|target| target.eq_ignore_ascii_case(node))
+    }
+
+    /// None if it does not name its targets, or may have others.
     fn of(primitive: Element<'d>) -> Option<Device<'d>> {
         let parameter = |wanted: &str| {
             let pairs = primitive.children_named("instance_attributes").flat_map(Element::children);
             let mut pairs = pairs.filter(|pair| pair.attribute("name") == Some(wanted));
             pairs.next()?.attribute("value")
         };
+        let has_rules = primitive.descendants().any(|element| element.name() == "rule");
+        if has_rules || parameter("pcmk_host_check").is_some_and(|check| check != "static-list") {
+            return None;
+        }
         let is_separator = |c: char| c == ';' || c == ',' || c.is_whitespace();
         let map = parameter("pcmk_host_map").unwrap_or_default().split(is_separator);
         let list = parameter("pcmk_host_list").unwrap_or_default().split(is_separator);

@@ -1,0 +1,55 @@
+//! The status that is presumed for a configuration that has none.
+
+use cib_model::{Document, Element};
+
+/// The `node` elements of cluster nodes.
+pub fn members(document: &Document) -> impl Iterator<Item = Element<'_>> {
+    let section = document.root().child("configuration").and_then(|c| c.child("nodes"));
+    let nodes = section.into_iter().flat_map(|section| section.children_named("node"));
+    nodes.filter(|node| node.attribute("type").is_none_or(|kind| kind == "member"))
+}
+
+/// Does the status record the state of any node?
+pub fn has_status(document: &Document) -> bool {
+    document.root().child("status").is_some_and(|status| status.child("node_state").is_some())
+}
+
+/// A copy of the CIB. If its status has no node, the copy has all cluster nodes up, and quorum.
+pub fn running(document: &Document) -> Document {
+    if has_status(document) { document.clone() } else { all_up(document) }
+}
+
+/// The configuration with all cluster nodes online, quorum, its tickets, and no history.
+pub fn all_up(document: &Document) -> Document {
+    let mut out = Document::new("cib");
+    let root = out.root_id();
+    for (name, value) in document.root().attributes() {
+        out.set_attribute(root, name, value);
+    }
+    out.set_attribute(root, "have-quorum", "1");
+    if let Some(configuration) = document.root().child("configuration") {
+        out.copy_subtree(root, configuration);
+    }
+    let status = out.append_element(root, "status");
+    for node in members(document) {
+        let Some(id) = node.xml_id() else { continue };
+        if out.root().attribute("dc-uuid").is_none() {
+            out.set_attribute(root, "dc-uuid", id);
+        }
+        let state = out.append_element(status, "node_state");
+        for (attribute, value) in [
+            ("id", id),
+            ("uname", node.attribute("uname").unwrap_or(id)),
+            ("in_ccm", "true"),
+            ("crmd", "online"),
+            ("join", "member"),
+            ("expected", "member"),
+        ] {
+            out.set_attribute(state, attribute, value);
+        }
+    }
+    if let Some(tickets) = document.root().child("status").and_then(|s| s.child("tickets")) {
+        out.copy_subtree(status, tickets);
+    }
+    out
+}

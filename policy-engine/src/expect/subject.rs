@@ -1,0 +1,125 @@
+//! Where a resource of any kind is active.
+
+use crate::cluster::Cluster;
+use crate::cluster::situation::Situation;
+use crate::model::ids::ResourceId;
+use crate::model::role::Role;
+use crate::simulate::{Place, Places};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A resource that an expectation names.
+#[derive(Debug)]
+pub(super) struct Subject {
+    pub id: String,
+    /// The primitives that must run.
+    members: Vec<Member>,
+    promotable: bool,
+    /// For each node of a bundle, the container that is that node.
+    containers: BTreeMap<String, String>,
+}
+
+/// A configured primitive.
+#[derive(Debug)]
+struct Member {
+    id: String,
+    /// The names under which places list its instances.
+    instances: BTreeSet<String>,
+}
+
+/// The resources with this id: one, or all instances of something cloned.
+pub(super) fn instances(cluster: &Cluster<'_>, id: &str) -> Vec<ResourceId> {
+    let all = cluster.resources.iter().enumerate();
+    let named = all.filter(|(_, r)| !r.flags.removed && (r.base_id == id || *r.id == *id));
+    named.map(|(index, _)| ResourceId::from(index)).collect()
+}
+
+impl Subject {
+    pub fn find(cluster: &Cluster<'_>, id: &str) -> Result<Subject, String> {
+        let named = instances(cluster, id);
+        let first = *named.first().ok_or_else(|| cluster.no_such_resource(id))?;
+        let name = |r: ResourceId| cluster.resource(r).printable_id().to_owned();
+        let mut subject = Subject {
+            id: id.to_owned(),
+            members: Vec::new(),
+            promotable: false,
+            containers: BTreeMap::new(),
+        };
+        let bundle = cluster.resource(cluster.outermost(first)).as_bundle();
+        let replicas = || bundle.into_iter().flat_map(|bundle| &bundle.replicas);
+        for replica in replicas() {
+            let node = replica.node.map(|node| cluster.node(node).name.to_string());
+            subject.containers.extend(node.map(|node| (node, name(replica.container))));
+        }
+        let parts = match cluster.resource(first).as_bundle().map(|bundle| bundle.inner) {
+            Some(Some(inner)) => vec![inner],
+            Some(None) => {
+                let instances = replicas().map(|replica| name(replica.container)).collect();
+                subject.members.push(Member { id: id.to_owned(), instances });
+                Vec::new()
+            }
+            None => named,
+        };
+        for leaf in parts.iter().flat_map(|part| cluster.leaves(*part)) {
+            subject.promotable |= cluster.resource(cluster.top(leaf)).flags.promotable;
+            subject.add(&cluster.resource(leaf).base_id, name(leaf));
+        }
+        if subject.members.is_empty() {
+            return Err(format!("{id} has no members"));
+        }
+        Ok(subject)
+    }
+
+    fn add(&mut self, id: &str, instance: String) {
+        match self.members.iter_mut().find(|member| member.id == id) {
+            Some(member) => drop(member.instances.insert(instance)),
+            None => self.members.push(Member { id: id.to_owned(), instances: [instance].into() }),
+        }
+    }
+
+    /// The member that keeps it from running, and what is the case with that member.
+    pub fn missing(&self, places: &Places) -> Option<(&str, &'static str)> {
+        self.members.iter().find_map(|member| {
+            let lacks = match member.places(places).next() {
+                None => "does not run",
+                Some(_) if self.promotable && !member.places(places).any(is_promoted) => {
+                    "is not promoted"
+                }
+                Some(_) => return None,
+            };
+            Some((member.id.as_str(), lacks))
+        })
+    }
+
+    /// The nodes of all instances.
+    pub fn nodes<'p>(&self, places: &'p Places) -> BTreeSet<&'p str> {
+        self.nodes_where(places, |_| true)
+    }
+
+    /// The nodes on which it serves: of a promotable clone, those of the promoted instances.
+    pub fn serving<'p>(&self, places: &'p Places) -> BTreeSet<&'p str> {
+        self.nodes_where(places, |place| !self.promotable || is_promoted(place))
+    }
+
+    fn nodes_where<'p>(
+        &self,
+        places: &'p Places,
+        counts: impl Fn(&Place) -> bool,
+    ) -> BTreeSet<&'p str> {
+        let host = |place: &'p Place| {
+            let container = self.containers.get(&place.node).and_then(|id| places.running.get(id));
+            container.and_then(|active| active.first()).unwrap_or(place).node.as_str()
+        };
+        let all = self.members.iter().flat_map(|member| member.places(places));
+        all.filter(|place| counts(place)).map(host).collect()
+    }
+}
+
+impl Member {
+    fn places<'p>(&self, places: &'p Places) -> impl Iterator<Item = &'p Place> {
+        self.instances.iter().filter_map(|id| places.running.get(id)).flatten()
+    }
+}
+
+fn is_promoted(place: &Place) -> bool {
+    place.role == Role::Promoted.name()
+}

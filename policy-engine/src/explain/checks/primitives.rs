@@ -1,0 +1,234 @@
+//! Primitives against the metadata of their agents.
+
+use super::agents::{Agent, AgentLookup, Cache, full_name};
+use super::{Code, Finding, pairs, settings};
+use crate::cluster::Cluster;
+use crate::cluster::history::definition_changes::Remedy;
+use crate::cluster::resource::{OperationDefinition, Resource};
+use crate::model::ids::ResourceId;
+use crate::model::nearest::nearest;
+use crate::model::role::Role;
+use crate::options::{self, OPERATIONS};
+use cib_model::Element;
+use cib_model::scalar::parse_interval_ms;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Parameters that OCF agents take without listing them.
+const OCF_PARAMETERS: &[&str] = &["trace_ra", "trace_file", "trace_dir", "OCF_CHECK_LEVEL"];
+/// Parameters that the fencer reads besides those in its table.
+const FENCER_PARAMETERS: &[&str] = &["provides", "stonith-timeout", "priority"];
+
+/// One instance of each `primitive` in the configuration.
+pub(super) fn configured(cluster: &Cluster<'_>) -> Vec<ResourceId> {
+    let section = cluster.document.root().child("configuration").and_then(|c| c.child("resources"));
+    let elements = section.into_iter().flat_map(Element::descendants);
+    let ids = elements.filter(|element| element.name() == "primitive").filter_map(Element::xml_id);
+    let found = ids.filter_map(|id| cluster.resource_named(id));
+    found
+        .filter(|r| cluster.resource(*r).is_primitive() && !cluster.resource(*r).flags.removed)
+        .collect()
+}
+
+pub(super) fn check(cluster: &Cluster<'_>, agents: &Cache) -> Vec<Finding> {
+    let healthy = cluster.resources.iter().filter(|r| !r.active_on.is_empty() && !r.flags.failed);
+    let running: BTreeSet<&str> = healthy.map(|r| &*r.base_id).collect();
+    let redefined = cluster
+        .redefinitions
+        .iter()
+        .filter(|r| matches!(r.remedy, Remedy::Replace | Remedy::Repeat));
+    let changed: BTreeSet<&str> =
+        redefined.map(|r| &*cluster.resource(r.resource).base_id).collect();
+    let mut identities = BTreeMap::new();
+    let mut out = Vec::new();
+    for id in configured(cluster) {
+        let resource = cluster.resource(id);
+        let primitive = Primitive { cluster, id, resource, agent: full_name(resource) };
+        let runs = running.contains(&*resource.base_id) && !changed.contains(&*resource.base_id);
+        let mut described = None;
+        match agents.get(&primitive.agent) {
+            // The executor implements connections itself.
+            _ if resource.flags.remote_connection => continue,
+            AgentLookup::Found(agent) => described = Some(agent),
+            AgentLookup::Missing { installed } if !runs => {
+                out.extend(primitive.unknown_agent(installed))
+            }
+            _ => {}
+        }
+        if let Some(agent) = described {
+            out.extend(primitive.unknown_parameters(agent));
+            out.extend(primitive.missing_parameters(agent).filter(|_| !runs));
+            out.extend(primitive.duplicate(agent, &mut identities));
+            out.extend(primitive.unpromotable(agent));
+        }
+        out.extend(primitive.unknown_operations(described));
+        out.extend(primitive.unmonitored());
+    }
+    out
+}
+
+pub(super) fn short_timeouts(
+    cluster: &Cluster<'_>,
+    advised: &dyn Fn(&str, &str) -> Option<u64>,
+) -> Vec<Finding> {
+    let mut out = Vec::new();
+    for r in configured(cluster) {
+        let (id, agent) = (&cluster.resource(r).base_id, full_name(cluster.resource(r)));
+        out.extend(cluster.definition(r).operations.iter().filter_map(|op| {
+            let timeout = op.element.attribute("timeout")?;
+            let (given, least) = (parse_interval_ms(timeout).ok()?, advised(&agent, op.name)?);
+            let (name, seconds) = (op.name, least.div_ceil(1000));
+            let text =
+                format!("{name} of {id} gets {timeout}; its agent asks for {seconds} s at least");
+            (given < least)
+                .then(|| Finding::new(Code::ShortTimeout, id, text).at(op.element.xml_id()))
+        }));
+    }
+    out
+}
+
+struct Primitive<'c, 'd> {
+    cluster: &'c Cluster<'d>,
+    id: ResourceId,
+    resource: &'c Resource<'d>,
+    agent: String,
+}
+
+/// An agent with the values of its unique parameters.
+type Identity<'d> = (String, Vec<Option<&'d str>>);
+
+impl<'c, 'd> Primitive<'c, 'd> {
+    fn name(&self) -> &'c str {
+        &self.resource.base_id
+    }
+
+    fn operations(&self) -> &'c [OperationDefinition<'d>] {
+        &self.cluster.definition(self.id).operations
+    }
+
+    /// The parameters set on one resource, under any rule.
+    fn parameters_of(&self, r: ResourceId) -> Vec<(&'d str, Element<'d>)> {
+        let blocks = self.cluster.definition(r).element.children_named("instance_attributes");
+        blocks.flat_map(|block| pairs(self.cluster, block)).collect()
+    }
+
+    fn is_promotable(&self) -> bool {
+        self.cluster.resource(self.cluster.top(self.id)).flags.promotable
+    }
+
+    fn unknown_agent(&self, installed: &[String]) -> Option<Finding> {
+        let split = |name: &'_ str| -> (String, String) {
+            let (family, kind) = name.rsplit_once(':').unwrap_or_default();
+            (family.to_owned(), kind.to_owned())
+        };
+        let (family, kind) = split(&self.agent);
+        let installed: Vec<(String, String)> = installed.iter().map(|name| split(name)).collect();
+        let siblings = || installed.iter().filter(|other| other.0 == family).map(|other| &*other.1);
+        let mut namesakes = installed.iter().filter(|other| other.1 == kind).map(|other| &*other.0);
+        // All fence agents share a prefix, which would make unrelated ones look alike.
+        let prefix = if kind.starts_with("fence_") { "fence_" } else { "" };
+        let stems = siblings().filter_map(|sibling| sibling.strip_prefix(prefix));
+        let meant = match nearest(&kind[prefix.len()..], stems) {
+            Some(stem) => Some(format!("{family}:{prefix}{stem}")),
+            None if siblings().next().is_some() => namesakes.next().map(|f| format!("{f}:{kind}")),
+            // Without its provider nothing can be said, unless the provider is misspelt.
+            None => Some(format!("{}:{kind}", nearest(&family, namesakes)?)),
+        };
+        let text = format!("the agent {} of {} is not installed here", self.agent, self.name());
+        let finding = Finding::on(Code::UnknownAgent, self.name(), text);
+        Some(finding.suggesting(meant.as_deref()))
+    }
+
+    fn unknown_parameters(&self, agent: &Agent) -> Vec<Finding> {
+        let is_device = self.resource.flags.fence_device;
+        let fencer = if is_device { options::fencing() } else { Vec::new() };
+        let implied = if is_device { FENCER_PARAMETERS } else { OCF_PARAMETERS };
+        let own = agent.parameters.iter().map(|parameter| parameter.name.as_str());
+        let known: Vec<&str> =
+            own.chain(fencer.iter().map(|o| &*o.name)).chain(implied.to_vec()).collect();
+        let (id, agent) = (self.name(), &self.agent);
+        let unknown =
+            self.parameters_of(self.id).into_iter().filter(|(name, _)| !known.contains(name));
+        let finding = |(name, pair): (&str, Element<'_>)| {
+            let text = format!("{id} sets the parameter {name}, which {agent} does not have");
+            let mut finding = Finding::new(Code::UnknownParameter, id, text).at(pair.xml_id());
+            if settings::is_meta_attribute(name) {
+                finding.message.push_str("; it is a meta attribute");
+                return finding;
+            }
+            finding.suggesting(nearest(name, known.iter().copied()))
+        };
+        unknown.map(finding).collect()
+    }
+
+    /// Fence agents are left out: they mark alternatives, and what the fencer supplies, as required.
+    fn missing_parameters(&self, agent: &Agent) -> Option<Finding> {
+        let lineage = std::iter::successors(Some(self.id), |r| self.cluster.resource(*r).parent);
+        let set: Vec<&str> =
+            lineage.flat_map(|r| self.parameters_of(r)).map(|(name, _)| name).collect();
+        let required = agent.parameters.iter().filter(|p| p.required).map(|p| p.name.as_str());
+        let missing: Vec<&str> = required.filter(|name| !set.contains(name)).collect();
+        let text =
+            format!("{} lacks {}, which {} requires", self.name(), missing.join(", "), self.agent);
+        (!missing.is_empty() && !self.resource.flags.fence_device)
+            .then(|| Finding::on(Code::MissingParameter, self.name(), text))
+    }
+
+    fn duplicate(
+        &self,
+        agent: &Agent,
+        seen: &mut BTreeMap<Identity<'d>, &'c str>,
+    ) -> Option<Finding> {
+        let values = self.cluster.definition(self.id).plain_parameters.as_ref()?;
+        let unique = || agent.parameters.iter().filter(|parameter| parameter.unique);
+        let identifying = unique().find(|p| p.required && values.get(&p.name).is_some())?;
+        let identity = (self.agent.clone(), unique().map(|p| values.get(&p.name)).collect());
+        let other = seen.insert(identity, self.name())?;
+        let text = format!("{} has the same {} as {other}", self.name(), identifying.name);
+        Some(Finding::on(Code::DuplicateResource, self.name(), text))
+    }
+
+    /// Members of a cloned group are left out: only one of them needs to have roles.
+    fn unpromotable(&self, agent: &Agent) -> Option<Finding> {
+        let is_alone = self.resource.parent.is_some_and(|p| self.cluster.resource(p).is_clone());
+        let can = agent.actions.iter().any(|(name, _)| name == "promote");
+        let text =
+            format!("{} is promotable, but {} has no promote action", self.name(), self.agent);
+        (is_alone && self.is_promotable() && !can)
+            .then(|| Finding::on(Code::NotPromotable, self.name(), text))
+    }
+
+    /// Without metadata, only names that are close to a standard one.
+    fn unknown_operations(&self, agent: Option<&Agent>) -> Vec<Finding> {
+        let own = agent.into_iter().flat_map(|agent| &agent.actions).map(|(name, _)| name.as_str());
+        let known: Vec<&str> = OPERATIONS.iter().copied().chain(own).collect();
+        let unknown = self.operations().iter().filter(|op| !known.contains(&op.name));
+        let finding = |op: &OperationDefinition<'_>| {
+            let meant = nearest(op.name, known.iter().copied());
+            let (id, name) = (self.name(), op.name);
+            let text = format!("{id} has the operation {name}, which {} does not have", self.agent);
+            let finding = Finding::new(Code::UnknownOperation, id, text).at(op.element.xml_id());
+            (agent.is_some() || meant.is_some()).then(|| finding.suggesting(meant))
+        };
+        unknown.filter_map(finding).collect()
+    }
+
+    /// Fence devices are left out: they are used whether or not they are monitored.
+    fn unmonitored(&self) -> Option<Finding> {
+        let monitors = self.operations().iter();
+        let monitors =
+            monitors.filter(|op| op.name == "monitor" && op.interval_ms > 0 && op.enabled);
+        let roles: Vec<Option<Role>> =
+            monitors.map(|op| op.element.attribute("role").and_then(Role::parse)).collect();
+        let what = if roles.iter().all(|role| *role == Some(Role::Stopped)) {
+            ""
+        } else if self.is_promotable() && !roles.contains(&Some(Role::Promoted)) {
+            " for the promoted role"
+        } else {
+            return None;
+        };
+        let id = self.name();
+        let text =
+            format!("{id} has no recurring monitor{what}, so its failure would go unnoticed");
+        (!self.resource.flags.fence_device).then(|| Finding::on(Code::NoMonitor, id, text))
+    }
+}

@@ -1,0 +1,205 @@
+//! Cluster options and meta attributes against the tables of known ones.
+
+use super::{Code, Finding, pairs};
+use crate::cluster::input::present_name;
+use crate::cluster::options::{NoQuorumPolicy, PlacementStrategy};
+use crate::cluster::{Cluster, presumed};
+use crate::model::nearest::{did_you_mean, nearest};
+use crate::model::role::Role;
+use crate::options::{self, CLONE, Described, Kind, OPERATION_META, OTHER_META};
+use cib_model::Element;
+use cib_model::nvpair::BOOTSTRAP_OPTIONS;
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+/// Known names with the kinds of their values.
+type Table = BTreeMap<Cow<'static, str>, Kind>;
+
+fn table(described: Vec<Described>, more: &[&[(&'static str, Kind)]]) -> Table {
+    let former = described.iter().filter_map(|option| Some((option.former?, option.kind)));
+    let more = more.iter().copied().flatten().copied().chain(former);
+    let mut table: Table = more.map(|(name, kind)| (name.into(), kind)).collect();
+    table.extend(described.into_iter().map(|option| (option.name, option.kind)));
+    table
+}
+
+fn meta_attributes() -> Table {
+    table(options::primitive(), &[CLONE, OTHER_META])
+}
+
+pub(super) fn is_meta_attribute(name: &str) -> bool {
+    meta_attributes().contains_key(name)
+}
+
+pub(super) fn check<'d>(cluster: &Cluster<'d>, configuration: Element<'d>) -> Vec<Finding> {
+    let options = table(options::cluster(), &[&[("last-lrm-refresh", Kind::Text)]]);
+    let (of_resources, of_operations) = (meta_attributes(), table(Vec::new(), &[OPERATION_META]));
+    let mut out = Vec::new();
+    for block in configuration.descendants() {
+        let Some(owner) = block.parent() else { continue };
+        let pairs = pairs(cluster, block);
+        for (name, pair) in &pairs {
+            let setting = Setting { name, pair: *pair, block, owner };
+            out.extend(match (block.name(), owner.name()) {
+                ("cluster_property_set", _) => setting.as_option(&options, &of_resources),
+                ("meta_attributes", "op" | "op_defaults") => setting.as_meta(&of_operations),
+                ("meta_attributes", "alert" | "recipient") => None,
+                ("meta_attributes", _) => setting.as_meta(&of_resources).or(setting.misplaced()),
+                _ => None,
+            });
+            out.extend(setting.duplicate(&pairs));
+        }
+    }
+    out.extend(risky_options(cluster));
+    out
+}
+
+struct Setting<'d> {
+    name: &'d str,
+    pair: Element<'d>,
+    block: Element<'d>,
+    /// The element that the block belongs to.
+    owner: Element<'d>,
+}
+
+impl Setting<'_> {
+    /// The resource or node that has the setting, or its section; a cluster option is its own subject.
+    fn subject(&self) -> &str {
+        let holders = ["primitive", "template", "group", "clone", "bundle", "node"];
+        match self.block.ancestors().find(|element| holders.contains(&element.name())) {
+            Some(holder) => holder.attribute("uname").or(holder.xml_id()).unwrap_or_default(),
+            None if self.owner.name() == "crm_config" => self.name,
+            None => self.owner.xml_id().unwrap_or(self.owner.name()),
+        }
+    }
+
+    fn finding(&self, code: Code, text: String) -> Finding {
+        Finding::new(code, self.subject(), text).at(self.pair.xml_id())
+    }
+
+    /// Agents and tools keep their own values in further property sets.
+    fn as_option(&self, options: &Table, meta: &Table) -> Option<Finding> {
+        let name = self.name;
+        if let Some(kind) = options.get(name) {
+            return self.invalid(*kind, name);
+        }
+        let text = format!("{name} is not a cluster option");
+        if meta.contains_key(name) {
+            return Some(
+                self.finding(Code::UnknownOption, text + "; it belongs in the resource defaults"),
+            );
+        }
+        let meant = nearest(name, options.keys().map(|known| &**known));
+        let is_main_set = self.block.xml_id() == Some(BOOTSTRAP_OPTIONS)
+            || self.owner.child("cluster_property_set") == Some(self.block);
+        (meant.is_some() || is_main_set && !name.starts_with("understudy-"))
+            .then(|| self.finding(Code::UnknownOption, text).suggesting(meant))
+    }
+
+    fn as_meta(&self, known: &Table) -> Option<Finding> {
+        let (name, subject) = (self.name, self.subject());
+        if let Some(kind) = known.get(name) {
+            return self.invalid(*kind, &format!("{name} of {subject}"));
+        }
+        let text =
+            format!("{subject} sets the meta attribute {name}, which the cluster does not read");
+        let meant = nearest(name, known.keys().map(|known| &**known));
+        Some(self.finding(Code::UnknownMetaAttribute, text).suggesting(meant))
+    }
+
+    fn invalid(&self, kind: Kind, what: &str) -> Option<Finding> {
+        let value = self.pair.attribute("value")?;
+        let is_default =
+            ["#default", "default"].iter().any(|word| value.eq_ignore_ascii_case(word));
+        let is_role = self.name == "target-role" && Role::parse(value).is_some();
+        if kind.admits(value) || is_default || is_role {
+            return None;
+        }
+        let expected = match kind {
+            Kind::Select(words) => {
+                let hint = did_you_mean(nearest(value, words.iter().copied()));
+                format!("one of {}{hint}", words.join(", "))
+            }
+            Kind::Boolean => "true or false".to_owned(),
+            Kind::Duration | Kind::Timeout => "a duration, such as 30s".to_owned(),
+            Kind::Score => "a number or INFINITY".to_owned(),
+            _ => "a number".to_owned(),
+        };
+        Some(
+            self.finding(
+                Code::InvalidValue,
+                format!("{what} is '{value}', but must be {expected}"),
+            ),
+        )
+    }
+
+    /// A clone's meta attribute on a resource that is not cloned.
+    fn misplaced(&self) -> Option<Finding> {
+        let is_plain = matches!(self.owner.name(), "primitive" | "group")
+            && !self.owner.ancestors().any(|e| matches!(e.name(), "clone" | "bundle"));
+        let (name, subject) = (self.name, self.subject());
+        let text = format!("{name} has no effect on {subject}, which is not a clone");
+        (is_plain && CLONE.iter().any(|(known, _)| *known == name))
+            .then(|| self.finding(Code::IneffectiveSetting, text))
+    }
+
+    fn duplicate(&self, block: &[(&str, Element<'_>)]) -> Option<Finding> {
+        let (_, first) = block.iter().find(|(name, _)| *name == self.name)?;
+        let text = || {
+            format!(
+                "{} is set twice in {}, to different values",
+                self.name,
+                self.block.xml_id().unwrap_or_default()
+            )
+        };
+        (first.attribute("value") != self.pair.attribute("value"))
+            .then(|| self.finding(Code::DuplicateSetting, text()))
+    }
+}
+
+fn risky_options(cluster: &Cluster<'_>) -> Vec<Finding> {
+    let options = &cluster.options;
+    let needs_capacity = cluster.resources.iter().any(|r| !r.utilization.is_empty())
+        && cluster.nodes.iter().any(|node| !node.utilization.is_empty());
+    let candidates = [
+        (
+            !options.fencing_enabled,
+            Code::FencingDisabled,
+            "fencing-enabled",
+            "fencing is disabled: a node that stops answering may keep running its resources while others start them",
+        ),
+        (
+            options.no_quorum_policy == NoQuorumPolicy::Ignore
+                && presumed::members(cluster.document).count() > 2,
+            Code::QuorumIgnored,
+            "no-quorum-policy",
+            "no-quorum-policy is ignore: after a network split every partition runs the resources",
+        ),
+        (
+            needs_capacity && options.placement_strategy == PlacementStrategy::Default,
+            Code::IneffectiveSetting,
+            "placement-strategy",
+            "utilization is configured, but has no effect while placement-strategy is default",
+        ),
+    ];
+    let found = candidates.into_iter().filter(|(applies, ..)| *applies);
+    found.map(|(_, code, subject, text)| Finding::new(code, subject, text.to_owned())).collect()
+}
+
+pub(super) fn former_names(configuration: Element<'_>) -> Vec<Finding> {
+    let pairs = configuration.descendants().filter(|element| element.name() == "nvpair");
+    let renamed = pairs.filter_map(|pair| {
+        let (name, block) = (pair.attribute("name")?, pair.parent()?);
+        let new = match (block.name(), name) {
+            ("meta_attributes", "master-max") => "promoted-max",
+            ("meta_attributes", "master-node-max") => "promoted-node-max",
+            // pcs and crmsh write this one into every cluster, and go by it.
+            ("cluster_property_set", "stonith-enabled") => return None,
+            ("cluster_property_set", _) => present_name(name)?,
+            _ => return None,
+        };
+        let setting = Setting { name, pair, block, owner: block.parent()? };
+        Some(setting.finding(Code::FormerName, format!("{name} is called {new} now")))
+    });
+    renamed.collect()
+}

@@ -1,0 +1,311 @@
+//! From the executed steps of a transition to what they mean for each resource.
+
+use crate::cluster::situation::Situation;
+use crate::explain::Decider;
+use crate::report::summary::ResourceLine;
+use crate::simulate::{Step, Turn};
+use serde::Serialize;
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// Something that happens to one instance of a primitive.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Change {
+    /// The id of the primitive; with an instance number only in a globally unique clone.
+    pub resource: String,
+    /// What happens.
+    pub kind: ChangeKind,
+    /// The node on which it is active before; none for a start.
+    pub from: Option<String>,
+    /// The node on which it is active afterwards; none for a stop.
+    pub to: Option<String>,
+    /// Why, as a clause that can follow "because".
+    pub reason: Option<String>,
+    /// The number of the transition, from 0.
+    pub transition: usize,
+}
+
+/// What happens to an instance. A promoted instance that restarts has three changes: it is demoted,
+/// restarted and promoted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum ChangeKind {
+    /// It starts.
+    Start,
+    /// It stops.
+    Stop,
+    /// It stops and starts on the same node.
+    Restart,
+    /// It stops and starts on the same node, after a failure.
+    Recover,
+    /// It takes new parameters while it runs.
+    Reload,
+    /// It stops on one node and starts on another.
+    Move,
+    /// It goes to another node while it runs.
+    Migrate,
+    /// It is promoted.
+    Promote,
+    /// It is demoted.
+    Demote,
+}
+
+/// One call of a resource agent.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Operation {
+    /// The id of the primitive, as in [`Change::resource`].
+    pub resource: String,
+    /// The action, such as `start` or `monitor`.
+    pub action: String,
+    /// The node on which it runs.
+    pub node: String,
+    /// Milliseconds; 0 if it does not recur.
+    pub interval_ms: u64,
+    /// The number of the transition, from 0.
+    pub transition: usize,
+}
+
+impl ChangeKind {
+    /// Is the resource, or its promoted role, unavailable for a time?
+    pub fn interrupts(self) -> bool {
+        matches!(self, Self::Stop | Self::Restart | Self::Recover | Self::Move | Self::Demote)
+    }
+
+    /// The kind for a verb of the transition summary.
+    fn of_verb(verb: &str) -> ChangeKind {
+        match verb {
+            "Start" => Self::Start,
+            "Stop" => Self::Stop,
+            "Recover" => Self::Recover,
+            "Reload" => Self::Reload,
+            "Move" => Self::Move,
+            "Migrate" => Self::Migrate,
+            "Promote" | "Re-promote" => Self::Promote,
+            "Demote" => Self::Demote,
+            _ => Self::Restart,
+        }
+    }
+}
+
+impl fmt::Display for ChangeKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Start => "start",
+            Self::Stop => "stop",
+            Self::Restart => "restart",
+            Self::Recover => "recover",
+            Self::Reload => "reload",
+            Self::Move => "move",
+            Self::Migrate => "migrate",
+            Self::Promote => "promote",
+            Self::Demote => "demote",
+        })
+    }
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.kind, self.resource)?;
+        match (&self.from, &self.to) {
+            (Some(from), Some(to)) if from != to => write!(f, " from {from} to {to}"),
+            (Some(node), _) | (None, Some(node)) => write!(f, " on {node}"),
+            (None, None) => Ok(()),
+        }
+    }
+}
+
+impl fmt::Display for Operation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {} on {}", self.action, self.resource, self.node)
+    }
+}
+
+/// Collects the results of a simulation, turn by turn.
+#[derive(Debug, Default)]
+pub(super) struct Log {
+    pub changes: Vec<Change>,
+    pub operations: Vec<Operation>,
+    /// What the last turn would have changed.
+    pub waiting: Vec<Change>,
+    /// The nodes that the last turn would have fenced.
+    pub unclean: Vec<String>,
+    transitions: usize,
+}
+
+impl Log {
+    pub fn add(&mut self, turn: &Turn<'_, '_>) {
+        let reasons = Reasons::of(turn);
+        let Some(steps) = turn.steps else {
+            let lines = turn.summary.resources.iter();
+            self.waiting = lines.map(|line| self.waiting(turn, line)).collect();
+            self.waiting.iter_mut().for_each(|change| reasons.complete(change));
+            self.unclean = turn.summary.nodes.iter().map(|line| line.node.clone()).collect();
+            return;
+        };
+        let first = self.operations.len();
+        for step in steps {
+            if let Step::Resource { resource, op, node, interval_ms } = step {
+                self.operations.push(Operation {
+                    resource: shown(turn, resource).to_owned(),
+                    action: op.clone(),
+                    node: node.clone(),
+                    interval_ms: *interval_ms,
+                    transition: self.transitions,
+                });
+            }
+        }
+        let mut changes = changes(turn, &self.operations[first..], self.transitions);
+        changes.iter_mut().for_each(|change| reasons.complete(change));
+        self.changes.extend(changes);
+        self.transitions += 1;
+    }
+
+    fn waiting(&self, turn: &Turn<'_, '_>, line: &ResourceLine) -> Change {
+        Change {
+            resource: shown(turn, &line.resource).to_owned(),
+            kind: ChangeKind::of_verb(line.verb),
+            from: line.origin.clone(),
+            to: line.destination.clone(),
+            reason: None,
+            transition: self.transitions,
+        }
+    }
+}
+
+/// The name under which places list a resource.
+fn shown<'t>(turn: &'t Turn<'_, '_>, name: &'t str) -> &'t str {
+    let found = turn.graph.cluster.find_resource(name);
+    found.map_or(name, |r| turn.graph.resource(r).printable_id())
+}
+
+/// The changes of one transition, each at the position of its last operation.
+fn changes(turn: &Turn<'_, '_>, operations: &[Operation], transition: usize) -> Vec<Change> {
+    let mut calls: BTreeMap<&str, Calls<'_>> = BTreeMap::new();
+    for (at, op) in operations.iter().enumerate().filter(|(_, op)| op.action != "monitor") {
+        calls.entry(&op.resource).or_default().0.push((at + 1, &op.action, &op.node));
+    }
+    for (resource, node) in implied_stops(turn) {
+        let calls = &mut calls.entry(resource).or_default().0;
+        if !calls.iter().any(|(_, action, on)| (*action, *on) == ("stop", node)) {
+            calls.push((0, "stop", node));
+        }
+    }
+    let mut out = Vec::new();
+    for (resource, calls) in calls {
+        out.extend(calls.paired().into_iter().map(|(at, kind, from, to)| {
+            let (from, to) = (from.map(str::to_owned), to.map(str::to_owned));
+            (at, Change { resource: resource.to_owned(), kind, from, to, reason: None, transition })
+        }));
+    }
+    out.sort_by_key(|(at, _)| *at);
+    out.into_iter().map(|(_, change)| change).collect()
+}
+
+/// Resources and nodes for which fencing takes the place of a stop.
+fn implied_stops<'t>(turn: &'t Turn<'_, '_>) -> Vec<(&'t str, &'t str)> {
+    let fenced: Vec<&str> =
+        Vec::from_iter(turn.steps.into_iter().flatten().filter_map(|step| match step {
+            Step::Fencing { target, op } if op != "on" => Some(target.as_str()),
+            Step::Pseudo { task, node } if task.starts_with("stonith") => node.as_deref(),
+            _ => None,
+        }));
+    let running = turn.places.running.iter();
+    let running = running.flat_map(|(id, places)| places.iter().map(move |p| (id, &p.node)));
+    let uncertain = turn.places.uncertain.iter();
+    let uncertain = uncertain.flat_map(|(id, nodes)| nodes.iter().map(move |node| (id, node)));
+    let active = running.chain(uncertain).map(|(id, node)| (id.as_str(), node.as_str()));
+    active.filter(|(_, node)| fenced.contains(node)).collect()
+}
+
+/// The operations of one resource: position in the transition, action and node.
+#[derive(Default)]
+struct Calls<'o>(Vec<(usize, &'o str, &'o str)>);
+
+/// Position, kind, and the nodes before and after.
+type Paired<'o> = (usize, ChangeKind, Option<&'o str>, Option<&'o str>);
+
+impl<'o> Calls<'o> {
+    fn take(&mut self, action: &str, node: Option<&str>) -> Option<(usize, &'o str)> {
+        let fits =
+            |call: &(usize, &str, &str)| call.1 == action && node.is_none_or(|n| n == call.2);
+        let (at, _, node) = self.0.remove(self.0.iter().position(fits)?);
+        Some((at, node))
+    }
+
+    /// Pairs stops with starts: first on the same node, then in order.
+    fn paired(mut self) -> Vec<Paired<'o>> {
+        let mut out = Vec::new();
+        while let Some((at, to)) = self.take("migrate_from", None) {
+            let elsewhere = self.0.iter().find(|call| call.1 == "stop" && call.2 != to);
+            let elsewhere = elsewhere.map(|call| call.2);
+            let from = self.take("migrate_to", None).map(|(_, node)| node).or(elsewhere);
+            from.and_then(|from| self.take("stop", Some(from)));
+            out.push((at, ChangeKind::Migrate, from, Some(to)));
+        }
+        let mut starts = Vec::new();
+        while let Some((at, node)) = self.take("start", None) {
+            match self.take("stop", Some(node)) {
+                Some(_) => out.push((at, ChangeKind::Restart, Some(node), Some(node))),
+                None => starts.push((at, node)),
+            }
+        }
+        for (at, to) in starts {
+            let from = self.take("stop", None).map(|(_, node)| node);
+            out.push((at, from.map_or(ChangeKind::Start, |_| ChangeKind::Move), from, Some(to)));
+        }
+        out.extend(self.0.into_iter().filter_map(|(at, action, node)| {
+            let (kind, to) = match action {
+                "stop" => (ChangeKind::Stop, None),
+                "promote" => (ChangeKind::Promote, Some(node)),
+                "demote" => (ChangeKind::Demote, Some(node)),
+                "reload" | "reload-agent" => (ChangeKind::Reload, Some(node)),
+                _ => return None,
+            };
+            Some((at, kind, Some(node), to))
+        }));
+        out
+    }
+}
+
+/// Finds the summary's line for a change, and through it the instance and its reason.
+struct Reasons<'r, 't, 'd> {
+    turn: &'r Turn<'t, 'd>,
+    lines: BTreeMap<&'r str, Vec<&'r ResourceLine>>,
+    decider: OnceCell<Decider<'t, 'd>>,
+}
+
+impl<'r, 't, 'd> Reasons<'r, 't, 'd> {
+    fn of(turn: &'r Turn<'t, 'd>) -> Self {
+        let mut lines: BTreeMap<&str, Vec<&ResourceLine>> = BTreeMap::new();
+        for line in &turn.summary.resources {
+            lines.entry(shown(turn, &line.resource)).or_default().push(line);
+        }
+        Reasons { turn, lines, decider: OnceCell::new() }
+    }
+
+    fn complete(&self, change: &mut Change) {
+        let fits = |line: &&&ResourceLine| {
+            let node = change.from.as_ref().or(change.to.as_ref());
+            [&line.origin, &line.destination].iter().any(|end| end.as_ref() == node)
+        };
+        let lines = self.lines.get(change.resource.as_str());
+        let Some(line) = lines.and_then(|lines| lines.iter().find(fits)) else { return };
+        if change.kind == ChangeKind::Restart && line.verb == "Recover" {
+            change.kind = ChangeKind::Recover;
+        }
+        let graph = self.turn.graph;
+        if !graph.cluster.switches.trace || (line.verb == "Start" && !line.blocked) {
+            return;
+        }
+        let Some(r) = graph.cluster.find_resource(&line.resource) else { return };
+        let decider = self.decider.get_or_init(|| Decider::of(graph));
+        change.reason = match line.verb {
+            "Restart" | "Recover" | "Reload" | "Re-promote" => decider.cause_of_restart(r),
+            _ => Some(decider.decide(r).cause),
+        };
+    }
+}

@@ -1,0 +1,213 @@
+//! What can happen to a cluster.
+
+use super::{Error, TicketChange};
+use crate::cluster::input::generate;
+use crate::cluster::situation::Situation;
+use crate::cluster::{Cluster, presumed};
+use crate::model::ids::{NodeId, ResourceId};
+use crate::model::role::Role;
+use crate::simulate::{self, Run, Working, read, unmatched_operations};
+use crate::survey::scenario::monitor_interval;
+use cib_model::{DateTime, Document, Element};
+use std::sync::Arc;
+
+/// Exit codes of OCF agents.
+const GENERIC_ERROR: i32 = 1;
+const NOT_RUNNING: i32 = 7;
+
+/// Something that happens to a cluster. Nodes are given by name.
+///
+/// When cluster nodes come or go and there is no [`Event::Quorum`], quorum needs more than half of them,
+/// or one of two.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub enum Event {
+    /// A cluster node or remote node is lost, and stays down.
+    NodeFails(String),
+    /// A cluster node stops its resources and leaves.
+    NodeLeaves(String),
+    /// A configured cluster node becomes a member.
+    NodeJoins(String),
+    /// A node enters or leaves standby.
+    Standby {
+        /// The node.
+        node: String,
+        /// False to leave standby.
+        on: bool,
+    },
+    /// A node attribute changes.
+    Attribute {
+        /// The node.
+        node: String,
+        /// The attribute.
+        name: String,
+        /// The new value; none to delete the attribute.
+        value: Option<String>,
+    },
+    /// The state of a ticket changes.
+    Ticket {
+        /// The id of the ticket.
+        ticket: String,
+        /// What happens to it.
+        change: TicketChange,
+    },
+    /// Quorum is gained or lost.
+    Quorum(bool),
+    /// The monitor of an active primitive finds it not running.
+    ResourceFails {
+        /// The id of the primitive.
+        resource: String,
+        /// The node on which it is active.
+        node: String,
+    },
+    /// A non-recurring operation fails whenever this forecast executes it.
+    OperationFails {
+        /// The id of a primitive.
+        resource: String,
+        /// The operation, such as `start`.
+        action: String,
+        /// The node on which it fails.
+        node: String,
+        /// The agent's exit code.
+        exit_code: i32,
+    },
+    /// The configuration is replaced by that of this CIB.
+    Configuration(Arc<Document>),
+}
+
+pub(super) fn apply(run: &mut Run, now: DateTime, event: &Event) -> Result<(), Error> {
+    let is_member = |name: &str| {
+        presumed::members(run.working.document()).any(|n| n.attribute("uname") == Some(name))
+    };
+    // Reading the cluster is a good part of the time of a scenario, and these do without.
+    let plain = match event {
+        Event::NodeFails(node) if is_member(node) => simulate::Event::NodeFails(node.clone()),
+        Event::NodeJoins(node) if is_member(node) => simulate::Event::NodeUp(node.clone()),
+        Event::Quorum(quorum) => simulate::Event::Quorum(*quorum),
+        Event::Ticket { ticket, change } => {
+            simulate::Event::Ticket { ticket: ticket.clone(), change: *change }
+        }
+        Event::Configuration(cib) => {
+            run.working.replace_configuration(cib);
+            return Ok(());
+        }
+        _ => {
+            let cib = run.working.snapshot();
+            let generated = generate(&cib);
+            return apply_in(run, &read(&cib, &generated, now), event);
+        }
+    };
+    Ok(run.inject(&[plain])?)
+}
+
+fn apply_in(run: &mut Run, cluster: &Cluster<'_>, event: &Event) -> Result<(), Error> {
+    let refuse = |cause: String| Err(Error::Inapplicable(cause));
+    let find = |name: &str| {
+        let node = cluster.find_node(None, Some(name));
+        node.ok_or_else(|| Error::Inapplicable(cluster.no_such_node(name)))
+    };
+    match event {
+        Event::NodeFails(name) => match cluster.node(find(name)?).connection {
+            Some(connection) => lose_remote_node(run, cluster, connection),
+            None => refuse(cluster.no_such_node(name)),
+        },
+        Event::NodeLeaves(name) if !cluster.node(find(name)?).is_pacemaker_remote() => {
+            let since = cluster.now_epoch().max(1).to_string();
+            set_attribute(&mut run.working, cluster, find(name)?, "shutdown", Some(&since))?;
+            run.follows_shutdowns = true;
+            Ok(())
+        }
+        Event::NodeLeaves(name) | Event::NodeJoins(name) => {
+            find(name)?;
+            refuse(format!("{name} is not a cluster node"))
+        }
+        Event::Standby { node, on } => {
+            set_attribute(&mut run.working, cluster, find(node)?, "standby", on.then_some("on"))
+        }
+        Event::Attribute { node, name, value } => {
+            set_attribute(&mut run.working, cluster, find(node)?, name, value.as_deref())
+        }
+        Event::ResourceFails { resource, node } => {
+            let node = find(node)?;
+            let instance = cluster.node(node).active.iter().find(|r| {
+                let r = cluster.resource(**r);
+                *r.id == **resource || r.base_id == **resource
+            });
+            match (instance, cluster.resource_named(resource)) {
+                (Some(instance), _) => fail_monitor(run, cluster, *instance, node, NOT_RUNNING),
+                (None, None) => refuse(cluster.no_such_resource(resource)),
+                (None, Some(_)) => refuse(format!(
+                    "{resource} is not a primitive that is active on {}",
+                    cluster.node(node).name
+                )),
+            }
+        }
+        Event::OperationFails { resource, action, node, exit_code } => {
+            let spec = [format!("{resource}_{action}_0@{node}={exit_code}")];
+            match unmatched_operations(cluster.document, cluster.now, &spec).pop() {
+                Some(cause) => refuse(cause),
+                None => Ok(run.inject(&spec.map(simulate::Event::Fails))?),
+            }
+        }
+        Event::Quorum(_) | Event::Ticket { .. } | Event::Configuration(_) => Ok(()),
+    }
+}
+
+/// Replaces the permanent and the transient value.
+fn set_attribute(
+    working: &mut Working,
+    cluster: &Cluster<'_>,
+    node: NodeId,
+    name: &str,
+    value: Option<&str>,
+) -> Result<(), Error> {
+    let node = cluster.node(node);
+    let is_named = |pair: Element<'_>| {
+        pair.attribute("name") == Some(name)
+            && pair.parent().is_some_and(|block| block.name() == "instance_attributes")
+    };
+    let nodes = cluster.document.root().child("configuration").and_then(|c| c.child("nodes"));
+    let mut nodes = nodes.into_iter().flat_map(Element::children);
+    if let Some(configured) = nodes.find(|element| element.xml_id() == Some(&node.id)) {
+        working.remove_below(configured.id(), is_named);
+    }
+    let state = working.node_state(&node.name, Some(&node.id))?;
+    working.remove_below(state, is_named);
+    if let Some(value) = value {
+        working.set_transient(state, name, value);
+    }
+    working.commit();
+    Ok(())
+}
+
+fn fail_monitor(
+    run: &mut Run,
+    cluster: &Cluster<'_>,
+    r: ResourceId,
+    node: NodeId,
+    exit_code: i32,
+) -> Result<(), Error> {
+    let (id, node) = (cluster.resource(r).history_name(), &cluster.node(node).name);
+    let result = format!("{id}_monitor_{}@{node}={exit_code}", monitor_interval(cluster, r));
+    Ok(run.inject(&[simulate::Event::Result(result)])?)
+}
+
+/// The connection fails, and no node can open it again.
+fn lose_remote_node(
+    run: &mut Run,
+    cluster: &Cluster<'_>,
+    connection: ResourceId,
+) -> Result<(), Error> {
+    let id = &cluster.resource(connection).id;
+    if cluster.current_role(connection) != Role::Stopped {
+        for host in &cluster.resource(connection).active_on {
+            fail_monitor(run, cluster, connection, *host, GENERIC_ERROR)?;
+        }
+    }
+    for node in cluster.nodes.iter().filter(|node| node.online && !node.is_pacemaker_remote()) {
+        let state = run.working.node_state(&node.name, Some(&node.id))?;
+        run.working.count_failure(state, id, "start", 0, GENERIC_ERROR, true);
+    }
+    run.working.commit();
+    Ok(())
+}

@@ -1,0 +1,262 @@
+//! What a cluster will do after a change or a failure, through all transitions until it is stable.
+//!
+//! [`settle`] brings a cluster to rest, [`predict`] replaces its configuration, and [`Forecast::then`]
+//! goes on with [`Event`]s. Every operation succeeds unless an event says otherwise, and time stands
+//! still. Agents are not run, so the attributes that they would set are given as [`Assumptions`].
+//!
+//! ```
+//! use cib_model::{DateTime, Document};
+//! use policy_engine::forecast::{Assumptions, End, Event, settle};
+//!
+//! let cib = Document::parse(r#"<cib><configuration><crm_config/>
+//!   <nodes><node id="1" uname="alpha"/><node id="2" uname="beta"/></nodes>
+//!   <resources>
+//!     <primitive id="fence" class="stonith" type="fence_dummy"/>
+//!     <primitive id="web" class="ocf" provider="pacemaker" type="Dummy"/>
+//!   </resources><constraints/>
+//! </configuration></cib>"#)?;
+//! let at_rest = settle(&cib, DateTime::from_epoch(1_790_000_000, 0), &Assumptions::default())?;
+//! assert_eq!(at_rest.after.nodes_of("web"), ["beta"]);
+//!
+//! let standby = at_rest.then(&[Event::Standby { node: "beta".into(), on: true }])?;
+//! assert_eq!(standby.end, End::Stable);
+//! assert_eq!(standby.changes[0].to_string(), "move web from beta to alpha");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+mod assume;
+mod changes;
+mod events;
+
+pub use crate::model::assumptions::Assumptions;
+pub use crate::simulate::{Place, Places, TicketChange};
+pub use changes::{Change, ChangeKind, Operation};
+pub use events::Event;
+
+use crate::cluster::input::generate;
+use crate::cluster::presumed;
+use crate::explain::{Record, checks};
+use crate::simulate::{Bounds, Ending, Run, Simulation, Working, WorkingError, read};
+use changes::Log;
+use cib_model::{DateTime, Document};
+use serde::Serialize;
+use std::fmt;
+use std::sync::{Arc, OnceLock};
+
+/// What a cluster does until it is stable again.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct Forecast {
+    /// What happens to resources, in order.
+    pub changes: Vec<Change>,
+    /// The calls of resource agents, in an order in which they can run.
+    pub operations: Vec<Operation>,
+    /// Nodes that are fenced, in order.
+    pub fenced: Vec<String>,
+    /// Whether the cluster comes to rest.
+    pub end: End,
+    /// What runs where at the start.
+    pub before: Places,
+    /// What runs where at the end.
+    pub after: Places,
+    /// The CIB before its configuration was replaced, if it was.
+    #[serde(skip)]
+    pub(crate) replaced: Option<Arc<Document>>,
+    /// A node that still has to be fenced at the end, and that no device can fence.
+    #[serde(skip)]
+    pub(crate) unfenced: Option<String>,
+    #[serde(skip)]
+    pub(crate) state: State,
+    #[serde(skip)]
+    record: OnceLock<Record>,
+}
+
+/// How a forecast ends.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum End {
+    /// Nothing is left to do.
+    Stable,
+    /// Something is left to do and cannot be done.
+    Blocked {
+        /// What waits. It is empty if only the fencing of a node does.
+        changes: Vec<Change>,
+    },
+    /// The same operations repeat for ever.
+    Loop {
+        /// One period.
+        operations: Vec<Operation>,
+    },
+    /// The cluster was still busy at the default [`Bounds`].
+    Limit,
+}
+
+/// Why there is no forecast.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// An event or an assumption does not fit the cluster, such as one that names an unknown node.
+    #[error("{0}")]
+    Inapplicable(String),
+    /// The status contradicts itself.
+    #[error(transparent)]
+    Status(#[from] WorkingError),
+}
+
+/// A cluster from which a forecast can start.
+#[derive(Debug, Clone)]
+pub(crate) struct State {
+    pub cib: Arc<Document>,
+    pub now: DateTime,
+    assumptions: Arc<Assumptions>,
+    unfenceable: Vec<String>,
+}
+
+/// Brings a cluster to rest. If the status has no node, all are assumed up.
+///
+/// The document is a CIB of the current schema.
+///
+/// # Errors
+/// An assumption names an unknown node, resource or ticket.
+pub fn settle(cib: &Document, now: DateTime, assumptions: &Assumptions) -> Result<Forecast, Error> {
+    assume::validate(cib, now, assumptions)?;
+    let (state, before) = State::new(cib, now, assumptions)?;
+    state.forecast(before, &[], true)
+}
+
+/// Predicts what happens when the configuration of `proposed` replaces that of `current`.
+///
+/// The forecast includes what `current` was about to do anyway. If `current` has no status, it is
+/// brought to rest first. The status of `proposed` is ignored.
+///
+/// # Errors
+/// An assumption names a node, resource or ticket that `proposed` does not have.
+pub fn predict(
+    current: &Document,
+    proposed: &Document,
+    now: DateTime,
+    assumptions: &Assumptions,
+) -> Result<Forecast, Error> {
+    assume::validate(proposed, now, assumptions)?;
+    let (mut state, mut before) = State::new(current, now, assumptions)?;
+    if !presumed::has_status(current) {
+        Forecast { state, after: before, .. } = state.forecast(before, &[], false)?;
+    }
+    let mut events = vec![Event::Configuration(Arc::new(proposed.clone()))];
+    if !presumed::has_status(current) {
+        let names = presumed::members(proposed).filter_map(|node| node.attribute("uname"));
+        events.extend(names.map(|name| Event::NodeJoins(name.to_owned())));
+    }
+    state.forecast(before, &events, true)
+}
+
+impl Forecast {
+    /// Lets events happen at once at the end of this forecast.
+    ///
+    /// # Errors
+    /// An event names an unknown node, resource or operation.
+    pub fn then(&self, events: &[Event]) -> Result<Forecast, Error> {
+        self.state.forecast(self.after.clone(), events, true)
+    }
+
+    /// As [`Forecast::then`], but faster, because changes get no deciding reasons.
+    pub(crate) fn then_unexplained(&self, events: &[Event]) -> Result<Forecast, Error> {
+        self.state.forecast(self.after.clone(), events, false)
+    }
+
+    /// The CIB at the end.
+    pub fn cib(&self) -> &Document {
+        &self.state.cib
+    }
+
+    /// One sentence with the deciding reason for where a resource is at the end; none if there is no
+    /// such resource.
+    pub fn reason(&self, resource: &str) -> Option<String> {
+        let record = self.record.get_or_init(|| Record::of_document(self.cib(), self.state.now));
+        record.reason(resource).map(str::to_owned)
+    }
+}
+
+impl State {
+    fn new(
+        cib: &Document,
+        now: DateTime,
+        assumptions: &Assumptions,
+    ) -> Result<(State, Places), Error> {
+        let mut working = Working::live(Arc::new(presumed::running(cib)), now.epoch());
+        assume::apply(&mut working, now, assumptions)?;
+        let cib = working.into_document();
+        let places = Places::of(&read(&cib, &generate(&cib), now));
+        let unfenceable = checks::unfenceable_nodes(&cib, now);
+        Ok((State { cib, now, assumptions: Arc::new(assumptions.clone()), unfenceable }, places))
+    }
+
+    fn forecast(&self, before: Places, events: &[Event], trace: bool) -> Result<Forecast, Error> {
+        let mut state = self.clone();
+        let mut run = Run::new(Working::live(Arc::clone(&self.cib), self.now.epoch()), self.now);
+        let mut replaced = None;
+        for event in events {
+            events::apply(&mut run, self.now, event)?;
+            if matches!(event, Event::Configuration(_)) {
+                replaced = Some(Arc::clone(&self.cib));
+                state.unfenceable = checks::unfenceable_nodes(run.working.document(), self.now);
+            }
+            if matches!(event, Event::Configuration(_) | Event::NodeJoins(_)) {
+                assume::apply(&mut run.working, self.now, &self.assumptions)?;
+            }
+        }
+        run.recount_quorum();
+        (run.unfenceable, run.trace) = (state.unfenceable.clone(), trace);
+        let mut log = Log::default();
+        let simulation = run.finish(Ok(()), before, &Bounds::default(), &mut |turn| log.add(&turn));
+        let (fenced, end) = (simulation.fenced(), End::of(&simulation.ending, &log));
+        let Simulation { before, after, cib, .. } = simulation;
+        let Log { changes, operations, unclean, .. } = log;
+        let unfenced = unclean.into_iter().find(|node| state.unfenceable.contains(node));
+        let (state, record) = (State { cib, ..state }, OnceLock::new());
+        Ok(Forecast {
+            changes,
+            operations,
+            fenced,
+            end,
+            before,
+            after,
+            replaced,
+            unfenced,
+            state,
+            record,
+        })
+    }
+}
+
+impl End {
+    fn of(ending: &Ending, log: &Log) -> End {
+        match ending {
+            Ending::Stable if log.waiting.is_empty() => End::Stable,
+            Ending::Stable | Ending::Stuck | Ending::Invalid(_) => {
+                End::Blocked { changes: log.waiting.clone() }
+            }
+            Ending::Loop { first, .. } => {
+                let period = log.operations.iter().filter(|op| op.transition >= *first);
+                End::Loop { operations: period.cloned().collect() }
+            }
+            Ending::TransitionBound(_) | Ending::ActionBound(_) => End::Limit,
+        }
+    }
+}
+
+impl fmt::Display for End {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fn listed<T: ToString>(items: &[T]) -> String {
+            items.iter().map(T::to_string).collect::<Vec<_>>().join(", ")
+        }
+        match self {
+            End::Stable => f.write_str("stable"),
+            End::Blocked { changes } if changes.is_empty() => f.write_str("blocked"),
+            End::Blocked { changes } => write!(f, "blocked: cannot {}", listed(changes)),
+            End::Loop { operations } => write!(f, "repeats for ever: {}", listed(operations)),
+            End::Limit => f.write_str("not stable within the simulation's limits"),
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! Run-time state that a configuration alone does not have.
+
+use cib_model::Score;
+
+/// Node attributes, promotion scores and tickets that agents and people set in a running cluster.
+///
+/// They fill in what the CIB lacks: a recorded value wins. Of two assumptions about the same thing, one
+/// for a named node wins over one for every node.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Assumptions {
+    pub(crate) attributes: Vec<Assumed>,
+    /// Named by resource.
+    pub(crate) promotion_scores: Vec<Assumed>,
+    pub(crate) tickets: Vec<String>,
+}
+
+/// A value on one node, or on all.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Assumed {
+    pub node: Option<String>,
+    pub name: String,
+    pub value: String,
+}
+
+impl Assumed {
+    fn new(node: Option<&str>, name: &str, value: String) -> Assumed {
+        Assumed { node: node.map(str::to_owned), name: name.to_owned(), value }
+    }
+}
+
+impl Assumptions {
+    /// Assumes a node attribute, such as `pingd`, on one node or on every node.
+    #[must_use]
+    pub fn attribute(mut self, node: Option<&str>, name: &str, value: &str) -> Self {
+        self.attributes.push(Assumed::new(node, name, value.to_owned()));
+        self
+    }
+
+    /// Assumes the promotion score of a promotable clone, or of its primitive, on one node or on every
+    /// node.
+    #[must_use]
+    pub fn promotion_score(mut self, resource: &str, node: Option<&str>, score: Score) -> Self {
+        self.promotion_scores.push(Assumed::new(node, resource, score.to_string()));
+        self
+    }
+
+    /// Assumes that a ticket is granted.
+    #[must_use]
+    pub fn ticket(mut self, id: &str) -> Self {
+        self.tickets.push(id.to_owned());
+        self
+    }
+}

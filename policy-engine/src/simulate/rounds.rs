@@ -1,0 +1,213 @@
+//! The loop of a simulation: schedule, execute, and schedule again.
+
+use super::inject::{self, Injections};
+use super::places::Places;
+use super::quorum::Votes;
+use super::story::{Bounds, Ending, Event, Round, Simulation};
+use super::working::{Working, WorkingError};
+use super::{TicketChange, execute, signature, unmatched_operations};
+use crate::actions::Graph;
+use crate::cluster::input::generate;
+use crate::cluster::{Cluster, Switches};
+use crate::report::step::Step;
+use crate::report::summary::Summary;
+use crate::transition::executor::Progress;
+use crate::transition::{ActionKind, Transition};
+use crate::{actions, ordering, placement, transition};
+use cib_model::{DateTime, Document};
+use foldhash::{HashMap, HashMapExt};
+use std::cell::OnceCell;
+
+/// Reads a CIB as simulations do.
+pub fn read<'d>(document: &'d Document, generated: &'d Document, now: DateTime) -> Cluster<'d> {
+    Cluster::read(document, generated, now, Switches::for_document(document))
+}
+
+/// One run of the scheduler, for an observer.
+pub struct Turn<'t, 'd> {
+    pub graph: &'t Graph<'t, 'd>,
+    /// The state that was scheduled.
+    pub places: &'t Places,
+    pub summary: &'t Summary,
+    /// What was executed; none in the last turn, with which the simulation ends.
+    pub steps: Option<&'t [Step]>,
+}
+
+/// A simulation in progress.
+pub struct Run {
+    pub working: Working,
+    /// Nodes whose fencing fails.
+    pub unfenceable: Vec<String>,
+    /// Recount quorum after each transition, because a node is about to leave.
+    pub follows_shutdowns: bool,
+    /// Keep the traces that explanations need.
+    pub trace: bool,
+    rounds: Vec<Round>,
+    skipped: Vec<String>,
+    /// States seen, by signature: the round that began there.
+    seen: HashMap<u64, usize>,
+    /// Operations that fail whenever they are executed.
+    fails: Vec<String>,
+    /// Members before the events; none once an event has set quorum.
+    votes: Option<usize>,
+    actions: usize,
+    /// The last transition could not be completed.
+    terminated: bool,
+    now: DateTime,
+}
+
+impl Run {
+    pub fn new(working: Working, now: DateTime) -> Run {
+        Run {
+            votes: Some(Votes::of(working.document()).present()),
+            working,
+            unfenceable: Vec::new(),
+            follows_shutdowns: false,
+            trace: false,
+            rounds: Vec::new(),
+            skipped: Vec::new(),
+            seen: HashMap::new(),
+            fails: Vec::new(),
+            actions: 0,
+            terminated: false,
+            now,
+        }
+    }
+
+    pub fn inject(&mut self, events: &[Event]) -> Result<(), WorkingError> {
+        // Keeping the start costs a copy of the document, and only results need it.
+        let has_results = events.iter().any(|event| matches!(event, Event::Result(_)));
+        let start = has_results.then(|| self.working.snapshot());
+        let generated = OnceCell::new();
+        let mut cluster = None;
+        let known_fails = self.fails.len();
+        for event in events {
+            let one = self.injections(event);
+            self.working.create_nodes = matches!(event, Event::NodeUp(_));
+            let mut injected = inject::apply(&mut self.working, &one)?;
+            self.working.create_nodes = false;
+            if let Some(start) = start.as_ref().filter(|_| !one.operations.is_empty()) {
+                let generated = generated.get_or_init(|| generate(start));
+                let cluster = &*cluster.get_or_insert_with(|| read(start, generated, self.now));
+                inject::apply_operations(&mut self.working, cluster, &one, &mut injected)?;
+            }
+            self.skipped.extend(injected.skipped);
+        }
+        let fails = &self.fails[known_fails..];
+        self.skipped.extend(unmatched_operations(self.working.document(), self.now, fails));
+        Ok(())
+    }
+
+    fn injections(&mut self, event: &Event) -> Injections {
+        let mut one = Injections::default();
+        match event {
+            Event::NodeUp(node) => one.node_up.push(node.clone()),
+            Event::NodeDown(node) => one.node_down.push(node.clone()),
+            Event::NodeFails(node) => one.node_fail.push(node.clone()),
+            Event::Quorum(quorum) => {
+                one.quorum = Some(u8::from(*quorum).to_string());
+                self.votes = None;
+            }
+            Event::Ticket { ticket, change } => {
+                let list = match change {
+                    TicketChange::Grant => &mut one.ticket_grant,
+                    TicketChange::Revoke => &mut one.ticket_revoke,
+                    TicketChange::Standby => &mut one.ticket_standby,
+                    TicketChange::Activate => &mut one.ticket_activate,
+                };
+                list.push(ticket.clone());
+            }
+            Event::Result(operation) => one.operations.push(operation.clone()),
+            Event::Fails(operation) => self.fails.push(operation.clone()),
+        }
+        one
+    }
+
+    /// Lets quorum follow the nodes that came or went. Fewer nodes never gain it and more never lose it,
+    /// because the recorded quorum may rest on votes that the CIB does not show.
+    pub fn recount_quorum(&mut self) {
+        let Some(before) = self.votes else { return };
+        let votes = Votes::of(self.working.document());
+        match (votes.present().cmp(&before), votes.suffice_without(&[])) {
+            (std::cmp::Ordering::Less, false) => self.working.set_quorum("0"),
+            (std::cmp::Ordering::Greater, true) => self.working.set_quorum("1"),
+            _ => {}
+        }
+    }
+
+    /// Runs transitions until the simulation ends. `injected` is the result of the events.
+    pub fn finish(
+        mut self,
+        injected: Result<(), WorkingError>,
+        before: Places,
+        bounds: &Bounds,
+        observe: &mut dyn FnMut(Turn<'_, '_>),
+    ) -> Simulation {
+        let (ending, after) = match injected {
+            Err(error) => (Ending::Invalid(error.to_string()), before.clone()),
+            Ok(()) => loop {
+                if let Some(end) = self.round(bounds, observe) {
+                    break end;
+                }
+            },
+        };
+        let Run { rounds, skipped, working, .. } = self;
+        Simulation { rounds, ending, before, after, skipped, cib: working.into_document() }
+    }
+
+    /// Schedules and executes once. Returns the end of the simulation, if this is it.
+    fn round(
+        &mut self,
+        bounds: &Bounds,
+        observe: &mut dyn FnMut(Turn<'_, '_>),
+    ) -> Option<(Ending, Places)> {
+        let snapshot = self.working.snapshot();
+        let generated = generate(&snapshot);
+        let switches = Switches { trace: self.trace, ..Switches::for_document(&snapshot) };
+        let cluster = Cluster::read(&snapshot, &generated, self.now, switches);
+        let places = Places::of(&cluster);
+        let cluster = cluster.for_planning();
+        let placement = placement::assign(&cluster);
+        let selected = ordering::settle(actions::create(&placement)).select();
+        let (transition, _) = transition::build(&selected, self.rounds.len() as u32 + 1);
+        let (graph, actions) = (selected.graph(), real_actions(&transition));
+        let summary = Summary::of(graph);
+        if let Some(ending) = self.ending(&snapshot, actions, bounds) {
+            observe(Turn { graph, places: &places, summary: &summary, steps: None });
+            return Some((ending, places));
+        }
+        self.actions += actions;
+        let Run { working, fails, unfenceable, .. } = self;
+        let executed = execute::execute(working, &cluster, transition, fails, unfenceable);
+        observe(Turn { graph, places: &places, summary: &summary, steps: Some(&executed.steps) });
+        self.skipped.extend(executed.errors);
+        self.rounds.push(Round { summary, steps: executed.steps, actions });
+        self.terminated = executed.end != Progress::Complete;
+        if self.follows_shutdowns {
+            self.recount_quorum();
+        }
+        None
+    }
+
+    /// Why a transition with so many actions is not executed, if it is not.
+    fn ending(&mut self, state: &Document, actions: usize, bounds: &Bounds) -> Option<Ending> {
+        let number = self.rounds.len();
+        if actions == 0 {
+            return Some(Ending::Stable);
+        }
+        match self.seen.insert(signature::of(state), number) {
+            Some(first) if self.terminated && first + 1 == number => Some(Ending::Stuck),
+            Some(first) => Some(Ending::Loop { first, length: number - first }),
+            None if number >= bounds.transitions => Some(Ending::TransitionBound(number)),
+            None if self.actions + actions > bounds.actions => {
+                Some(Ending::ActionBound(self.actions))
+            }
+            None => None,
+        }
+    }
+}
+
+/// Actions that a node executes.
+fn real_actions(transition: &Transition) -> usize {
+    transition.synapses().iter().filter(|s| s.action.head.kind != ActionKind::Pseudo).count()
+}
