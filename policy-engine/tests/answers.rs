@@ -213,5 +213,6 @@ fn a_cause_that_holds_on_all_nodes_is_said_once() {
     let constraints =
         "<rsc_ticket id='t' rsc='x' ticket='T'/><rsc_order id='xy' first='x' then='y'/>";
     let told = answer("", ["", ""], [&resources, constraints], "y");
-    assert_eq!(told.matches("ticket T is not granted").count(), 1, "{told}");
+    let (_deciding_reason, details) = told.split_once("\n\n").unwrap();
+    assert_eq!(details.matches("ticket T is not granted").count(), 1, "{told}");
 }

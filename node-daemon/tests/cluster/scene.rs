@@ -134,7 +134,7 @@ impl Bed {
         pairs.iter().map(pair).collect()
     }
 
-    fn xml(&self) -> String {
+    pub fn xml(&self) -> String {
         let machines: Vec<NodeId> = (101..=100 + self.remotes).map(id).collect();
         let connections: String = machines.iter().copied().map(Bed::connection).collect();
         let hosts: Vec<String> = (1..=self.nodes).map(|number| name(id(number))).collect();

@@ -4,6 +4,7 @@ use super::chain::Chains;
 use super::reason::Decider;
 use super::source::Source;
 use crate::actions::Graph;
+use crate::cluster::Cluster;
 use crate::cluster::constraint::{Colocation, Location};
 use crate::cluster::situation::Situation;
 use crate::model::ids::{ColocationId, ResourceId};
@@ -23,7 +24,7 @@ pub(super) fn of(graph: &Graph<'_, '_>, decider: &Decider<'_, '_>, r: ResourceId
     let text = decider.decide(r).sentence();
     let mut remarks = vec![Source { kind: DECISION, constraint: None, text }];
     let idle = graph.cluster.locations.iter().filter(|l| l.resource == r && l.nodes.is_empty());
-    remarks.extend(idle.filter_map(|l| without_effect(graph, l)));
+    remarks.extend(idle.filter_map(|l| without_effect(graph.cluster, l)));
     remarks.extend(opt_in(graph, chains, r));
     remarks.extend(graph.placement.colocations().enumerate().filter_map(|(id, colocation)| {
         set_aside(graph, chains, r, ColocationId::from(id), colocation)
@@ -35,13 +36,13 @@ pub(super) fn of(graph: &Graph<'_, '_>, decider: &Decider<'_, '_>, r: ResourceId
 }
 
 /// A location constraint whose rule gives no node a score.
-pub(super) fn without_effect(graph: &Graph<'_, '_>, location: &Location<'_>) -> Option<Source> {
-    let (constraint, rule) = graph.cluster.lookups.locations().find_map(|constraint| {
+pub(super) fn without_effect(cluster: &Cluster<'_>, location: &Location<'_>) -> Option<Source> {
+    let (constraint, rule) = cluster.lookups.locations().find_map(|constraint| {
         let rule = constraint.child("rule")?;
         (rule.xml_id() == Some(&*location.id)).then_some((constraint, rule))
     })?;
     let id = constraint.xml_id()?;
-    let text = match end(rule, graph.cluster.now) {
+    let text = match end(rule, cluster.now) {
         Some(end) => format!("{id} has no effect any more: its rule held until {end}"),
         None => format!("{id} has no effect: its rule holds on no node"),
     };
@@ -49,7 +50,7 @@ pub(super) fn without_effect(graph: &Graph<'_, '_>, location: &Location<'_>) -> 
 }
 
 /// When a rule ended that holds no more, as the configuration has it.
-fn end<'d>(rule: Element<'d>, now: DateTime) -> Option<&'d str> {
+pub(super) fn end<'d>(rule: Element<'d>, now: DateTime) -> Option<&'d str> {
     if rule.attribute("boolean-op").is_some_and(|op| op.eq_ignore_ascii_case("or")) {
         return None;
     }

@@ -429,7 +429,13 @@ pub(super) fn of_unrunnable(
 ) -> Vec<Because> {
     let a = &graph.actions[id];
     let Some(r) = a.resource else {
-        return vec![root(Kind::Node, "nothing makes it possible")];
+        return vec![match a.task {
+            Task::OneOrMore => root(
+                Kind::Configuration,
+                "too few of the resources that it is ordered after can start",
+            ),
+            _ => root(Kind::Node, "nothing makes it possible"),
+        }];
     };
     let res = graph.resource(r);
     if a.task == Task::Promote && res.is_clone() && !res.flags.promotable {

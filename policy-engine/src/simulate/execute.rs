@@ -66,7 +66,7 @@ impl Driver for SimulatedNodes<'_, '_> {
             ActionKind::Resource => self.resource_action(action),
         };
         if self.working.is_live() && outcome == Outcome::Confirmed {
-            upkeep::record(self.working, action, self.cluster.now_epoch());
+            upkeep::record(self.working, self.cluster, action);
         }
         outcome
     }
@@ -151,7 +151,10 @@ impl SimulatedNodes<'_, '_> {
             agent: &resource.agent,
         };
         let found = self.working.node_state(&node, Some(state_id)).and_then(|state| {
-            Ok((state, self.working.history(state, name, &resource.id, Some(agent))?))
+            match self.working.ambiguous_history(state, &resource.id, resource.long_id.is_some()) {
+                Some(history) => Ok((state, history)),
+                None => Ok((state, self.working.history(state, name, &resource.id, Some(agent))?)),
+            }
         });
         let (state, history) = match found {
             Ok(found) => found,
@@ -179,7 +182,10 @@ impl SimulatedNodes<'_, '_> {
                 node_id: id.clone(),
             }));
         }
-        let parameters: Vec<(&str, &str)> = action.attributes.iter().collect();
+        let mut parameters: Vec<(&str, &str)> = action.attributes.iter().collect();
+        if self.working.is_live() {
+            parameters.extend(action.params.iter().map(|(name, value)| (&**name, &**value)));
+        }
         self.working.record(
             history,
             &Recorded {

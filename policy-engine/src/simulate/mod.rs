@@ -14,7 +14,6 @@ mod unmatched;
 mod upkeep;
 mod working;
 
-pub use crate::cluster::presumed::running as assume_running;
 pub use crate::report::modification::{Modification, NodeChange, TicketChange};
 pub use crate::report::step::Step;
 pub use inject::Injections;

@@ -51,8 +51,8 @@ pub struct Run {
     /// Members before the events; none once an event has set quorum.
     votes: Option<usize>,
     actions: usize,
-    /// The last transition could not be completed.
-    terminated: bool,
+    /// The last transition could not be completed, or only announced what is blocked.
+    stalled: bool,
     now: DateTime,
 }
 
@@ -69,7 +69,7 @@ impl Run {
             seen: HashMap::new(),
             fails: Vec::new(),
             actions: 0,
-            terminated: false,
+            stalled: false,
             now,
         }
     }
@@ -180,9 +180,13 @@ impl Run {
         let Run { working, fails, unfenceable, .. } = self;
         let executed = execute::execute(working, &cluster, transition, fails, unfenceable);
         observe(Turn { graph, places: &places, summary: &summary, steps: Some(&executed.steps) });
+        if cluster.resources.iter().any(|resource| resource.flags.start_pending) {
+            self.working.remove_overtaken();
+        }
         self.skipped.extend(executed.errors);
+        self.stalled =
+            executed.end != Progress::Complete || executed.steps.iter().all(changes_nothing);
         self.rounds.push(Round { summary, steps: executed.steps, actions });
-        self.terminated = executed.end != Progress::Complete;
         if self.follows_shutdowns {
             self.recount_quorum();
         }
@@ -196,7 +200,7 @@ impl Run {
             return Some(Ending::Stable);
         }
         match self.seen.insert(signature::of(state), number) {
-            Some(first) if self.terminated && first + 1 == number => Some(Ending::Stuck),
+            Some(first) if self.stalled && first + 1 == number => Some(Ending::Stuck),
             Some(first) => Some(Ending::Loop { first, length: number - first }),
             None if number >= bounds.transitions => Some(Ending::TransitionBound(number)),
             None if self.actions + actions > bounds.actions => {
@@ -204,6 +208,13 @@ impl Run {
             }
             None => None,
         }
+    }
+}
+
+fn changes_nothing(step: &Step) -> bool {
+    match step {
+        Step::Resource { op, .. } => op == "notify",
+        step => matches!(step, Step::Pseudo { .. }),
     }
 }
 

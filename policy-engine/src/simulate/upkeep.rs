@@ -2,13 +2,21 @@
 //! round of a simulation would plan the same clean-up, cancellation or shutdown again.
 
 use super::working::Working;
+use crate::cluster::Cluster;
 use crate::cluster::history::entry::Entry;
 use crate::cluster::history::fail_count::names;
+use crate::cluster::history::matching::without_number;
 use crate::transition::{ActionResource, GraphAction};
 use cib_model::{Element, ElementId};
 
-/// Records the effects of an action that has succeeded at `now`, in epoch seconds.
-pub fn record(working: &mut Working, action: &GraphAction, now: i64) {
+/// Records the effects of an action that has succeeded.
+pub fn record(working: &mut Working, cluster: &Cluster<'_>, action: &GraphAction) {
+    let now = cluster.now_epoch();
+    for (node, on) in &action.maintenance {
+        if let Ok(state) = working.node_state(node, Some(node)) {
+            working.set(state, "node_in_maintenance", if *on { "1" } else { "0" });
+        }
+    }
     let Some((node, id)) = action.head.node.as_deref() else { return };
     let Ok(state) = working.node_state(node, Some(id)) else { return };
     let attribute = |name| action.attributes.get(name);
@@ -22,6 +30,20 @@ pub fn record(working: &mut Working, action: &GraphAction, now: i64) {
                 if let Some(digests) = attribute(from) {
                     working.set_transient(state, name, digests);
                 }
+            }
+        }
+        ("stonith", _)
+            if cluster
+                .find_node(Some(id), None)
+                .is_some_and(|n| cluster.node(n).is_pacemaker_remote()) =>
+        {
+            working.set(state, "node_fenced", &now.max(1).to_string());
+            // Attributes stay: the agents that would set them again are not simulated.
+            working.remove_below(state, |e| e.name() == "lrm_resource");
+        }
+        ("start", Some(resource)) if is_connection(cluster, resource) => {
+            if let Ok(remote) = working.node_state(&resource.id, Some(&resource.id)) {
+                working.set(remote, "node_fenced", "0");
             }
         }
         ("do_shutdown", _) => {
@@ -53,8 +75,14 @@ pub fn record(working: &mut Working, action: &GraphAction, now: i64) {
     }
 }
 
+fn is_connection(cluster: &Cluster<'_>, resource: &ActionResource) -> bool {
+    cluster.find_resource(&resource.id).is_some_and(|r| cluster.resource(r).flags.remote_connection)
+}
+
 fn is_history(element: Element<'_>, resource: &ActionResource) -> bool {
-    let is_named = |id| id == resource.id || Some(id) == resource.long_id.as_deref();
+    // Only an instance of an anonymous clone has a long id, and its number means nothing.
+    let is_named =
+        |id| id == resource.id || resource.long_id.is_some() && without_number(id) == resource.id;
     element.name() == "lrm_resource" && element.xml_id().is_some_and(is_named)
 }
 

@@ -18,6 +18,7 @@ mod migration;
 mod on_fail;
 pub mod outdated;
 mod partition;
+mod prediction;
 mod remote;
 mod start;
 mod subsystem;

@@ -7,7 +7,6 @@ use cib_model::Document;
 use cib_model::document::ParseLimits;
 use cib_model::schema::{UpgradeError, claimed, upgrade};
 use cib_model::validate::{Finding, conforms, validate};
-use policy_engine::simulate::assume_running;
 use std::io::ErrorKind;
 use std::path::Path;
 
@@ -157,10 +156,6 @@ pub fn complete(
     if report.from == report.to && !conforms(&document, report.to) {
         let findings = if voice.classic { Vec::new() } else { validate(&document, report.to) };
         return Err(InputError::Invalid { findings });
-    }
-    // A policy file cannot have a status. XML without one keeps its meaning for `crm_simulate`.
-    if document.root().attribute("update-client") == Some("toml") {
-        return Ok(assume_running(&document));
     }
     Ok(document)
 }

@@ -8,7 +8,7 @@ use cib_model::Element;
 use cib_model::elements::LrmResource;
 
 /// The id without instance number.
-pub(super) fn without_number(id: &str) -> &str {
+pub fn without_number(id: &str) -> &str {
     match id.rsplit_once(':') {
         Some((base, n)) if !n.is_empty() && n.bytes().all(|b| b.is_ascii_digit()) => base,
         _ => id,

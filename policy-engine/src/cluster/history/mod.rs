@@ -15,7 +15,7 @@ mod expiry;
 pub mod fail_count;
 mod failure;
 mod interpret;
-mod matching;
+pub mod matching;
 mod migration;
 mod passes;
 mod remap;

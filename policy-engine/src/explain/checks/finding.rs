@@ -106,7 +106,7 @@ codes! {
     /// Two resources are ordered, and may run on different nodes.
     OrderWithoutColocation = "order-without-colocation", Warning;
     /// Something needs the promotion of a resource that cannot be promoted.
-    NotPromotable = "not-promotable", Error;
+    NotPromotable = "not-promotable", Warning;
     /// A resource can run on no node, even if all are up.
     NoNode = "no-node", Error;
     /// Fencing is disabled.

@@ -30,10 +30,10 @@ pub(super) fn check(cluster: &Cluster<'_>) -> Vec<Finding> {
     if presumed::members(cluster.document).next().is_none() {
         return Vec::new();
     }
-    let (favourable, now) = (favourable(cluster), cluster.now);
-    let (mut out, mut stranded) = with_graph(&favourable, now, false, |graph| {
-        (ineffective_rules(graph), primitives(graph, false))
-    });
+    let (fixed, now) = (fixed_attributes(cluster.document), cluster.now);
+    let favourable = favourable(cluster.document, &fixed);
+    let mut out = ineffective_rules(cluster, &fixed);
+    let mut stranded = with_graph(&favourable, now, false, |graph| primitives(graph, false));
     stranded.retain(|id| cluster.resource_named(id).is_some_and(|r| !cluster.is_disabled(r)));
     if !stranded.is_empty() && presumed::has_status(cluster.document) {
         let placed = with_graph(cluster.document, now, false, |graph| primitives(graph, true));
@@ -61,17 +61,36 @@ fn primitives(graph: &Graph<'_, '_>, placed: bool) -> BTreeSet<String> {
     }
 }
 
-fn ineffective_rules(graph: &Graph<'_, '_>) -> Vec<Finding> {
-    let locations = &graph.cluster.locations;
-    let effective: BTreeSet<&str> =
-        locations.iter().filter(|l| !l.nodes.is_empty()).map(|l| &*l.id).collect();
-    let mut seen = effective;
-    let idle = locations.iter().filter(|location| seen.insert(&location.id));
-    let remarks = idle.filter_map(|location| remarks::without_effect(graph, location));
+/// Rules that have expired, or that hold on no node whatever happens at run time.
+fn ineffective_rules(cluster: &Cluster<'_>, fixed: &BTreeSet<&str>) -> Vec<Finding> {
+    let effective = cluster.locations.iter().filter(|location| !location.nodes.is_empty());
+    let mut seen: BTreeSet<&str> = effective.map(|location| &*location.id).collect();
+    let idle = cluster.locations.iter().filter(|location| seen.insert(&location.id));
     let finding = |Source { constraint, text, .. }| {
-        Some(Finding::on(Code::IneffectiveConstraint, &constraint?, text))
+        let element = cluster.lookups.locations().find(|l| l.xml_id() == constraint.as_deref())?;
+        let has_expired = remarks::end(element.child("rule")?, cluster.now).is_some();
+        (has_expired || !is_volatile(element, fixed)).then(|| {
+            Finding::on(Code::IneffectiveConstraint, element.xml_id().unwrap_or_default(), text)
+        })
     };
-    remarks.filter_map(finding).collect()
+    idle.filter_map(|location| remarks::without_effect(cluster, location))
+        .filter_map(finding)
+        .collect()
+}
+
+/// The names of the node attributes that the configuration sets.
+fn fixed_attributes(document: &Document) -> BTreeSet<&str> {
+    let nodes = document.root().child("configuration").and_then(|c| c.child("nodes"));
+    let pairs = nodes.into_iter().flat_map(Element::descendants);
+    pairs.filter_map(|pair| pair.attribute("name")).chain(BUILT_IN).collect()
+}
+
+/// May the constraint depend on the time, or on attributes that agents set?
+fn is_volatile(constraint: Element<'_>, fixed: &BTreeSet<&str>) -> bool {
+    let is_opaque =
+        |e: Element<'_>| e.name() == "date_expression" || e.attribute("id-ref").is_some();
+    node_attributes(constraint).any(|name| !fixed.contains(name))
+        || constraint.descendants().any(is_opaque)
 }
 
 fn findings(record: &Record, mut stranded: BTreeSet<String>) -> Vec<Finding> {
@@ -115,13 +134,11 @@ fn reasons(placement: &Placement) -> Option<Vec<&Source>> {
 }
 
 /// The configuration with all nodes up, nothing held back, and without what depends on run-time state:
-/// tickets, roles, and attributes that the configuration does not set.
-fn favourable(cluster: &Cluster<'_>) -> Document {
-    let original = presumed::all_up(cluster.document);
+/// tickets, roles, times, and attributes that the configuration does not set.
+fn favourable(document: &Document, fixed: &BTreeSet<&str>) -> Document {
+    let original = presumed::all_up(document);
     let mut out = original.clone();
     let Some(configuration) = original.root().child("configuration") else { return out };
-    let pairs = configuration.child("nodes").into_iter().flat_map(Element::descendants);
-    let fixed: BTreeSet<&str> = pairs.filter_map(|p| p.attribute("name")).chain(BUILT_IN).collect();
     for pair in configuration.descendants() {
         let is_parameter = pair.parent().is_some_and(|block| block.name() == "instance_attributes")
             && pair.ancestors().any(|element| element.name() == "resources");
@@ -130,8 +147,7 @@ fn favourable(cluster: &Cluster<'_>) -> Document {
         }
     }
     for constraint in configuration.child("constraints").into_iter().flat_map(Element::children) {
-        let is_volatile = node_attributes(constraint).any(|name| !fixed.contains(name))
-            || constraint.descendants().any(|element| element.attribute("id-ref").is_some());
+        let is_volatile = is_volatile(constraint, fixed);
         match constraint.name() {
             "rsc_ticket" => out.remove(constraint.id()),
             "rsc_colocation" if is_volatile || has_role(constraint) => out.remove(constraint.id()),

@@ -17,6 +17,8 @@ pub(super) enum Objection {
     Plain(String),
     /// The text before and after the names of the nodes.
     Around(String, String),
+    /// As `Around`, for nodes that the kind of resource or its other instances rule out.
+    Structural(&'static str),
     /// The state of a node that is not available.
     Unavailable(String),
 }
@@ -27,6 +29,7 @@ impl Objection {
         match self {
             Objection::Total(text) | Objection::Plain(text) => text.clone(),
             Objection::Around(before, after) => format!("{before}{names}{after}"),
+            Objection::Structural(before) => format!("{before} {names}"),
             Objection::Unavailable(state) => {
                 let verb = if nodes.len() == 1 { "is" } else { "are" };
                 format!("{names} {verb} {}", state.replace(", ", " and "))
@@ -56,8 +59,7 @@ impl Decider<'_, '_> {
             }
             Cause::ColocationWith(c) => Objection::Plain(self.follows(r, c, it)),
             Cause::DependentPreference(c) => {
-                let (dependent, by) = self.dependent(c);
-                around(format!("{dependent}, which depends on {it}{by}, avoids "), "")
+                around(format!("{} avoids ", self.dependent(c, it)), "")
             }
             Cause::FailLimit => around(
                 "it has failed too often on ".to_owned(),
@@ -78,10 +80,10 @@ impl Decider<'_, '_> {
                 Objection::Total("shutdown-lock holds it for a node that is down".to_owned())
             }
             Cause::Utilization => Objection::Plain(source().text.replace("has not the", "lacks")),
-            Cause::Discovery => around("resource-discovery=exclusive leaves out ".to_owned(), ""),
-            Cause::Nesting => around("this kind of resource cannot run on ".to_owned(), ""),
+            Cause::Discovery => Objection::Structural("resource-discovery=exclusive leaves out"),
+            Cause::Nesting => Objection::Structural("this kind of resource cannot run on"),
             Cause::InstanceLimit | Cause::Bundle => {
-                around("no further instance is allowed on ".to_owned(), "")
+                Objection::Structural("no further instance is allowed on")
             }
             Cause::Stickiness => {
                 Objection::Plain(origin::of_meta(graph.cluster, r, "resource-stickiness"))
@@ -104,8 +106,7 @@ impl Decider<'_, '_> {
             }
             Cause::ColocationWith(c) => self.follows(r, c, it),
             Cause::DependentPreference(c) => {
-                let (dependent, by) = self.dependent(c);
-                format!("{dependent}, which depends on {it}{by}, prefers {name}")
+                format!("{} prefers {name}", self.dependent(c, it))
             }
             Cause::Stickiness => {
                 let setting = origin::of_meta(self.graph.cluster, r, "resource-stickiness");
@@ -175,14 +176,17 @@ impl Decider<'_, '_> {
         (by, score.unwrap_or_default(), origin::rule_inputs(cluster, id, node))
     }
 
-    fn dependent(&self, id: ColocationId) -> (&str, String) {
-        let colocation = self.graph.placement.colocation(id);
-        let by = if colocation.explicit {
-            format!(" by constraint {}", colocation.id)
-        } else {
-            String::new()
-        };
-        (&self.graph.resource(colocation.dependent).id, by)
+    fn dependent(&self, id: ColocationId, it: &str) -> String {
+        let (graph, colocation) = (self.graph, self.graph.placement.colocation(id));
+        let dependent = graph.resource(colocation.dependent);
+        let (name, group) = (&dependent.id, dependent.parent.map(|parent| graph.resource(parent)));
+        match group.filter(|parent| parent.is_group()) {
+            _ if colocation.explicit => {
+                format!("{name}, which depends on {it} by constraint {},", colocation.id)
+            }
+            Some(group) => format!("{name} in group {}", group.base_id),
+            None => format!("{name}, which depends on {it},"),
+        }
     }
 
     fn failure_limit(&self, r: ResourceId) -> String {

@@ -123,10 +123,12 @@ impl<'t> Decider<'t, '_> {
         let (cluster, node) = (self.graph.cluster, choice.node?);
         let mut ranking = self.ranking(clone);
         Some(match choice.outcome {
-            Ok(()) => match ranking.find(|other| other.outcome.is_err()) {
-                Some(rival) => self.outranks(clone, choice, rival)?,
-                None => "no other instance competes for the role".to_owned(),
-            },
+            Ok(()) => {
+                match ranking.find(|other| other.outcome.is_err() && other.node != choice.node) {
+                    Some(rival) => self.outranks(clone, choice, rival)?,
+                    None => "no other node competes for the role".to_owned(),
+                }
+            }
             Err(Refusal::PromotedMax | Refusal::PromotedNodeMax) => {
                 match ranking.next().filter(|best| best.outcome.is_ok()) {
                     Some(best) => self.outranks(clone, best, choice)?,

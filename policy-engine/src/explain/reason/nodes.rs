@@ -89,7 +89,7 @@ impl<'t> Decider<'t, '_> {
         let ballot = self.ballot(leader).filter(|_| graph.assigned(leader) == Some(node));
         let cause =
             ballot.or_else(|| self.ballot(r)).and_then(|b| self.chosen(&b, node, left, &it));
-        (state, cause.unwrap_or_else(|| "no other node is available".to_owned()))
+        (state, cause.unwrap_or_else(|| "no other node can take it".to_owned()))
     }
 
     fn chosen(
@@ -124,7 +124,10 @@ impl<'t> Decider<'t, '_> {
                 ban.is_some_and(|ban| matches!(ban.cause, Cause::ColocationWith(_)));
             let before = ban.map_or(candidate.score, |ban| ban.before.unwrap_or_default());
             let is_structural = ban.is_some_and(|ban| {
-                matches!(ban.cause, Cause::InstanceLimit | Cause::Bundle | Cause::Nesting)
+                matches!(
+                    ban.cause,
+                    Cause::InstanceLimit | Cause::Bundle | Cause::Nesting | Cause::Discovery
+                )
             });
             (!is_structural).then_some(((is_colocation, before), candidate))
         });
@@ -205,7 +208,15 @@ impl<'t> Decider<'t, '_> {
                 None => objections.push((objection, vec![name])),
             }
         }
-        objections.sort_by_key(|(objection, _)| matches!(objection, Objection::Unavailable(_)));
+        let current = self.graph.current_node(r).map(|node| self.name(node));
+        let is_left = |nodes: &[&str]| current.is_some_and(|current| nodes.contains(&current));
+        let is_structural = |objection: &Objection| matches!(objection, Objection::Structural(_));
+        if !objections.iter().all(|(objection, _)| is_structural(objection)) {
+            objections.retain(|(objection, nodes)| !is_structural(objection) || is_left(nodes));
+        }
+        objections.sort_by_key(|(objection, nodes)| {
+            (!is_left(nodes), matches!(objection, Objection::Unavailable(_)))
+        });
         let mut clauses: Vec<String> = Vec::new();
         for (objection, nodes) in objections.iter_mut().take(OBJECTIONS) {
             nodes.sort_unstable();

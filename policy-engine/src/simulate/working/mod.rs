@@ -8,7 +8,7 @@ pub use results::Recorded;
 use crate::cluster::history::entry::Entry;
 use cib_model::scalar::{parse_integer, sanitize_id};
 use cib_model::{Document, Element, ElementId};
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 use std::sync::Arc;
 
 /// Why the CIB cannot be changed as requested.
@@ -75,6 +75,8 @@ pub struct Working {
 struct Index {
     states: HashMap<String, Vec<ElementId>>,
     histories: HashMap<ElementId, Histories>,
+    /// Nodes with a history that has an instance number, or with two of the same id.
+    irregular: HashSet<ElementId>,
     /// Epoch seconds of the newest history entry.
     latest: i64,
 }
@@ -94,6 +96,9 @@ impl Index {
             let histories = index.histories.entry(state.id()).or_default();
             for resource in state.descendants().filter(|e| e.name() == "lrm_resource") {
                 if let Some(id) = resource.xml_id() {
+                    if id.contains(':') || histories.contains_key(id) {
+                        index.irregular.insert(state.id());
+                    }
                     histories
                         .entry(id.to_owned())
                         .and_modify(|known| *known = None)

@@ -1,10 +1,14 @@
 //! Results of operations, as entries of a resource's history.
 
 use super::Working;
+use crate::cluster::history::entry::{Entry, rc, status};
+use crate::cluster::history::matching::without_number;
+use crate::cluster::history::sort;
 use crate::transition::FEATURE_SET;
 use cib_model::digest::ParameterSet;
 use cib_model::scalar::parse_integer;
 use cib_model::{Element, ElementId};
+use std::cmp::Ordering;
 
 /// UUID part of simulated transition keys.
 const SIMULATED_UUID: &str = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
@@ -33,6 +37,9 @@ pub struct Recorded<'t> {
 impl Working {
     /// Adds a result to a history.
     pub fn record(&mut self, history: ElementId, result: &Recorded<'_>) {
+        if self.live && result.task == "notify" {
+            return;
+        }
         let call_id = self
             .document
             .element(history)
@@ -112,9 +119,76 @@ impl Working {
                 values.extend(partial_digests(history, &set, result.interval_ms));
             }
         }
+        if self.live {
+            self.remove_superseded(history, task, result.interval_ms, &ids);
+        }
         for id in ids {
             self.write_entry(history, &id, &values);
         }
+    }
+
+    /// A controller overwrites an entry by its id. Recorded CIBs have other ids, from older releases or
+    /// with instance numbers, and an entry that stayed would count as still pending or as redefined.
+    fn remove_superseded(
+        &mut self,
+        history: ElementId,
+        task: &str,
+        interval_ms: u64,
+        ids: &[String],
+    ) {
+        let is_last = |task: &str| !matches!(task, "migrate_to" | "migrate_from");
+        let is_superseded = |entry: &Entry<'_>| {
+            let same_slot =
+                entry.task == task || interval_ms == 0 && is_last(task) && is_last(entry.task);
+            same_slot && entry.interval_ms == interval_ms && !entry.is_last_failure()
+        };
+        let entries = self.document.element(history).children_named("lrm_rsc_op").map(Entry::read);
+        let superseded = entries.filter(|e| is_superseded(e) && ids.iter().all(|id| id != e.id));
+        for entry in Vec::from_iter(superseded.map(|entry| entry.element.id())) {
+            self.edit().remove(entry);
+        }
+    }
+
+    /// Removes pending entries that a later result in the same history has overtaken. A controller has
+    /// overwritten these; under the ids of older releases they would be repeated for ever.
+    pub fn remove_overtaken(&mut self) {
+        let Some(status) = self.document.root().child("status").map(Element::id) else { return };
+        self.remove_below(status, |element| {
+            let entry = Entry::read(element);
+            let mut others =
+                element.parent().into_iter().flat_map(Element::children).map(Entry::read);
+            entry.status == Some(status::PENDING)
+                && others.any(|other| sort::compare(&other, &entry) == Ordering::Greater)
+        });
+    }
+
+    /// Among several histories of one clone on a node, the one that an action is meant for: that of an
+    /// active instance, else the first. With `anonymous`, instance numbers do not count.
+    pub fn ambiguous_history(
+        &mut self,
+        state: ElementId,
+        id: &str,
+        anonymous: bool,
+    ) -> Option<ElementId> {
+        if !self.live || !self.index().irregular.contains(&state) {
+            return None;
+        }
+        let fits = |history: &Element<'_>| {
+            let own = history.xml_id().unwrap_or_default();
+            history.name() == "lrm_resource"
+                && (own == id || anonymous && without_number(own) == id)
+        };
+        let is_inactive = |history: &Element<'_>| {
+            let entries = Entry::all(*history);
+            let last = entries.iter().filter(|e| e.task != "notify").max_by_key(|e| e.call_id());
+            last.is_none_or(|e| e.task == "stop" || e.is_probe() && e.rc == Some(rc::NOT_RUNNING))
+        };
+        self.document
+            .element(state)
+            .descendants()
+            .filter(fits)
+            .min_by_key(is_inactive)
+            .map(Element::id)
     }
 
     /// The scheduler orders results of different nodes by time, as when it follows a migration.
