@@ -37,10 +37,8 @@ pub(super) fn of(graph: &Graph<'_, '_>, decider: &Decider<'_, '_>, r: ResourceId
 
 /// A location constraint whose rule gives no node a score.
 pub(super) fn without_effect(cluster: &Cluster<'_>, location: &Location<'_>) -> Option<Source> {
-    let (constraint, rule) = cluster.lookups.locations().find_map(|constraint| {
-        let rule = constraint.child("rule")?;
-        (rule.xml_id() == Some(&*location.id)).then_some((constraint, rule))
-    })?;
+    let constraint = cluster.lookups.location(&location.id)?;
+    let rule = cluster.lookups.rule_of(constraint)?;
     let id = constraint.xml_id()?;
     let text = match end(rule, cluster.now) {
         Some(end) => format!("{id} has no effect any more: its rule held until {end}"),

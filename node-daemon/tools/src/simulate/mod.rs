@@ -168,7 +168,9 @@ fn execute(voice: Voice, arguments: &Arguments) -> Result<u8, Failure> {
     // Events on the running cluster ask what would follow, as they do with a file.
     request.simulate |=
         !voice.classic && arguments.live() && arguments.has_no_task() && request.injections.any();
-    warn_of_unmatched(voice, arguments, &document, &request);
+    if !voice.classic {
+        warn_of_unmatched(voice, arguments, &document, &request);
+    }
     if !arguments.explain.is_empty() {
         return explain(tool, arguments, document, &request);
     }
@@ -182,9 +184,7 @@ fn execute(voice: Voice, arguments: &Arguments) -> Result<u8, Failure> {
 /// `crm_simulate` goes on without an operation that it cannot match, so this is only a warning.
 fn warn_of_unmatched(voice: Voice, a: &Arguments, document: &Document, request: &Request) {
     let now = request.evaluation_time(document);
-    // It has messages of its own for --op-inject, and --node-up can add the node of an operation.
-    let injected = if voice.classic { &[][..] } else { &a.op_inject };
-    for (option, specs) in [("--op-fail", a.op_fail.as_slice()), ("--op-inject", injected)] {
+    for (option, specs) in [("--op-fail", &a.op_fail), ("--op-inject", &a.op_inject)] {
         let on_new_node =
             |spec: &&String| a.node_up.iter().any(|n| spec.contains(&format!("@{n}=")));
         let specs: Vec<String> = specs.iter().filter(|spec| !on_new_node(spec)).cloned().collect();

@@ -10,6 +10,7 @@ use cib_model::{Document, Element};
 use foldhash::{HashMap, HashMapExt};
 use smallvec::SmallVec;
 use std::borrow::Cow;
+use std::cell::OnceCell;
 use std::fmt;
 use std::rc::Rc;
 
@@ -36,6 +37,8 @@ pub struct Lookups<'d> {
     by_id: HashMap<Box<str>, Named>,
     /// The sections of the document.
     pub(super) sections: Sections<'d>,
+    /// Location constraints by their own ids and those of their rules; built for explanations only.
+    locations: OnceCell<HashMap<&'d str, Element<'d>>>,
     /// What owners without blocks have.
     pub(super) no_blocks: Rc<Blocks<'d>>,
     /// Blocks already read, by owner and name.
@@ -55,6 +58,26 @@ impl<'d> Lookups<'d> {
         section.flat_map(|constraints| constraints.children_named("rsc_location"))
     }
 
+    /// The location constraint that has this id, or whose rule has.
+    pub fn location(&self, id: &str) -> Option<Element<'d>> {
+        let index = self.locations.get_or_init(|| {
+            let mut index = HashMap::new();
+            for constraint in self.locations() {
+                let ids = [Some(constraint), self.rule_of(constraint)].into_iter().flatten();
+                for id in ids.filter_map(Element::xml_id) {
+                    index.entry(id).or_insert(constraint);
+                }
+            }
+            index
+        });
+        index.get(id).copied()
+    }
+
+    /// The rule of a location constraint, its reference resolved.
+    pub fn rule_of(&self, constraint: Element<'d>) -> Option<Element<'d>> {
+        self.references.resolve(constraint.child("rule")?).ok()
+    }
+
     /// Empty indexes over a document and what was generated for it.
     pub fn new(document: &'d Document, generated: &'d Document) -> Lookups<'d> {
         let numbered = |e: Element<'d>| Some((e.attribute("of")?.parse().ok()?, e));
@@ -65,6 +88,7 @@ impl<'d> Lookups<'d> {
             cloned: HashMap::new(),
             by_id: HashMap::new(),
             sections: Sections::default(),
+            locations: OnceCell::new(),
             no_blocks: Rc::default(),
             blocks: HashMap::new(),
         }

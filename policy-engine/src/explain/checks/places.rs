@@ -67,8 +67,8 @@ fn ineffective_rules(cluster: &Cluster<'_>, fixed: &BTreeSet<&str>) -> Vec<Findi
     let mut seen: BTreeSet<&str> = effective.map(|location| &*location.id).collect();
     let idle = cluster.locations.iter().filter(|location| seen.insert(&location.id));
     let finding = |Source { constraint, text, .. }| {
-        let element = cluster.lookups.locations().find(|l| l.xml_id() == constraint.as_deref())?;
-        let has_expired = remarks::end(element.child("rule")?, cluster.now).is_some();
+        let element = cluster.lookups.location(constraint.as_deref()?)?;
+        let has_expired = remarks::end(cluster.lookups.rule_of(element)?, cluster.now).is_some();
         (has_expired || !is_volatile(element, fixed)).then(|| {
             Finding::on(Code::IneffectiveConstraint, element.xml_id().unwrap_or_default(), text)
         })

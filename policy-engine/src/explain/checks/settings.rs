@@ -37,9 +37,9 @@ pub(super) fn check<'d>(cluster: &Cluster<'d>, configuration: Element<'d>) -> Ve
     let mut out = Vec::new();
     for block in configuration.descendants() {
         let Some(owner) = block.parent() else { continue };
-        let pairs = pairs(cluster, block);
-        for (name, pair) in &pairs {
-            let setting = Setting { name, pair: *pair, block, owner };
+        let mut values = BTreeMap::new();
+        for (name, pair) in pairs(cluster, block) {
+            let setting = Setting { name, pair, block, owner };
             out.extend(match (block.name(), owner.name()) {
                 ("cluster_property_set", _) => setting.as_option(&options, &of_resources),
                 ("meta_attributes", "op" | "op_defaults") => setting.as_meta(&of_operations),
@@ -47,7 +47,10 @@ pub(super) fn check<'d>(cluster: &Cluster<'d>, configuration: Element<'d>) -> Ve
                 ("meta_attributes", _) => setting.as_meta(&of_resources).or(setting.misplaced()),
                 _ => None,
             });
-            out.extend(setting.duplicate(&pairs));
+            let value = pair.attribute("value");
+            out.extend(
+                (*values.entry(name).or_insert(value) != value).then(|| setting.duplicate()),
+            );
         }
     }
     out.extend(risky_options(cluster));
@@ -143,17 +146,12 @@ impl Setting<'_> {
             .then(|| self.finding(Code::IneffectiveSetting, text))
     }
 
-    fn duplicate(&self, block: &[(&str, Element<'_>)]) -> Option<Finding> {
-        let (_, first) = block.iter().find(|(name, _)| *name == self.name)?;
-        let text = || {
-            format!(
-                "{} is set twice in {}, to different values",
-                self.name,
-                self.block.xml_id().unwrap_or_default()
-            )
-        };
-        (first.attribute("value") != self.pair.attribute("value"))
-            .then(|| self.finding(Code::DuplicateSetting, text()))
+    fn duplicate(&self) -> Finding {
+        let (name, block) = (self.name, self.block.xml_id().unwrap_or_default());
+        self.finding(
+            Code::DuplicateSetting,
+            format!("{name} is set twice in {block}, to different values"),
+        )
     }
 }
 

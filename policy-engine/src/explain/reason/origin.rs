@@ -76,15 +76,7 @@ pub fn of_unmanaged(cluster: &Cluster<'_>, r: ResourceId) -> String {
 
 /// The configured constraint that a location comes from; none for an implicit one, as from node health.
 pub fn constraint<'d>(cluster: &Cluster<'d>, location: LocationId) -> Option<Element<'d>> {
-    let id = Some(&*cluster.location(location).id);
-    cluster.lookups.locations().find(|constraint| {
-        constraint.xml_id() == id
-            || rule(cluster, *constraint).is_some_and(|rule| rule.xml_id() == id)
-    })
-}
-
-fn rule<'d>(cluster: &Cluster<'d>, constraint: Element<'d>) -> Option<Element<'d>> {
-    cluster.lookups.references.resolve(constraint.child("rule")?).ok()
+    cluster.lookups.location(&cluster.location(location).id)
 }
 
 /// The node attributes behind a location's score, such as `pingd is 0`; none if it reads none.
@@ -92,7 +84,7 @@ pub fn rule_inputs(cluster: &Cluster<'_>, location: LocationId, node: NodeId) ->
     let attributes = &cluster.node(node).attributes;
     let mut names: Vec<&str> = match constraint(cluster, location) {
         Some(constraint) => {
-            let rule = rule(cluster, constraint)?;
+            let rule = cluster.lookups.rule_of(constraint)?;
             let read = rule.descendants().filter_map(|element| element.attribute("attribute"));
             read.chain(rule.attribute("score-attribute")).filter(|name| *name != "#uname").collect()
         }
