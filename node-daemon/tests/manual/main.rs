@@ -133,7 +133,7 @@ fn every_listing_compiles_or_runs() {
 fn wrong_listings_are_reported() {
     for (language, text) in [
         ("rust", "let plan = policy_engine::plan(cib)?;\n"),
-        ("sh", "node-daemon simulate -L -f anna\n"),
+        ("sh", "node-daemon simulate -x shop.xml -f anna\n"),
         ("sh", "node-daemon install --no-such-option\n"),
         ("console", "$ node-daemon survey shop.xml\nnothing is lost\n"),
         ("", "crm_mon -1\n"),

@@ -66,6 +66,29 @@ fn resources_fail_one_at_a_time() {
     }
 }
 
+/// Runs the binary with the example as the running cluster.
+fn on_shop(arguments: &[&str]) -> (Option<i32>, String, String) {
+    let shop = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/shop.xml");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_node-daemon"));
+    let output = command.args(arguments).env("CIB_file", shop).output().expect("the program runs");
+    (output.status.code(), text(&output), String::from_utf8_lossy(&output.stderr).into_owned())
+}
+
+#[test]
+fn the_running_cluster_is_surveyed_and_simulated_like_a_file() {
+    assert!(on_shop(&["survey", "-L"]).1.contains("6 scenarios: 3 without harm"));
+    assert!(on_shop(&["simulate", "-L", "-f", "bert"]).1.contains("Transition Summary:"));
+    assert_eq!(on_shop(&["survey"]).0, Some(2), "a source is required");
+}
+
+#[test]
+fn misspelt_names_are_reported() {
+    let (code, _, errors) = on_shop(&["survey", "-L", "--domain", "rakc"]);
+    assert!(code == Some(1) && errors.contains("attribute rakc"), "{code:?} {errors}");
+    let (code, _, errors) = on_shop(&["simulate", "-L", "-F", "shop-wbe_start_0@cleo=1"]);
+    assert!(code == Some(0) && errors.contains("did you mean shop-web?"), "{code:?} {errors}");
+}
+
 fn browser() -> &'static str {
     let names = ["chromium", "chromium-browser", "google-chrome"];
     let runs = |name: &&str| {

@@ -3,6 +3,7 @@
 mod damage;
 
 use cib_model::{DateTime, Document};
+use policy_engine::lint::{Assumptions, NoAgents, lint};
 use policy_engine::report::status::Display;
 use policy_engine::simulate::{Bounds, Event, Request, simulate};
 use policy_engine::survey::{Depth, Survey, survey};
@@ -62,6 +63,7 @@ fn ask(document: &Document) {
         Survey { nodes: Depth::Single, resources: Depth::None, bounds, ..Survey::default() };
     let _ = survey(document, now(), &asked);
     let _ = policy_engine::report::monitor::monitor(document, now(), &Display::monitor());
+    let _ = lint(document, now(), &Assumptions::default(), &NoAgents);
     let _ = fence_devices(document, "north", now());
 }
 
