@@ -327,6 +327,13 @@ impl<'d> Cluster<'d> {
         self.resource(top).is_bundle().then_some(top)
     }
 
+    /// Is it the container, address or connection of a bundle's second or later replica? Like clone
+    /// instances there may be more of these than nodes, but each has an id of its own.
+    pub fn is_further_replica(&self, id: ResourceId) -> bool {
+        let bundle = self.resource(id).parent.and_then(|parent| self.resource(parent).as_bundle());
+        bundle.is_some_and(|b| b.replicas.iter().skip(1).any(|r| r.parts().any(|part| part == id)))
+    }
+
     /// Are there nodes that take part through Pacemaker Remote? Most clusters have none.
     pub fn has_remote_nodes(&self) -> bool {
         self.remote_nodes

@@ -54,9 +54,16 @@ fn events(faults: &[Fault]) -> Vec<Event> {
     scenario.nodes().into_iter().map(|node| Event::NodeFails(node.to_owned())).collect()
 }
 
-/// The scenarios of each kind of failures, and the positions of the expectations under it.
 #[derive(Default)]
-struct Schedule<'e>(Vec<(&'e Failures, Vec<Vec<Fault>>, Vec<usize>)>);
+struct Schedule<'e>(Vec<Batch<'e>>);
+
+/// The scenarios of one kind of failures.
+struct Batch<'e> {
+    failures: &'e Failures,
+    scenarios: Vec<Vec<Fault>>,
+    /// The positions of the expectations under it.
+    concerned: Vec<usize>,
+}
 
 impl<'e> Schedule<'e> {
     fn add(
@@ -65,17 +72,19 @@ impl<'e> Schedule<'e> {
         failures: &'e Failures,
         index: usize,
     ) -> Result<(), String> {
-        match self.0.iter_mut().find(|(known, ..)| *known == failures) {
-            Some((.., concerned)) => concerned.push(index),
-            None => self.0.push((failures, scenarios::of(cluster, failures)?, vec![index])),
+        if let Some(batch) = self.0.iter_mut().find(|batch| batch.failures == failures) {
+            batch.concerned.push(index);
+            return Ok(());
         }
+        let scenarios = scenarios::of(cluster, failures)?;
+        self.0.push(Batch { failures, scenarios, concerned: vec![index] });
         Ok(())
     }
 
     /// Each scenario once, the smallest first.
     fn into_scenarios(self) -> Vec<(Vec<Fault>, Vec<usize>)> {
         let mut merged: BTreeMap<_, (Vec<Fault>, Vec<usize>)> = BTreeMap::new();
-        for (_, scenarios, concerned) in self.0 {
+        for Batch { scenarios, concerned, .. } in self.0 {
             for faults in scenarios {
                 let key = (faults.len(), Vec::from_iter(faults.iter().map(Fault::to_string)));
                 merged.entry(key).or_insert((faults, Vec::new())).1.extend(&concerned);

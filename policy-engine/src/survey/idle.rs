@@ -73,6 +73,7 @@ fn is_meant_to_run(cluster: &Cluster<'_>, leaf: ResourceId) -> bool {
     let whole = cluster.resource(cluster.top(leaf));
     (flags.managed || flags.blocked)
         && !flags.removed
+        && !cluster.is_further_replica(leaf)
         && !cluster.options.stop_all_resources
         && cluster.target_role(leaf) != Some(Role::Stopped)
         && whole.as_clone().is_none_or(|clone| clone.clone_max > 0)

@@ -1,4 +1,5 @@
 use super::*;
+use policy_engine::lint::{NoAgents, lint};
 use policy_engine::simulate::{Bounds, Event, simulate};
 use policy_engine::survey::{Outcome, Survey, Surveyor, survey};
 
@@ -20,6 +21,17 @@ fn a_resource_that_never_starts_is_harm() {
 
     let disabled = super::cib(&[], &shop(&meta("shop", &[("target-role", "Stopped")])), "");
     assert_eq!(Surveyor::prepare(&disabled, now(), &Survey::default()).idle(), []);
+}
+
+#[test]
+fn more_replicas_than_nodes_are_no_mistake() {
+    let bundle = format!(
+        "<bundle id='many'><podman image='web' replicas='4'/><network control-port='3121'/>{}</bundle>",
+        primitive("web", "")
+    );
+    let cib = cib(&[], &bundle, "");
+    assert_eq!(Surveyor::prepare(&cib, now(), &Survey::default()).idle(), []);
+    assert_eq!(lint(&cib, now(), &Assumptions::default(), &NoAgents), []);
 }
 
 #[test]

@@ -9,6 +9,7 @@ use crate::actions::Graph;
 use crate::cluster::situation::Situation;
 use crate::cluster::{Cluster, presumed};
 use crate::explain::{Decision, Loss, Outcome, Placement, Record, Source, remarks, with_graph};
+use crate::model::ids::ResourceId;
 use cib_model::{Document, Element, ElementId, Score};
 use std::collections::BTreeSet;
 
@@ -51,9 +52,7 @@ fn primitives(graph: &Graph<'_, '_>, placed: bool) -> BTreeSet<String> {
     let id = |leaf| graph.resource(leaf).base_id.to_string();
     let some: BTreeSet<String> =
         leaves().filter(|r| graph.assigned(*r).is_some()).map(id).collect();
-    // A bundle may have more replicas than there are nodes; its parts have an id for each.
-    let counts =
-        |r: &_| graph.cluster.bundle_of(*r).is_none_or(|b| graph.leaves(b).first() == Some(r));
+    let counts = |r: &ResourceId| !graph.cluster.is_further_replica(*r);
     if placed {
         some
     } else {
