@@ -6,7 +6,8 @@
 //! rest [`rule`]s, and on rules the choice among blocks of options ([`nvpair`]). [`digest`] gives
 //! documents and operation parameters a fingerprint, [`xpath`] names parts of a document. [`validate`]
 //! tells what is wrong with a document and [`schema`] brings an old one up to date; [`model`] is the
-//! whole CIB as types. [`status`] records what becomes of nodes and resources.
+//! whole CIB as types, and [`configuration`] an owned form of its configuration that people write, with builders
+//! and as TOML. [`status`] records what becomes of nodes and resources.
 //!
 //! A CIB that lives changes by [`operation`]s, which [`acl`] permits or not and which leave a [`patch`]
 //! behind. [`manager`] keeps the copies on all nodes equal, and [`attribute_table`] the transient node
@@ -81,6 +82,8 @@ pub mod validate;
 pub mod schema;
 
 pub mod model;
+
+pub mod configuration;
 
 pub mod status;
 

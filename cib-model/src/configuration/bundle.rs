@@ -1,0 +1,166 @@
+//! Bundles: containers with their network and storage.
+
+use super::error::suggestion;
+use super::read::Reader;
+use super::record::Record;
+use super::write::{Writer, exactly_one};
+use super::{Error, KeyPath, Runtime};
+use crate::{Element, ElementId};
+
+const RUNTIMES: [&str; 3] = ["podman", "docker", "rkt"];
+
+record! {
+    /// The containers of a bundle.
+    Bundle {
+        values {
+            /// What runs them; `podman` by default.
+            runtime: Runtime,
+            /// The container image.
+            image: String = "image",
+            /// The primitive that runs inside.
+            resource: String,
+            /// The number of containers.
+            replicas: i64 = "replicas",
+            /// How many of them a node may run.
+            replicas_per_host: i64 = "replicas-per-host",
+            /// How many of them may be promoted.
+            promoted_max: i64 = "promoted-max",
+            /// The name of `promoted-max` before schema 3.0.
+            masters: i64 = "masters",
+            /// The command that a container runs.
+            run_command: String = "run-command",
+            /// The runtime's `--net` option.
+            container_network: String = "network",
+            /// Further options for the runtime.
+            options: String = "options",
+            /// Addresses and ports.
+            network: BundleNetwork,
+        }
+        lists {
+            /// Directories of the host that are mounted.
+            storage: StorageMapping,
+        }
+    }
+}
+
+record! {
+    /// The addresses and ports of a bundle.
+    BundleNetwork {
+        values {
+            /// The address of the first container.
+            ip_range_start: String = "ip-range-start",
+            /// The port of Pacemaker Remote in a container.
+            control_port: i64 = "control-port",
+            /// The host's interface for the addresses.
+            host_interface: String = "host-interface",
+            /// Their prefix length.
+            host_netmask: i64 = "host-netmask",
+            /// Whether the containers get each other's names in `/etc/hosts`.
+            add_host: bool = "add-host",
+        }
+        lists {
+            /// Ports that are forwarded.
+            ports: PortMapping,
+        }
+    }
+}
+
+record! {
+    /// A `port` or a `range` of ports that is forwarded to a container.
+    PortMapping {
+        values {
+            /// Needed only to refer to the mapping.
+            id: String,
+            /// The host's port.
+            port: i64 = "port",
+            /// The container's port, if it differs.
+            internal_port: i64 = "internal-port",
+            /// A range such as `3000-3010`.
+            range: String = "range",
+        }
+    }
+}
+
+record! {
+    /// A directory of the host that is mounted in a container.
+    StorageMapping {
+        values {
+            /// Needed only to refer to the mapping.
+            id: String,
+            /// The directory, shared by all containers.
+            source_dir: String = "source-dir",
+            /// The parent of one directory for each container.
+            source_dir_root: String = "source-dir-root",
+            /// The mount point.
+            target_dir: String = "target-dir",
+            /// Mount options.
+            options: String = "options",
+        }
+    }
+}
+
+impl Reader<'_> {
+    pub(super) fn bundle(&mut self, element: Element<'_>) -> Result<Bundle, Error> {
+        let Some(container) = element.children().find(|child| RUNTIMES.contains(&child.name()))
+        else {
+            return Ok(Bundle::default());
+        };
+        let mut bundle = Bundle::read(self, container)?.runtime(container.name().to_owned());
+        if let Some(element) = element.child("network") {
+            let mut network = BundleNetwork::read(self, element)?;
+            for port in element.children() {
+                network
+                    .ports
+                    .push(PortMapping { id: self.id(port), ..PortMapping::read(self, port)? });
+            }
+            bundle.network = Some(network);
+        }
+        for mount in element.child("storage").into_iter().flat_map(Element::children) {
+            bundle
+                .storage
+                .push(StorageMapping { id: self.id(mount), ..StorageMapping::read(self, mount)? });
+        }
+        Ok(bundle)
+    }
+}
+
+impl Writer {
+    pub(super) fn bundle(
+        &mut self,
+        element: ElementId,
+        bundle: &Bundle,
+        path: &KeyPath,
+    ) -> Result<(), Error> {
+        let runtime = bundle.runtime.as_ref().unwrap_or(&Runtime::Podman).as_str();
+        if !RUNTIMES.contains(&runtime) {
+            let hint = suggestion(runtime, RUNTIMES);
+            return Err(path.key("runtime").error(format!("unknown runtime `{runtime}`{hint}")));
+        }
+        self.record(element, runtime, None, bundle, path)?;
+        if let Some(network) = &bundle.network {
+            let path = path.key("network");
+            let list = self.record(element, "network", None, network, &path)?;
+            for (index, port) in network.ports.iter().enumerate() {
+                let path = path.key("ports").index(index);
+                exactly_one(
+                    &[("port", port.port.is_some()), ("range", port.range.is_some())],
+                    &path,
+                )?;
+                self.record(list, "port-mapping", port.id.as_deref(), port, &path)?;
+            }
+        }
+        if !bundle.storage.is_empty() {
+            let list = self.cib.append_element(element, "storage");
+            for (index, mount) in bundle.storage.iter().enumerate() {
+                self.record(
+                    list,
+                    "storage-mapping",
+                    mount.id.as_deref(),
+                    mount,
+                    &path.key("storage").index(index),
+                )?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,100 @@
+//! The parts of a configuration that say how to check it.
+
+use indexmap::IndexMap;
+
+use super::write::exactly_one;
+use super::{Error, KeyPath, OneOrMany, ScoreValue, Text};
+
+record! {
+    /// A condition that must hold. It has one of `survives`, `together`, `apart`, `runs-on` and `restarts-only`.
+    Expectation {
+        values {
+            /// Resources that must still run after the failures.
+            survives: OneOrMany<String>,
+            /// Two resources that must run on the same node.
+            together: Vec<String>,
+            /// Two resources that must never run on the same node.
+            apart: Vec<String>,
+            /// With `runs-on`, the resource.
+            resource: String,
+            /// The only nodes on which `resource` may run.
+            runs_on: OneOrMany<String>,
+            /// The only resources that applying the configuration may stop, restart, move or demote.
+            restarts_only: Vec<String>,
+            /// Up to how many nodes fail at once: 1 by default, and 0 for `runs-on`.
+            node_failures: u8,
+            /// In place of `node-failures`, a node attribute: all nodes with one value of it fail at once.
+            domain: String,
+        }
+    }
+}
+
+record! {
+    /// A lint finding that is accepted.
+    Suppression {
+        values {
+            /// The code of the finding.
+            code: String,
+            /// The resource, constraint, node or option that it is about.
+            subject: String,
+            /// Why it is accepted.
+            reason: String,
+        }
+    }
+}
+
+record! {
+    /// Status to assume where none is recorded. In place of a node's name, `*` means every node.
+    Assumptions {
+        lists {
+            /// Tickets that are granted.
+            tickets: String,
+        }
+        maps {
+            /// For each node, the attributes that agents would set.
+            attributes: IndexMap<String, Text>,
+            /// For each promotable resource, its promotion score on each node.
+            promotion: IndexMap<String, ScoreValue>,
+        }
+    }
+}
+
+impl Expectation {
+    pub(super) fn check(&self, path: &KeyPath) -> Result<(), Error> {
+        let forms = [
+            ("survives", self.survives.as_ref().is_some_and(|resources| !resources.0.is_empty())),
+            ("together", self.together.is_some()),
+            ("apart", self.apart.is_some()),
+            ("runs-on", self.runs_on.is_some()),
+            ("restarts-only", self.restarts_only.is_some()),
+        ];
+        exactly_one(&forms, path)?;
+        for (key, pair) in [("together", &self.together), ("apart", &self.apart)] {
+            if pair.as_ref().is_some_and(|pair| pair.len() != 2) {
+                return Err(path.key(key).error("name exactly two resources"));
+            }
+        }
+        if self.resource.is_some() != self.runs_on.is_some() {
+            return Err(path.error("`resource` and `runs-on` need each other"));
+        }
+        let failures = [
+            ("node-failures", self.node_failures.is_some()),
+            ("domain", self.domain.is_some()),
+            ("restarts-only", self.restarts_only.is_some()),
+        ];
+        if failures.iter().any(|(_, is_given)| *is_given) {
+            exactly_one(&failures, path)
+        } else {
+            Ok(())
+        }
+    }
+}
+
+impl Suppression {
+    pub(super) fn check(&self, path: &KeyPath) -> Result<(), Error> {
+        if self.code.is_none() || self.subject.is_none() {
+            return Err(path.error("a suppression needs `code` and `subject`"));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,226 @@
+//! From a CIB to a configuration.
+
+use std::collections::BTreeSet;
+
+use super::record::Attribute;
+use super::resource::is_resource;
+use super::run_time::{self, RunTimeState};
+use super::sections::ids_of_children;
+use super::sets::OPTION_SET;
+use super::{Configuration, Error, is_secret_name, trial};
+use crate::schema::{Schema, SchemaSet, claimed, upgrade, upgrade_to};
+use crate::validate::{Problem, conforming, validate};
+use crate::{Document, Element};
+
+/// What to leave out of a configuration that is read from a CIB. By default nothing is.
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct ExportOptions {
+    /// Replace [passwords](is_secret_name) with references to environment variables.
+    pub hide_secrets: bool,
+    /// Leave out standby, maintenance, target roles and the constraints of moves and bans.
+    pub omit_run_time_state: bool,
+}
+
+/// A configuration that was read from a CIB.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Export {
+    /// The configuration.
+    pub configuration: Configuration,
+    /// What the conversion of an old schema dropped or changed, as the scheduler does.
+    pub notes: Vec<String>,
+}
+
+impl Configuration {
+    /// The configuration of a CIB. Ids that nothing refers to, comments, and the cluster's own bookkeeping such as
+    /// `dc-version` are left out.
+    ///
+    /// # Errors
+    /// When the CIB is invalid.
+    pub fn from_cib(cib: &Document) -> Result<Configuration, Error> {
+        Ok(Configuration::export(cib, ExportOptions::default())?.configuration)
+    }
+
+    /// As [`Configuration::from_cib`], with options.
+    ///
+    /// # Errors
+    /// When the CIB is invalid.
+    pub fn export(cib: &Document, options: ExportOptions) -> Result<Export, Error> {
+        let (cib, notes) = modernised(cib)?;
+        let mut configuration = Reader::new(&cib, options).configuration(&cib)?;
+        configuration.validate = (claimed(&cib) == Ok(Schema::None)).then_some(false);
+        Ok(Export { configuration, notes })
+    }
+}
+
+/// A copy of the root and its `configuration`, without a pending trial.
+pub(super) fn without_status(cib: &Document) -> Document {
+    let mut copy = Document::new(cib.root().name());
+    for (name, value) in cib.root().attributes() {
+        copy.set_attribute(copy.root_id(), name, value);
+    }
+    if let Some(configuration) = cib.root().child("configuration") {
+        copy.copy_subtree(copy.root_id(), configuration);
+    }
+    trial::remove(&mut copy);
+    copy
+}
+
+/// The configuration in a schema from 3.0 on. It is upgraded no further than necessary, because 4.0 drops resources
+/// that Pacemaker 2 still runs.
+pub(super) fn modernised(cib: &Document) -> Result<(Document, Vec<String>), Error> {
+    let mut cib = without_status(cib);
+    let failed = |error: crate::schema::UpgradeError| Error::new(error.to_string());
+    let claim = claimed(&cib).map_err(failed)?;
+    let mut notes = Vec::new();
+    if claim == Schema::None {
+        let is_unknown = |problem: &Problem| {
+            matches!(
+                problem,
+                Problem::UnknownElement { .. }
+                    | Problem::UnknownAttribute { .. }
+                    | Problem::SecondElement { .. }
+                    | Problem::WrongRoot
+            )
+        };
+        let findings = validate(&cib, Schema::NEWEST);
+        return match findings.iter().find(|finding| is_unknown(&finding.problem)) {
+            Some(finding) => Err(Error::new(format!("the CIB is invalid: {finding}"))),
+            None => Ok((cib, notes)),
+        };
+    }
+    if claim < Schema::V3_0 {
+        notes = upgrade_to(&mut cib, Schema::V3_10, true).map_err(failed)?.report.notes;
+    }
+    if conforming(&cib).and(SchemaSet::between(claim.max(Schema::V3_0), Schema::NEWEST)).is_empty()
+    {
+        let findings = validate(&cib, claim);
+        let cause = findings
+            .first()
+            .map_or("its schema cannot be upgraded".to_owned(), ToString::to_string);
+        return Err(Error::new(format!("the CIB is invalid: {cause}")));
+    }
+    let has_no_form = |element: Element<'_>| match element.name() {
+        "master" | "lifetime" => true,
+        "rsc_location" => element.children_named("rule").count() > 1,
+        _ => false,
+    };
+    if cib.elements().any(has_no_form) {
+        notes.extend(upgrade(&mut cib).map_err(failed)?.notes);
+    }
+    Ok((cib, notes))
+}
+
+pub(super) struct Reader<'d> {
+    options: ExportOptions,
+    /// Ids that something refers to.
+    referenced: BTreeSet<&'d str>,
+    variables: BTreeSet<String>,
+}
+
+impl<'d> Reader<'d> {
+    fn new(cib: &'d Document, options: ExportOptions) -> Reader<'d> {
+        let mut referenced = BTreeSet::new();
+        for element in cib.elements() {
+            referenced.extend(
+                ["id-ref", "reference"].into_iter().filter_map(|name| element.attribute(name)),
+            );
+            referenced.extend(element.xml_id().filter(|_| element.name() == "obj_ref"));
+            referenced.extend(
+                element.attribute("xpath").into_iter().flat_map(|xpath| xpath.split(['\'', '"'])),
+            );
+        }
+        Reader { options, referenced, variables: BTreeSet::new() }
+    }
+
+    /// The element's id, if something refers to it.
+    pub(super) fn id(&self, element: Element<'_>) -> Option<String> {
+        element.xml_id().filter(|id| self.referenced.contains(id)).map(str::to_owned)
+    }
+
+    pub(super) fn attribute<T: Attribute>(
+        &self,
+        element: Element<'_>,
+        name: &str,
+    ) -> Result<Option<T>, Error> {
+        let invalid = |text| {
+            Error::new(format!(
+                "the CIB is invalid: line {}: <{}> has {name}={text:?}",
+                element.line(),
+                element.name()
+            ))
+        };
+        element.attribute(name).map(|text| T::read(text).ok_or_else(|| invalid(text))).transpose()
+    }
+
+    /// Whether to leave out a pair or a constraint.
+    pub(super) fn omits(&self, element: Element<'_>) -> bool {
+        let is_state =
+            self.options.omit_run_time_state && RunTimeState::default().includes(element);
+        (is_state || run_time::is_bookkeeping(element)) && self.id(element).is_none()
+    }
+
+    /// The environment variable that stands for the pair's value, if that is to be hidden.
+    pub(super) fn secret_variable(&mut self, pair: Element<'_>) -> Option<String> {
+        let name = pair
+            .attribute("name")
+            .filter(|name| self.options.hide_secrets && is_secret_name(name))?;
+        let owner = pair.parent()?.parent()?;
+        let owner = owner.attribute("uname").or(owner.xml_id()).unwrap_or("cluster");
+        let stem = format!("{owner}_{name}")
+            .replace(|c: char| !c.is_ascii_alphanumeric(), "_")
+            .to_uppercase();
+        let numbered = (2..).map(|number| format!("{stem}_{number}"));
+        std::iter::once(stem.clone())
+            .chain(numbered)
+            .find(|variable| self.variables.insert(variable.clone()))
+    }
+
+    fn configuration(&mut self, cib: &Document) -> Result<Configuration, Error> {
+        let mut result = Configuration::default();
+        let id = |element: Element<'_>| element.xml_id().unwrap_or_default().to_owned();
+        for section in cib.root().children().flat_map(Element::children) {
+            match section.name() {
+                "crm_config" => result.options = self.settings(section, OPTION_SET)?,
+                "rsc_defaults" => {
+                    result.resource_defaults = self.settings(section, "meta_attributes")?
+                }
+                "op_defaults" => result.op_defaults = self.settings(section, "meta_attributes")?,
+                "nodes" => self.nodes(section, &mut result)?,
+                "resources" => self.resources(section, &mut result)?,
+                _ => {}
+            }
+            for element in section.children() {
+                match section.name() {
+                    "constraints" if !self.omits(element) => {
+                        self.constraint(element, &mut result)?
+                    }
+                    "fencing-topology" => result.fencing_level.push(self.fencing_level(element)?),
+                    "tags" => drop(result.tags.insert(id(element), ids_of_children(element))),
+                    "alerts" => drop(result.alert.insert(id(element), self.alert(element)?)),
+                    "acls" => self.acl_entry(element, result.acl.get_or_insert_default())?,
+                    _ => {}
+                }
+            }
+        }
+        Ok(result)
+    }
+
+    fn resources(&mut self, section: Element<'_>, into: &mut Configuration) -> Result<(), Error> {
+        for element in section.descendants() {
+            let table = match element.name() {
+                "template" => &mut into.template,
+                _ if is_resource(element) => &mut into.resource,
+                _ => continue,
+            };
+            let id = element.xml_id().unwrap_or_default();
+            if table.insert(id.to_owned(), self.resource(element)?).is_some() {
+                return Err(Error::new(format!(
+                    "the CIB is invalid: two resources have the id `{id}`"
+                )));
+            }
+        }
+        Ok(())
+    }
+}

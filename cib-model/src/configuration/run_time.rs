@@ -1,0 +1,156 @@
+//! Run-time state: the parts of a CIB's configuration that operators, agents and the cluster change in daily work.
+
+use super::resource::is_resource;
+use super::sets::OPTION_SET;
+use crate::document::IdIndex;
+use crate::{Document, Element, ElementId};
+
+/// Whether a pair is written by the cluster and has no effect on scheduling.
+pub(super) fn is_bookkeeping(pair: Element<'_>) -> bool {
+    let is_option = pair.parent().is_some_and(|set| set.name() == OPTION_SET);
+    is_option
+        && match pair.attribute("name") {
+            Some("dc-version" | "cluster-infrastructure" | "last-lrm-refresh") => true,
+            Some("have-watchdog") => pair.attribute("value") == Some("false"),
+            _ => false,
+        }
+}
+
+#[derive(Default)]
+pub(super) struct RunTimeState<'c> {
+    /// The patterns of the configuration's `keep`.
+    pub(super) further: &'c [String],
+}
+
+impl RunTimeState<'_> {
+    /// Whether a pair or a constraint is run-time state.
+    pub(super) fn includes(&self, element: Element<'_>) -> bool {
+        let is_listed = |name: &str| self.further.iter().any(|pattern| matches(pattern, name));
+        let Some(parent) = element.parent() else { return false };
+        if parent.name() == "constraints" {
+            let id = element.xml_id().unwrap_or_default();
+            return ["cli-ban-", "cli-prefer-", "cli-standby-"]
+                .iter()
+                .any(|start| id.starts_with(start))
+                || is_listed(id);
+        }
+        let (Some(name), Some(owner)) = (element.attribute("name"), parent.parent()) else {
+            return false;
+        };
+        // A setting under a rule, such as a maintenance window, is policy.
+        if element.name() != "nvpair" || parent.child("rule").is_some() {
+            return false;
+        }
+        is_listed(name)
+            || match (owner.name(), parent.name()) {
+                ("crm_config", _) => {
+                    matches!(
+                        name,
+                        "maintenance-mode"
+                            | "stop-all-resources"
+                            | "cluster-name"
+                            | "have-watchdog"
+                    ) || is_bookkeeping(element)
+                        || parent.xml_id().is_some_and(is_listed)
+                }
+                ("node", "instance_attributes") => matches!(name, "standby" | "maintenance"),
+                (_, "meta_attributes") => {
+                    is_resource(owner)
+                        && matches!(name, "target-role" | "is-managed" | "maintenance")
+                }
+                _ => false,
+            }
+    }
+
+    /// Copies the state in `current` that `new` does not set. Returns a description of the operators' part of it.
+    pub(super) fn carry_over(&self, current: &Document, new: &mut Document) -> Vec<String> {
+        let mut kept = Vec::new();
+        let mut moves = Vec::new();
+        let index = IdIndex::build(new);
+        let counterpart = |owner: Element<'_>| match owner.xml_id() {
+            Some(id) => index.all(id).find(|other| other.name() == owner.name()),
+            None => new.root().child("configuration")?.child(owner.name()),
+        };
+        for element in current.root().descendants().filter(|element| self.includes(*element)) {
+            let Some(parent) = element.parent() else { continue };
+            if let ("nvpair", Some(old_owner)) = (element.name(), parent.parent()) {
+                let name = element.attribute("name");
+                let Some(owner) = counterpart(old_owner) else { continue };
+                let mut pairs = owner.children_named(parent.name()).flat_map(Element::children);
+                if !pairs.any(|pair| pair.attribute("name") == name) {
+                    moves.push((element, owner.id()));
+                    kept.extend(describe(element, old_owner));
+                }
+            } else if let (Some(id), Some(section)) = (element.xml_id(), counterpart(parent)) {
+                let members = element
+                    .descendants()
+                    .filter(|part| part.name() == "resource_ref")
+                    .filter_map(Element::xml_id);
+                let named = ["rsc", "with-rsc", "first", "then"]
+                    .into_iter()
+                    .filter_map(|name| element.attribute(name));
+                if index.first(id).is_none()
+                    && named.chain(members).all(|resource| index.first(resource).is_some())
+                {
+                    moves.push((element, section.id()));
+                    kept.push(format!("constraint {id}"));
+                }
+            }
+        }
+        for (element, owner) in moves {
+            let parent = match element.parent() {
+                Some(set) if element.name() == "nvpair" => set_like(set, new, owner),
+                _ => owner,
+            };
+            new.copy_subtree(parent, element);
+        }
+        kept
+    }
+}
+
+/// The owner's set that stands for `old`; a new one in the same place among the sets if there is none.
+fn set_like(old: Element<'_>, new: &mut Document, owner: ElementId) -> ElementId {
+    let sets: Vec<Element<'_>> = new.element(owner).children_named(old.name()).collect();
+    let same = sets.iter().find(|set| set.xml_id() == old.xml_id());
+    if let Some(set) = same.filter(|set| set.child("rule").is_none()) {
+        return set.id();
+    }
+    let is_id_taken = same.is_some();
+    let place = old
+        .parent()
+        .and_then(|parent| parent.children_named(old.name()).position(|set| set == old));
+    let set = match place.and_then(|place| sets.get(place)).map(|set| set.id()) {
+        Some(next) => new.insert_element_before(next, old.name()),
+        None => new.append_element(owner, old.name()),
+    };
+    for (name, value) in old.attributes().filter(|(name, _)| *name != "id" || !is_id_taken) {
+        new.set_attribute(set, name, value);
+    }
+    set
+}
+
+/// Values that `keep` selects may be secret, and the cluster's own are of no interest.
+fn describe(pair: Element<'_>, owner: Element<'_>) -> Option<String> {
+    let name = pair.attribute("name")?;
+    if is_bookkeeping(pair) || matches!(name, "cluster-name" | "have-watchdog") {
+        return None;
+    }
+    let value = pair.attribute("value").filter(|_| RunTimeState::default().includes(pair));
+    let setting = value.map_or_else(|| name.to_owned(), |value| format!("{name}={value}"));
+    Some(match owner.attribute("uname").or(owner.xml_id()) {
+        Some(owner) => format!("{setting} of {owner}"),
+        None => setting,
+    })
+}
+
+/// `*` in the pattern matches any text.
+fn matches(pattern: &str, name: &str) -> bool {
+    let Some((start, rest)) = pattern.split_once('*') else { return pattern == name };
+    let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));
+    let between = name.strip_prefix(start).and_then(|name| name.strip_suffix(end));
+    between
+        .and_then(|text| {
+            middle.split('*').try_fold(text, |text, part| Some(text.split_once(part)?.1))
+        })
+        .is_some()
+}

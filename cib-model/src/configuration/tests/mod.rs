@@ -1,0 +1,3 @@
+#[cfg(feature = "toml")]
+mod conversion;
+mod json_schema;

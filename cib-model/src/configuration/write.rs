@@ -1,0 +1,411 @@
+//! From a configuration to a CIB.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::error::suggestion;
+use super::read::modernised;
+use super::record::Record;
+use super::resource::{is_resource, outermost};
+use super::run_time::RunTimeState;
+use super::sets::{OPTION_SET, main_option_set};
+use super::value::MISSING_SECRET;
+use super::{Configuration, Error, KeyPath, ValueSource, ids};
+use crate::nvpair::BOOTSTRAP_OPTIONS;
+use crate::schema::{Schema, SchemaSet, claimed};
+use crate::validate::{Finding, Problem, conforming, validate};
+use crate::{Document, Element, ElementId};
+
+/// Finds the value of a secret: `None` if its source does not exist, an error if that cannot be read.
+pub type SecretLookup<'l> = &'l dyn Fn(&ValueSource) -> Result<Option<String>, String>;
+
+/// A secret whose source does not exist.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct UnresolvedSecret {
+    /// The value that refers to it.
+    pub path: KeyPath,
+    /// Its source.
+    pub source: ValueSource,
+    /// Whether the current CIB's value was used. Otherwise the new CIB has a placeholder, and must not be applied.
+    pub is_kept: bool,
+}
+
+/// A configuration as a CIB.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Rendered {
+    /// The CIB, with the version and the status of the current one.
+    pub cib: Document,
+    /// The run-time state that was left alone, such as `standby=on of anna`.
+    pub kept: Vec<String>,
+    /// Secrets whose source does not exist.
+    pub unresolved: Vec<UnresolvedSecret>,
+    /// The names of the values that were given as secrets.
+    pub secret_names: BTreeSet<String>,
+    /// What the conversion of the current CIB's old schema dropped or changed.
+    pub notes: Vec<String>,
+    paths: BTreeMap<String, KeyPath>,
+}
+
+impl Rendered {
+    /// Where the configuration defines the element with this id, or the node with this name.
+    pub fn path_of(&self, id: &str) -> Option<&KeyPath> {
+        self.paths.get(id)
+    }
+}
+
+impl Configuration {
+    /// A new CIB with this configuration and an empty status. Secrets are placeholders.
+    ///
+    /// # Errors
+    /// When the configuration is invalid.
+    pub fn to_cib(&self) -> Result<Document, Error> {
+        Ok(self.render(None, &|_| Ok(None))?.cib)
+    }
+
+    /// The CIB that results from applying this configuration to `current`, or to an empty cluster.
+    ///
+    /// Nodes that the configuration does not name and run-time state that it does not set stay as they are; everything
+    /// else is replaced. The schema is raised only if the configuration needs it.
+    ///
+    /// # Errors
+    /// When the configuration or `current` is invalid, they disagree about a node, or a secret cannot be read.
+    pub fn render(
+        &self,
+        current: Option<&Document>,
+        secrets: SecretLookup<'_>,
+    ) -> Result<Rendered, Error> {
+        let (base, notes) = match current {
+            Some(cib) => modernised(cib)?,
+            None => (empty(), Vec::new()),
+        };
+        let mut writer = Writer::new(&base);
+        writer.configuration(self, &base)?;
+        let state = RunTimeState { further: &self.keep };
+        let counterparts = ids::adopt(&mut writer.cib, &base, &state);
+        let kept = state.carry_over(&base, &mut writer.cib);
+        ids::generate(&mut writer.cib);
+        let names = writer
+            .secrets
+            .iter()
+            .filter_map(|(pair, _)| writer.cib.element(*pair).attribute("name"));
+        let secret_names = names.map(str::to_owned).collect();
+        let unresolved = writer.resolve_secrets(secrets, &counterparts)?;
+        let schema = match self.validate {
+            Some(false) => Schema::None,
+            _ => writer.choose_schema(current.and_then(|cib| claimed(cib).ok()))?,
+        };
+        let Writer { mut cib, origins, .. } = writer;
+        cib.set_attribute(cib.root_id(), "validate-with", schema.name());
+        let mut paths = BTreeMap::new();
+        for (element, origin) in origins {
+            let element = cib.element(element);
+            if let Some(id) =
+                element.attribute("uname").or(element.xml_id()).filter(|_| !is_reference(element))
+            {
+                paths.insert(id.to_owned(), origin.path);
+            }
+        }
+        match current.and_then(|cib| cib.root().child("status")) {
+            Some(status) => cib.copy_subtree(cib.root_id(), status),
+            None => cib.append_element(cib.root_id(), "status"),
+        };
+        Ok(Rendered { cib, kept, unresolved, secret_names, notes, paths })
+    }
+}
+
+fn empty() -> Document {
+    let mut cib = Document::new("cib");
+    for name in ["admin_epoch", "epoch", "num_updates"] {
+        cib.set_attribute(cib.root_id(), name, "0");
+    }
+    cib
+}
+
+fn is_reference(element: Element<'_>) -> bool {
+    matches!(element.name(), "resource_ref" | "obj_ref" | "role")
+}
+
+/// Fails unless exactly one of the keys is given.
+pub(super) fn exactly_one(keys: &[(&str, bool)], path: &KeyPath) -> Result<(), Error> {
+    let mut given = keys.iter().filter(|(_, is_given)| *is_given).map(|(key, _)| key);
+    match (given.next(), given.next()) {
+        (Some(_), None) => Ok(()),
+        (Some(first), Some(second)) => {
+            Err(path.error(format!("`{first}` cannot be combined with `{second}`")))
+        }
+        (None, _) => {
+            let keys: Vec<String> = keys.iter().map(|(key, _)| format!("`{key}`")).collect();
+            Err(path.error(format!("one of {} is required", keys.join(", "))))
+        }
+    }
+}
+
+/// The table from which an element was made.
+struct Origin {
+    path: KeyPath,
+    keys: &'static [(&'static str, &'static str)],
+}
+
+pub(super) struct Writer {
+    pub(super) cib: Document,
+    /// Pairs that have no value yet.
+    pub(super) secrets: Vec<(ElementId, ValueSource)>,
+    origins: BTreeMap<ElementId, Origin>,
+}
+
+impl Writer {
+    fn new(base: &Document) -> Writer {
+        let mut cib = Document::new("cib");
+        for (name, value) in base.root().attributes() {
+            cib.set_attribute(cib.root_id(), name, value);
+        }
+        Writer { cib, secrets: Vec::new(), origins: BTreeMap::new() }
+    }
+
+    pub(super) fn element(
+        &mut self,
+        parent: ElementId,
+        tag: &str,
+        id: Option<&str>,
+        path: &KeyPath,
+    ) -> Result<ElementId, Error> {
+        let element = self.cib.append_element(parent, tag);
+        self.origins.insert(element, Origin { path: path.clone(), keys: &[] });
+        id.map_or(Ok(()), |id| self.attribute(element, "id", id, path))?;
+        Ok(element)
+    }
+
+    /// An element with the attributes and settings of a table.
+    pub(super) fn record<R: Record>(
+        &mut self,
+        parent: ElementId,
+        tag: &str,
+        id: Option<&str>,
+        record: &R,
+        path: &KeyPath,
+    ) -> Result<ElementId, Error> {
+        let element = self.element(parent, tag, id, path)?;
+        self.origins.insert(element, Origin { path: path.clone(), keys: R::KEYS });
+        for ((name, field), text) in R::KEYS.iter().zip(record.attributes()) {
+            if let Some(text) = text.map_err(|message| path.field(field).error(message))? {
+                self.attribute(element, name, &text, path)?;
+            }
+        }
+        for (field, tag, settings) in record.settings() {
+            self.settings(element, tag, settings, &path.field(field))?;
+        }
+        Ok(element)
+    }
+
+    pub(super) fn attribute(
+        &mut self,
+        element: ElementId,
+        name: &str,
+        text: &str,
+        path: &KeyPath,
+    ) -> Result<(), Error> {
+        let is_illegal = |c: char| {
+            c < ' ' && !matches!(c, '\t' | '\n' | '\r') || matches!(c, '\u{fffe}' | '\u{ffff}')
+        };
+        if text.contains(is_illegal) {
+            return Err(path.error("the CIB cannot store control characters"));
+        }
+        self.cib.set_attribute(element, name, text);
+        Ok(())
+    }
+
+    pub(super) fn references(
+        &mut self,
+        parent: ElementId,
+        tag: &str,
+        ids: &[String],
+        path: &KeyPath,
+    ) -> Result<(), Error> {
+        ids.iter().enumerate().try_for_each(|(index, id)| {
+            self.element(parent, tag, Some(id), &path.index(index)).map(drop)
+        })
+    }
+
+    fn configuration(&mut self, of: &Configuration, base: &Document) -> Result<(), Error> {
+        let root = KeyPath::default();
+        let old = |tag| base.root().child("configuration")?.child(tag);
+        let configuration = self.cib.append_element(self.cib.root_id(), "configuration");
+        let [options, nodes, resources, constraints] =
+            ["crm_config", "nodes", "resources", "constraints"]
+                .map(|tag| self.cib.append_element(configuration, tag));
+        self.settings(options, OPTION_SET, &of.options, &root.key("options"))?;
+        if let (Some(_), Some(set)) =
+            (of.options.as_table(), self.cib.element(options).child(OPTION_SET))
+        {
+            let id = old("crm_config").and_then(main_option_set).and_then(Element::xml_id);
+            self.cib.set_attribute(set.id(), "id", id.unwrap_or(BOOTSTRAP_OPTIONS));
+        }
+        self.nodes(nodes, of, old("nodes"))?;
+        of.template.iter().try_for_each(|(id, template)| self.template(resources, id, template))?;
+        outermost(&of.resource)?
+            .into_iter()
+            .try_for_each(|id| self.resource(resources, id, &of.resource))?;
+        self.constraints(constraints, of)?;
+        self.optional_sections(configuration, of)?;
+        for (index, expectation) in of.expect.iter().enumerate() {
+            expectation.check(&root.key("expect").index(index))?;
+        }
+        of.suppress
+            .iter()
+            .enumerate()
+            .try_for_each(|(index, entry)| entry.check(&root.key("suppress").index(index)))
+    }
+
+    fn optional_sections(
+        &mut self,
+        configuration: ElementId,
+        of: &Configuration,
+    ) -> Result<(), Error> {
+        let root = KeyPath::default();
+        let sections =
+            ["rsc_defaults", "op_defaults", "fencing-topology", "tags", "alerts", "acls"]
+                .map(|tag| self.cib.append_element(configuration, tag));
+        let [resource_defaults, op_defaults, topology, tags, alerts, acls] = sections;
+        self.settings(
+            resource_defaults,
+            "meta_attributes",
+            &of.resource_defaults,
+            &root.key("resource-defaults"),
+        )?;
+        self.settings(op_defaults, "meta_attributes", &of.op_defaults, &root.key("op-defaults"))?;
+        for (index, level) in of.fencing_level.iter().enumerate() {
+            self.fencing_level(topology, level, &root.key("fencing-level").index(index))?;
+        }
+        for (id, members) in &of.tags {
+            let path = root.key("tags").key(id);
+            let tag = self.element(tags, "tag", Some(id), &path)?;
+            self.references(tag, "obj_ref", members, &path)?;
+        }
+        for (id, alert) in &of.alert {
+            self.alert(alerts, id, alert, &root.key("alert").key(id))?;
+        }
+        if let Some(acl) = &of.acl {
+            self.acl(acls, acl, &root.key("acl"))?;
+        }
+        for section in sections {
+            if self.cib.element(section).is_empty() {
+                self.cib.remove(section);
+            }
+        }
+        Ok(())
+    }
+
+    fn resolve_secrets(
+        &mut self,
+        lookup: SecretLookup<'_>,
+        counterparts: &BTreeMap<ElementId, Element<'_>>,
+    ) -> Result<Vec<UnresolvedSecret>, Error> {
+        let mut unresolved = Vec::new();
+        for (pair, source) in std::mem::take(&mut self.secrets) {
+            let path = self.origins[&pair].path.clone();
+            let found = lookup(&source).map_err(|message| path.error(message))?;
+            let current = counterparts.get(&pair).and_then(|old| old.attribute("value"));
+            self.attribute(
+                pair,
+                "value",
+                found.as_deref().or(current).unwrap_or(MISSING_SECRET),
+                &path,
+            )?;
+            if found.is_none() {
+                unresolved.push(UnresolvedSecret { path, source, is_kept: current.is_some() });
+            }
+        }
+        Ok(unresolved)
+    }
+
+    /// The oldest schema from `current` on to which the CIB conforms; without a current one, the newest.
+    fn choose_schema(&mut self, current: Option<Schema>) -> Result<Schema, Error> {
+        let current = current.filter(|schema| *schema != Schema::None);
+        if current.is_some_and(|schema| schema < Schema::V3_9) {
+            self.score_all_rules();
+        }
+        let allowed = SchemaSet::between(current.unwrap_or(Schema::V3_0), Schema::NEWEST);
+        let fitting = conforming(&self.cib).and(allowed);
+        let chosen = if current.is_some() { fitting.iter().next() } else { fitting.iter().last() };
+        chosen.ok_or_else(|| {
+            // What the last schema of series 3 rejects is wrong in every schema.
+            let mut schemas = [Schema::V3_10, Schema::NEWEST]
+                .into_iter()
+                .filter(|schema| allowed.contains(*schema));
+            let finding = schemas.find_map(|schema| validate(&self.cib, schema).into_iter().next());
+            finding.map_or_else(
+                || Error::new("the configuration conforms to no schema"),
+                |finding| self.explain(&finding),
+            )
+        })
+    }
+
+    /// Before schema 3.9 every rule needs a score, even where it means nothing.
+    fn score_all_rules(&mut self) {
+        let lacks_score = |rule: &Element<'_>| {
+            rule.name() == "rule"
+                && ["id-ref", "score", "score-attribute"]
+                    .iter()
+                    .all(|name| rule.attribute(name).is_none())
+        };
+        for rule in self.cib.elements().filter(lacks_score).map(Element::id).collect::<Vec<_>>() {
+            self.cib.set_attribute(rule, "score", "0");
+        }
+    }
+
+    /// A violation of the CIB's schema in the terms of the configuration.
+    fn explain(&self, finding: &Finding) -> Error {
+        let element = self.cib.element(finding.element);
+        let Some(Origin { path, keys }) = self.origins.get(&finding.element) else {
+            let id = element.xml_id().unwrap_or_default();
+            return Error::new(format!(
+                "<{} id={id:?}> of the current CIB: {}",
+                element.name(),
+                finding.problem
+            ));
+        };
+        let key = |attribute: &str| {
+            let field = keys
+                .iter()
+                .find(|(name, _)| *name == attribute)
+                .map_or(attribute, |(_, field)| field);
+            field.replace('_', "-")
+        };
+        match &finding.problem {
+            Problem::WrongValue { attribute, value, accepted } => {
+                let hint = suggestion(value, accepted.split(", "));
+                path.key(&key(attribute))
+                    .error(format!("{value:?} is not valid: expected {accepted}{hint}"))
+            }
+            Problem::UnknownAttribute { attribute, accepted } => {
+                let hint = suggestion(
+                    attribute,
+                    accepted.iter().copied().filter(|name| name != attribute),
+                );
+                path.key(&key(attribute)).error(format!("this key is not allowed here{hint}"))
+            }
+            Problem::MissingAttribute { attribute } => {
+                path.error(format!("`{}` is required", key(attribute)))
+            }
+            Problem::DuplicateId { id, .. } => path.error(format!("the id `{id}` is used twice")),
+            Problem::DanglingReference { attribute, target } => {
+                let is_candidate = |other: &Element<'_>| match (attribute.as_str(), element.name())
+                {
+                    ("id-ref", tag) => other.name() == tag,
+                    ("reference", _) => true,
+                    (_, "role") => other.name() == "acl_role",
+                    _ => is_resource(*other) || matches!(other.name(), "template" | "tag"),
+                };
+                let hint = suggestion(
+                    target,
+                    self.cib.elements().filter(is_candidate).filter_map(Element::xml_id),
+                );
+                let path =
+                    if is_reference(element) { path.clone() } else { path.key(&key(attribute)) };
+                path.error(format!("`{target}` is not defined{hint}"))
+            }
+            problem => path.error(problem.to_string()),
+        }
+    }
+}
