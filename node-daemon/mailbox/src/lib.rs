@@ -53,6 +53,8 @@
 #![forbid(unsafe_code)]
 
 mod address;
+#[doc(hidden)]
+pub mod census;
 mod frame;
 mod message;
 #[cfg_attr(not(feature = "mutations"), doc(hidden))]

@@ -207,7 +207,8 @@ impl Controller {
             (Call::Plan { number }, Ok(Some(cib))) => {
                 self.as_leader(|leader, cx| leader.plan(cx, number, cib.into_document()));
             }
-            (Call::Plan { .. }, _) => {}
+            (Call::Trial, Ok(Some(cib))) => self.as_leader(|leader, cx| leader.end_trial(cx, &cib)),
+            (Call::Plan { .. } | Call::Trial, _) => {}
             (Call::Write { what }, Err(error)) => log::error!("controller: {what}: {error}"),
             (Call::Fenced, Err(error)) => {
                 log::error!("controller: a fenced node could not be recorded: {error}");
@@ -226,6 +227,9 @@ impl Controller {
             starting.configured = true;
             self.begin();
         }
-        self.as_leader(|_, cx| leader::write_leader_options(cx));
+        self.as_leader(|leader, cx| {
+            leader::write_leader_options(cx);
+            leader.watch_trial(cx, configuration);
+        });
     }
 }

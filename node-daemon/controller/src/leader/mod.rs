@@ -15,6 +15,7 @@ mod schedule;
 mod stage;
 mod stale_history;
 mod transition;
+mod trial;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -68,6 +69,8 @@ enum Timer {
     Pass,
     /// Actions were refused by the gate.
     Recovery,
+    /// A change on trial may have reached its deadline.
+    Trial,
 }
 
 /// What a controller has while it leads.
@@ -91,6 +94,8 @@ pub(crate) struct Leader {
     paced: Duration,
     /// What the CIB was last told of quorum.
     told_quorum: Option<bool>,
+    /// The deadline of a change on trial, in seconds since 1970.
+    trial: Option<i64>,
 }
 
 impl Leader {
@@ -115,6 +120,7 @@ impl Leader {
             wanted: false,
             paced: cx.now.elapsed,
             told_quorum: None,
+            trial: None,
         };
         leader.offer_to_all(cx);
         leader
@@ -179,6 +185,7 @@ impl Leader {
             Some(Timer::QuorumGained) => self.restart_transition(cx, "Quorum gained"),
             Some(Timer::TransitionDelay) => self.want_calculation(),
             Some(Timer::Recovery) => self.recover_from_refusals(cx),
+            Some(Timer::Trial) => self.trial_timed_out(cx),
             Some(Timer::Pace | Timer::Count | Timer::Written | Timer::Unheard | Timer::Pass) => {}
             None => {
                 if let Some(number) = self.run.as_mut().and_then(|run| run.deadlines.pop_due(now)) {
