@@ -1,0 +1,65 @@
+//! From the tables `expect`, `assume` and `suppress` to the types of the policy engine.
+
+use cib_model::configuration::{self, Configuration, KeyPath};
+use policy_engine::expect::{Expectation, Failures};
+use policy_engine::forecast::Assumptions;
+use policy_engine::lint::Code;
+
+pub(crate) fn expectations(configuration: &Configuration) -> Vec<Expectation> {
+    configuration.expect.iter().flat_map(expectations_of).collect()
+}
+
+fn expectations_of(entry: &configuration::Expectation) -> Vec<Expectation> {
+    let survivors = entry.survives.iter().flat_map(|resources| &resources.0);
+    let mut all: Vec<_> =
+        survivors.map(|resource| Expectation::survives(resource, Failures::Nodes(1))).collect();
+    if let Some([first, second]) = entry.together.as_deref() {
+        all.push(Expectation::together(first, second));
+    }
+    if let Some([first, second]) = entry.apart.as_deref() {
+        all.push(Expectation::apart(first, second));
+    }
+    if let (Some(resource), Some(nodes)) = (&entry.resource, &entry.runs_on) {
+        all.push(Expectation::runs_on(resource, &nodes.0));
+    }
+    all.extend(entry.restarts_only.as_ref().map(Expectation::restarts_only));
+    let nodes = entry.node_failures.map(|count| Failures::Nodes(count.into()));
+    match entry.domain.clone().map(Failures::Domain).or(nodes) {
+        Some(failures) => {
+            all.into_iter().map(|expectation| expectation.under(failures.clone())).collect()
+        }
+        None => all,
+    }
+}
+
+pub(crate) fn assumptions(configuration: &Configuration) -> Assumptions {
+    let mut result = Assumptions::default();
+    let Some(assume) = &configuration.assume else { return result };
+    for (node, attributes) in &assume.attributes {
+        for (name, value) in attributes {
+            result = result.attribute((node != "*").then_some(node), name, &value.0);
+        }
+    }
+    for (resource, scores) in &assume.promotion {
+        for (node, score) in scores {
+            result = result.promotion_score(resource, (node != "*").then_some(node), score.0);
+        }
+    }
+    assume.tickets.iter().fold(result, |result, ticket| result.ticket(ticket))
+}
+
+/// The code and the subject of each accepted finding.
+pub(crate) fn suppressions(
+    configuration: &Configuration,
+) -> Result<Vec<(Code, &str)>, configuration::Error> {
+    let mut accepted = Vec::new();
+    for (index, entry) in configuration.suppress.iter().enumerate() {
+        let path = KeyPath::default().key("suppress").index(index).key("code");
+        let code = entry.code.as_deref().unwrap_or_default().parse::<Code>();
+        accepted.push((
+            code.map_err(|error| path.error(error.to_string()))?,
+            entry.subject.as_deref().unwrap_or_default(),
+        ));
+    }
+    Ok(accepted)
+}

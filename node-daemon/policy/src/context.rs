@@ -1,0 +1,78 @@
+use std::io::{ErrorKind, Read};
+use std::path::{Path, PathBuf};
+
+use cib_model::DateTime;
+use cib_model::configuration::ValueSource;
+use policy_engine::lint::{Agents, NoAgents};
+
+/// Longest secret that is read from a file, in bytes.
+const MAX_SECRET: u64 = 64 * 1024;
+
+/// What checks need besides the policy.
+pub struct Context<'c> {
+    pub(crate) now: DateTime,
+    pub(crate) agents: &'c dyn Agents,
+    pub(crate) progress: &'c dyn Fn(usize, usize),
+    /// Where secret files are; `None` if secrets are not read.
+    directory: Option<PathBuf>,
+}
+
+impl<'c> Context<'c> {
+    /// Evaluates rules at this time, knows no agents, and reads no secrets.
+    pub fn at(now: DateTime) -> Context<'c> {
+        Context { now, agents: &NoAgents, progress: &|_, _| {}, directory: None }
+    }
+
+    /// Lints parameters and operations against the metadata of these agents.
+    #[must_use]
+    pub fn agents(self, agents: &'c dyn Agents) -> Context<'c> {
+        Context { agents, ..self }
+    }
+
+    /// Reports how many failure scenarios are done, and their total.
+    #[must_use]
+    pub fn progress(self, progress: &'c dyn Fn(usize, usize)) -> Context<'c> {
+        Context { progress, ..self }
+    }
+
+    /// Reads secrets from the environment and from files. A relative path starts at `directory`.
+    #[must_use]
+    pub fn secrets(self, directory: impl Into<PathBuf>) -> Context<'c> {
+        Context { directory: Some(directory.into()), ..self }
+    }
+
+    /// CI systems pass a secret that is not configured as an empty variable, so that counts as unset.
+    pub(crate) fn secret(&self, source: &ValueSource) -> Result<Option<String>, String> {
+        let Some(directory) = &self.directory else { return Ok(None) };
+        match source {
+            ValueSource::Env(name) => {
+                match std::env::var_os(name).filter(|value| !value.is_empty()) {
+                    Some(value) => {
+                        value.into_string().map(Some).map_err(|_| format!("${name} is not UTF-8"))
+                    }
+                    None => Ok(None),
+                }
+            }
+            ValueSource::File(name) => {
+                let path = directory.join(name);
+                match read_secret(&path) {
+                    Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+                    result => {
+                        result.map(Some).map_err(|error| format!("{}: {error}", path.display()))
+                    }
+                }
+            }
+            _ => Ok(None),
+        }
+    }
+}
+
+fn read_secret(path: &Path) -> std::io::Result<String> {
+    let mut text = String::new();
+    std::fs::File::open(path)?.take(MAX_SECRET + 1).read_to_string(&mut text)?;
+    let secret = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
+    if secret.is_empty() || text.len() as u64 > MAX_SECRET {
+        return Err(std::io::Error::other("a secret must have between 1 byte and 64 KiB"));
+    }
+    Ok(secret.to_owned())
+}

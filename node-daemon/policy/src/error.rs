@@ -1,0 +1,38 @@
+use cib_model::configuration::trial;
+
+/// Why a policy cannot be read, checked or applied.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// The policy is invalid, or does not fit the cluster.
+    #[error(transparent)]
+    Configuration(#[from] cib_model::configuration::Error),
+    /// The policy is malformed XML.
+    #[error(transparent)]
+    Xml(#[from] cib_model::ParseError),
+    /// A CIB cannot be brought to the current schema.
+    #[error(transparent)]
+    Schema(#[from] cib_model::schema::UpgradeError),
+    /// The cluster cannot be simulated.
+    #[error(transparent)]
+    Forecast(#[from] policy_engine::forecast::Error),
+    /// The CIB manager is unreachable, or refuses.
+    #[error("CIB request failed: {0}")]
+    Store(#[from] cluster_client::cib::CibError),
+    /// The configuration is no longer the one that the plan was made for.
+    #[error("the configuration has changed since the plan was made; nothing was applied")]
+    Outdated,
+    /// The status changed between every query and the commit that followed.
+    #[error("the cluster's status keeps changing; nothing was applied")]
+    Busy,
+    /// An earlier change is still on trial.
+    #[error(
+        "an earlier change is still on trial; wait for its deadline, or keep it with: \
+         cibadmin --delete --xpath \"//cluster_property_set[@id='{}']\"",
+        trial::ID
+    )]
+    TrialPending,
+    /// The change could not be reverted safely.
+    #[error("cannot try this change: {0}; nothing was applied")]
+    NoTrial(&'static str),
+}

@@ -1,0 +1,206 @@
+//! Waits for the outcome of a change.
+
+use std::time::{Duration, Instant};
+
+use cib_model::configuration::trial::{self, Census};
+use cib_model::model::CibVersion;
+use cib_model::{DateTime, Document, Element};
+use cluster_mailbox::census::census;
+use policy_engine::transition::ActionKind;
+
+use crate::apply::{epoch, patch_for};
+use crate::policy::for_scheduler;
+use crate::{Error, Store};
+
+/// A DC that leaves the CIB unchanged for this long, although operations are due, is taken to be idle.
+const STALL: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// A change that has been committed.
+#[derive(Debug, Clone)]
+pub struct Applied {
+    pub(crate) required: Census,
+    /// Seconds since 1970.
+    pub(crate) deadline: Option<i64>,
+    pub(crate) utc_offset: i32,
+    /// How many transitions are predicted after the first.
+    pub(crate) later_transitions: usize,
+}
+
+/// What came of a change.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[serde(tag = "outcome", content = "cause", rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Outcome {
+    /// The change stays, and everything runs that was predicted to.
+    Running,
+    /// The change stays, but these resources do not run as predicted.
+    Degraded(String),
+    /// The DC has reverted the trial, for this cause.
+    Reverted(String),
+    /// The trial has failed and could not be reverted, for these causes.
+    RevertFailed(String),
+    /// The cluster is still busy with these operations, or has not ended the trial.
+    TimedOut(String),
+}
+
+impl Applied {
+    pub(crate) fn now(&self) -> DateTime {
+        DateTime::from_epoch(epoch(Duration::ZERO), self.utc_offset)
+    }
+
+    /// Waits for the end of the trial, if there is one, and then up to `timeout` until the cluster is idle.
+    ///
+    /// # Errors
+    /// When the CIB cannot be read. The change stays committed, and the DC still ends its trial.
+    pub fn wait(&self, store: &mut dyn Store, timeout: Duration) -> Result<Outcome, Error> {
+        let trial_left =
+            self.deadline.and_then(|deadline| u64::try_from(deadline - epoch(Duration::ZERO)).ok());
+        let limit = timeout.saturating_add(Duration::from_secs(trial_left.unwrap_or(0)));
+        let started = Instant::now();
+        let (mut version, mut changed, mut prompts) = (None, started, self.later_transitions);
+        loop {
+            let cib = store.query()?;
+            let (outcome, is_final) = self.observe(&cib)?;
+            if is_final || started.elapsed() >= limit {
+                return Ok(outcome);
+            }
+            let latest = Some(CibVersion::of(cib.root(), 0));
+            if std::mem::replace(&mut version, latest) != latest {
+                changed = Instant::now();
+            } else if prompts > 0
+                && changed.elapsed() >= STALL
+                && self.prompt_scheduler(store, &cib)?
+            {
+                prompts -= 1;
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+
+    /// A completed transition starts no other, so the rest of the plan would wait for `cluster-recheck-interval`. If
+    /// operations are due and none is in flight, this touches the option that Pacemaker's tools use to run the scheduler.
+    fn prompt_scheduler(&self, store: &mut dyn Store, cib: &Document) -> Result<bool, Error> {
+        const OPTION: &str = "last-lrm-refresh";
+        let upgraded = for_scheduler(cib)?;
+        if in_flight(&upgraded).next().is_some() || scheduled(&upgraded, self.now()).is_empty() {
+            return Ok(false);
+        }
+        let options =
+            cib.root().child("configuration").and_then(|parent| parent.child("crm_config"));
+        let Some(set) = options.and_then(|options| options.children().next()) else {
+            return Ok(false);
+        };
+        let mut touched = cib.clone();
+        let known = options
+            .into_iter()
+            .flat_map(Element::descendants)
+            .find(|pair| pair.attribute("name") == Some(OPTION));
+        let pair = known.map(Element::id).unwrap_or_else(|| {
+            let pair = touched.append_element(set.id(), "nvpair");
+            touched.set_attribute(
+                pair,
+                "id",
+                &format!("{}-{OPTION}", set.xml_id().unwrap_or_default()),
+            );
+            touched.set_attribute(pair, "name", OPTION);
+            pair
+        });
+        touched.set_attribute(pair, "value", &epoch(Duration::ZERO).to_string());
+        // It is refused if the CIB has changed meanwhile, and then the DC is not idle.
+        Ok(patch_for(cib, &touched, self.now())
+            .is_some_and(|patch| store.patch(patch.to_document()).is_ok()))
+    }
+
+    /// The outcome so far, and whether there is nothing left to wait for.
+    fn observe(&self, cib: &Document) -> Result<(Outcome, bool), Error> {
+        if self.deadline.is_some()
+            && cib.root().child("configuration").and_then(trial::deadline) == self.deadline
+        {
+            return Ok((Outcome::TimedOut("the DC has not ended the trial".to_owned()), false));
+        }
+        let upgraded = for_scheduler(cib)?;
+        let mut pending = scheduled(&upgraded, self.now());
+        pending.extend(in_flight(&upgraded).map(str::to_owned));
+        let outcome = match self.deadline.and_then(|deadline| trial::Outcome::read(cib, deadline)) {
+            Some(trial::Outcome::Reverted(cause)) => Outcome::Reverted(cause),
+            Some(trial::Outcome::RevertFailed(cause)) => Outcome::RevertFailed(cause),
+            _ if !pending.is_empty() => {
+                Outcome::TimedOut(format!("still pending: {}", pending.join(", ")))
+            }
+            _ => match self.required.shortfall(&census(&upgraded, self.now())).as_slice() {
+                [] => Outcome::Running,
+                missing => Outcome::Degraded(missing.join(", ")),
+            },
+        };
+        Ok((outcome, pending.is_empty()))
+    }
+}
+
+/// The keys of the operations that the scheduler would start.
+fn scheduled(cib: &Document, now: DateTime) -> Vec<String> {
+    let transition = policy_engine::plan(cib, now, &policy_engine::Options::default()).transition;
+    let actions = transition.synapses().iter().map(|synapse| &synapse.action.head);
+    let real =
+        actions.filter(|action| action.kind != ActionKind::Pseudo && action.operation != "notify");
+    real.map(|action| action.operation_key.to_string()).collect()
+}
+
+/// The keys of the operations that are running on members.
+fn in_flight(cib: &Document) -> impl Iterator<Item = &str> {
+    let states = cib.root().child("status").into_iter().flat_map(Element::children);
+    let members = states.filter(|state| !matches!(state.attribute("in_ccm"), Some("0" | "false")));
+    let pending = members
+        .flat_map(Element::descendants)
+        .filter(|entry| entry.attribute("op-status") == Some("-1"));
+    pending.filter_map(|entry| entry.attribute("operation_key"))
+}
+
+#[cfg(test)]
+mod tests {
+    use cib_model::patch::Patch;
+    use cluster_client::cib::CibError;
+    use policy_engine::forecast::{Assumptions, settle};
+
+    use super::*;
+    use crate::{Context, Policy, plan};
+
+    /// A cluster whose DC runs the scheduler only when the configuration changes.
+    struct Idle(Document);
+
+    impl Store for Idle {
+        fn query(&mut self) -> Result<Document, CibError> {
+            Ok(self.0.clone())
+        }
+
+        fn patch(&mut self, patch: Document) -> Result<(), CibError> {
+            let cib = Patch::read(patch.root()).unwrap().applied(&self.0).unwrap();
+            self.0 = settle(&cib, DateTime::from_epoch(0, 0), &Assumptions::default())
+                .unwrap()
+                .cib()
+                .clone();
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn a_predicted_transition_does_not_wait_for_the_recheck_interval() {
+        let context = Context::at(DateTime::from_epoch(0, 0));
+        let policy = |more| {
+            Policy::parse(
+                format!("nodes = ['a']\noptions.stonith-enabled = false\n{more}").as_bytes(),
+            )
+            .unwrap()
+        };
+        let empty = policy("").at_rest(&context).unwrap();
+        let plan = plan(&policy("resource.web.agent = 'lsb:web'"), &empty, &context).unwrap();
+        let applied = Applied {
+            required: plan.expected.clone(),
+            deadline: None,
+            utc_offset: 0,
+            later_transitions: 1,
+        };
+        let outcome = applied.wait(&mut Idle(plan.cib().clone()), Duration::from_secs(60));
+        assert_eq!(outcome.unwrap(), Outcome::Running);
+    }
+}

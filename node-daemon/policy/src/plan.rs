@@ -1,0 +1,151 @@
+//! What applying a policy to a cluster would do.
+
+use cib_model::Document;
+use cib_model::configuration::trial::{self, Census, Instances};
+use cib_model::configuration::{Difference, Rendered, UnresolvedSecret, ValueSource};
+use cluster_mailbox::census::census;
+use policy_engine::expect::check;
+use policy_engine::forecast::{Forecast, predict, settle};
+use policy_engine::lint::lint;
+use serde::Serialize;
+
+use crate::policy::for_scheduler;
+use crate::{Context, Error, Policy, Verification, checks};
+
+/// The effects of applying a policy to one version of a cluster's configuration.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct Plan {
+    /// The changes to the configuration. Secrets are masked.
+    pub differences: Vec<Difference>,
+    /// What the cluster will do; `None` if nothing differs.
+    pub forecast: Option<Forecast>,
+    /// Resources that run now or are new, and will not run although they are enabled.
+    pub stranded: Vec<Stranded>,
+    /// The run-time state that is left alone.
+    pub kept: Vec<String>,
+    /// The expectations after the change, and the findings that the change introduces.
+    #[serde(flatten)]
+    pub verification: Verification,
+    #[serde(skip)]
+    pub(crate) current: Document,
+    #[serde(skip)]
+    pub(crate) rendered: Rendered,
+    /// What is predicted to run.
+    #[serde(skip)]
+    pub(crate) expected: Census,
+}
+
+/// A resource that will not run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Stranded {
+    /// Its id.
+    pub resource: String,
+    /// The deciding reason.
+    pub reason: Option<String>,
+}
+
+/// Plans the change from the CIB `current` to a policy.
+///
+/// # Errors
+/// When either is invalid, or a secret cannot be read. Broken expectations are part of the result.
+pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Result<Plan, Error> {
+    let rendered = policy.configuration.render(Some(current), &|source| context.secret(source));
+    let rendered = rendered.map_err(|error| policy.locate(error))?;
+    let mut plan = Plan {
+        differences: Difference::between(current, &rendered.cib, &rendered.secret_names)?,
+        forecast: None,
+        stranded: Vec::new(),
+        kept: rendered.kept.clone(),
+        verification: Verification::default(),
+        current: current.clone(),
+        rendered,
+        expected: Census::default(),
+    };
+    let expectations = checks::expectations(&policy.configuration);
+    let before = for_scheduler(current)?;
+    if plan.has_changes() {
+        let forecast = plan.examine(policy, &before, context)?;
+        plan.verification.expectations = check(&forecast, &expectations, context.progress);
+        plan.forecast = Some(forecast);
+    } else if !expectations.is_empty() {
+        let forecast = settle(&before, context.now, &checks::assumptions(&policy.configuration))?;
+        plan.verification.expectations = check(&forecast, &expectations, context.progress);
+    }
+    plan.verification.notes.extend(plan.rendered.unresolved.iter().map(describe));
+    if plan.has_pending_trial() {
+        plan.verification
+            .notes
+            .push("an earlier change is still on trial, and may be reverted".to_owned());
+    }
+    Ok(plan)
+}
+
+impl Plan {
+    /// Whether the configuration differs.
+    pub fn has_changes(&self) -> bool {
+        !self.differences.is_empty()
+    }
+
+    /// The CIB with the new configuration and the current status. It holds the secrets.
+    pub fn cib(&self) -> &Document {
+        &self.rendered.cib
+    }
+
+    pub(crate) fn has_pending_trial(&self) -> bool {
+        self.current.root().child("configuration").and_then(trial::deadline).is_some()
+    }
+
+    /// Lints the new configuration, and predicts its effects.
+    fn examine(
+        &mut self,
+        policy: &Policy,
+        before: &Document,
+        context: &Context<'_>,
+    ) -> Result<Forecast, Error> {
+        let assumptions = checks::assumptions(&policy.configuration);
+        let after = for_scheduler(&self.rendered.cib)?;
+        let forecast = predict(before, &after, context.now, &assumptions)?;
+        self.verification = Verification::lint(policy, &after, Some(&self.rendered), context)?;
+        let known = lint(before, context.now, &assumptions, context.agents);
+        self.verification.findings.retain(|new| {
+            !known.iter().any(|old| {
+                (old.code, &old.subject, &old.message)
+                    == (new.lint.code, &new.lint.subject, &new.lint.message)
+            })
+        });
+        self.verification.notes.extend(self.rendered.notes.iter().cloned());
+        let [old, new] = [&self.current, &self.rendered.cib]
+            .map(|cib| cib.root().attribute("validate-with").unwrap_or_default());
+        if old != new {
+            self.verification.notes.push(format!("the CIB's schema changes from {old} to {new}"));
+        }
+        let running = census(before, context.now);
+        self.expected = census(forecast.cib(), context.now);
+        let was_idle = |id: &str| {
+            running.resources.iter().any(|old| old.resource == id)
+                && forecast.before.nodes_of(id).is_empty()
+        };
+        for Instances { resource, .. } in
+            self.expected.resources.iter().filter(|new| new.active == 0 && !was_idle(&new.resource))
+        {
+            self.stranded
+                .push(Stranded { resource: resource.clone(), reason: forecast.reason(resource) });
+        }
+        Ok(forecast)
+    }
+}
+
+fn describe(secret: &UnresolvedSecret) -> String {
+    let consequence = if secret.is_kept { "the cluster's value stays" } else { "`apply` needs it" };
+    format!("{}: {}; {consequence}", secret.path, absence(&secret.source))
+}
+
+pub(crate) fn absence(source: &ValueSource) -> String {
+    match source {
+        ValueSource::Env(name) => format!("${name} is not set"),
+        ValueSource::File(path) => format!("the file {path} does not exist"),
+        _ => "the secret is not available".to_owned(),
+    }
+}

@@ -1,0 +1,154 @@
+use cib_model::configuration::{
+    self, Configuration, ExportOptions, Positions, Rendered, SecretLookup, Suppression, trial,
+};
+use cib_model::{Document, schema};
+use policy_engine::forecast::settle;
+
+use crate::{Context, Error, checks};
+
+/// A configuration, with the text that it was read from.
+#[derive(Debug, Clone)]
+pub struct Policy {
+    pub(crate) configuration: Configuration,
+    pub(crate) source: Source,
+    /// What the conversion of an old schema dropped or changed.
+    pub(crate) notes: Vec<String>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) enum Source {
+    Built,
+    Toml(String),
+    Xml(Box<Document>),
+}
+
+/// Whether a file in UTF-8 or UTF-16 starts like XML, which no TOML does.
+pub fn is_xml(bytes: &[u8]) -> bool {
+    let is_padding = |byte: &&u8| {
+        matches!(byte, 0 | 0xbb | 0xbf | 0xef | 0xfe | 0xff) || byte.is_ascii_whitespace()
+    };
+    bytes.iter().find(|byte| !is_padding(byte)) == Some(&b'<')
+}
+
+impl From<Configuration> for Policy {
+    fn from(configuration: Configuration) -> Policy {
+        Policy { configuration, source: Source::Built, notes: Vec::new() }
+    }
+}
+
+impl Policy {
+    /// Reads a file: TOML, or the XML of a CIB or of its `configuration` element.
+    ///
+    /// # Errors
+    /// When it is malformed or invalid.
+    pub fn parse(bytes: &[u8]) -> Result<Policy, Error> {
+        if is_xml(bytes) {
+            return Policy::from_cib(Document::parse_bytes(bytes)?);
+        }
+        let text = Configuration::decode(bytes)?.into_owned();
+        let policy = Policy::from(Configuration::from_toml(&text)?);
+        let policy = Policy { source: Source::Toml(text), ..policy };
+        checks::suppressions(&policy.configuration).map_err(|error| policy.locate(error))?;
+        Ok(policy)
+    }
+
+    /// The policy of a CIB, or of its `configuration` element.
+    ///
+    /// # Errors
+    /// When it is invalid.
+    pub fn from_cib(mut cib: Document) -> Result<Policy, Error> {
+        if cib.root().name() == "configuration" {
+            // The root of the same document, so that findings keep their lines.
+            let root = cib.root_id();
+            let sections: Vec<_> = cib.root().child_nodes().map(|node| node.id()).collect();
+            let configuration = cib.append_element(root, "configuration");
+            sections
+                .into_iter()
+                .for_each(|section| cib.move_child(section, configuration, usize::MAX));
+            cib.rename(root, "cib");
+            cib.set_attribute(root, "validate-with", schema::Schema::V3_0.name());
+            ["admin_epoch", "epoch", "num_updates"]
+                .iter()
+                .for_each(|name| cib.set_attribute(root, name, "0"));
+        }
+        let export = Configuration::export(&cib, ExportOptions::default())?;
+        Ok(Policy {
+            configuration: export.configuration,
+            source: Source::Xml(Box::new(cib)),
+            notes: export.notes,
+        })
+    }
+
+    /// The configuration.
+    pub fn configuration(&self) -> &Configuration {
+        &self.configuration
+    }
+
+    /// Accepts one more finding.
+    #[must_use]
+    pub fn suppress(self, code: &str, subject: &str) -> Policy {
+        Policy {
+            configuration: self
+                .configuration
+                .suppress([Suppression::default().code(code).subject(subject)]),
+            ..self
+        }
+    }
+
+    /// The CIB of a cluster that has started everything. Where no status is recorded, all nodes are up and the
+    /// policy's assumptions hold.
+    ///
+    /// # Errors
+    /// When the policy is invalid.
+    pub fn at_rest(&self, context: &Context<'_>) -> Result<Document, Error> {
+        let (cib, _) = self.offline(&|source| context.secret(source))?;
+        Ok(settle(&cib, context.now, &checks::assumptions(&self.configuration))?.cib().clone())
+    }
+
+    /// The CIB as written, without secrets.
+    ///
+    /// # Errors
+    /// When the policy is invalid.
+    pub fn to_cib(&self) -> Result<Document, Error> {
+        match &self.source {
+            Source::Xml(cib) => Ok(Document::clone(cib)),
+            _ => self.configuration.to_cib().map_err(|error| self.locate(error)),
+        }
+    }
+
+    /// The CIB for checks without a cluster, and how it was made unless it was given as XML.
+    pub(crate) fn offline(
+        &self,
+        secrets: SecretLookup<'_>,
+    ) -> Result<(Document, Option<Rendered>), Error> {
+        if let Source::Xml(cib) = &self.source {
+            return Ok((for_scheduler(cib)?, None));
+        }
+        let rendered =
+            self.configuration.render(None, secrets).map_err(|error| self.locate(error))?;
+        Ok((for_scheduler(&rendered.cib)?, Some(rendered)))
+    }
+
+    pub(crate) fn positions(&self) -> Option<Positions<'_>> {
+        let Source::Toml(text) = &self.source else { return None };
+        Positions::new(text).ok()
+    }
+
+    pub(crate) fn locate(&self, error: configuration::Error) -> Error {
+        match self.positions() {
+            Some(positions) => positions.locate(error).into(),
+            None => error.into(),
+        }
+    }
+}
+
+/// A copy in the current schema, with a status and without a pending trial.
+pub(crate) fn for_scheduler(cib: &Document) -> Result<Document, Error> {
+    let mut cib = cib.clone();
+    trial::remove(&mut cib);
+    if cib.root().child("status").is_none() {
+        cib.append_element(cib.root_id(), "status");
+    }
+    schema::upgrade(&mut cib)?;
+    Ok(cib)
+}

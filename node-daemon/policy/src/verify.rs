@@ -1,0 +1,118 @@
+//! Checks a policy without a cluster.
+
+use std::fmt;
+
+use cib_model::Document;
+use cib_model::configuration::{Position, Rendered};
+use policy_engine::expect::{Checked, check};
+use policy_engine::forecast::settle;
+use policy_engine::lint::{self, Severity, lint};
+use serde::Serialize;
+
+use crate::{Context, Error, Policy, checks};
+
+/// A lint finding, and where its subject is defined.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct Finding {
+    /// Code, severity, subject and message.
+    #[serde(flatten)]
+    pub lint: lint::Finding,
+    /// Line and column in the policy's file. For XML the column is always 1.
+    #[serde(flatten)]
+    pub position: Option<Position>,
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(position) = self.position {
+            write!(f, "line {}: ", position.line)?;
+        }
+        self.lint.fmt(f)
+    }
+}
+
+/// The result of all checks of a policy.
+#[derive(Debug, Clone, Default, Serialize)]
+#[non_exhaustive]
+pub struct Verification {
+    /// Lint findings that are not suppressed, errors first.
+    pub findings: Vec<Finding>,
+    /// The number of findings that are suppressed.
+    pub suppressed: usize,
+    /// One result for each expectation.
+    pub expectations: Vec<Checked>,
+    /// Remarks on the input, such as a suppression that matches nothing.
+    pub notes: Vec<String>,
+}
+
+impl Verification {
+    /// Whether no finding is an error, and every expectation holds.
+    pub fn passes(&self) -> bool {
+        self.count(Severity::Error) == 0 && self.expectations.iter().all(Checked::holds)
+    }
+
+    /// The number of findings with this severity.
+    pub fn count(&self, severity: Severity) -> usize {
+        self.findings.iter().filter(|finding| finding.lint.severity == severity).count()
+    }
+
+    /// Lints `cib`, which is the policy as a CIB of the current schema.
+    pub(crate) fn lint(
+        policy: &Policy,
+        cib: &Document,
+        rendered: Option<&Rendered>,
+        context: &Context<'_>,
+    ) -> Result<Verification, Error> {
+        let accepted =
+            checks::suppressions(&policy.configuration).map_err(|error| policy.locate(error))?;
+        let key = |finding: &lint::Finding, (code, subject): &(lint::Code, &str)| {
+            finding.code == *code && finding.subject == *subject
+        };
+        let (suppressed, open): (Vec<_>, Vec<_>) =
+            lint(cib, context.now, &checks::assumptions(&policy.configuration), context.agents)
+                .into_iter()
+                .partition(|finding| accepted.iter().any(|entry| key(finding, entry)));
+        let unused =
+            accepted.iter().filter(|entry| !suppressed.iter().any(|finding| key(finding, entry)));
+        let notes = unused.map(|(code, subject)| {
+            format!("the suppression of {code} for {subject} matches no finding")
+        });
+        let positions = policy.positions();
+        let position = |id: &str| match rendered {
+            Some(rendered) => positions.as_ref()?.of(rendered.path_of(id)?),
+            None => Some(Position { line: cib.get_by_id(id)?.line() as usize, column: 1 })
+                .filter(|at| at.line > 0),
+        };
+        let locate = |lint: lint::Finding| Finding {
+            position: lint
+                .element
+                .as_deref()
+                .and_then(position)
+                .or_else(|| position(&lint.subject)),
+            lint,
+        };
+        Ok(Verification {
+            findings: open.into_iter().map(locate).collect(),
+            suppressed: suppressed.len(),
+            expectations: Vec::new(),
+            notes: policy.notes.iter().cloned().chain(notes).collect(),
+        })
+    }
+}
+
+/// Lints a policy and checks its expectations. All nodes are assumed up, unless it is a CIB with a status.
+///
+/// # Errors
+/// When the policy is invalid. Findings and broken expectations are part of the result.
+pub fn verify(policy: &Policy, context: &Context<'_>) -> Result<Verification, Error> {
+    let (cib, rendered) = policy.offline(&|_| Ok(None))?;
+    let mut verification = Verification::lint(policy, &cib, rendered.as_ref(), context)?;
+    let expectations = checks::expectations(&policy.configuration);
+    // Settling also rejects an assumption with a misspelt name.
+    if !expectations.is_empty() || policy.configuration.assume.is_some() {
+        let forecast = settle(&cib, context.now, &checks::assumptions(&policy.configuration))?;
+        verification.expectations = check(&forecast, &expectations, context.progress);
+    }
+    Ok(verification)
+}
