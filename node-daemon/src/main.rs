@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
-use cluster_tools::{check, claims, install, keygen, moving, page, ring, simulate, survey};
+use cluster_tools::{check, claims, install, keygen, moving, page, policy, ring, simulate, survey};
 use node_daemon::{demo, remote, supervisor};
 
 #[derive(Parser)]
@@ -24,6 +24,14 @@ enum Command {
     Simulate(Box<simulate::Arguments>),
     /// Tell what would come of every failure, and every pair of failures
     Survey(survey::Invocation),
+    /// Print the configuration of a cluster or a CIB as a TOML policy file
+    Export(policy::ExportArguments),
+    /// Lint a policy file and check its expectations, without a cluster
+    Verify(policy::VerifyArguments),
+    /// Show what applying a policy file would change, stop, restart and move
+    Plan(policy::PlanArguments),
+    /// Apply a policy file to the running cluster as one change
+    Apply(policy::ApplyArguments),
     /// Show the cluster on a page in the browser, which answers: why there, what if
     Page(page::Arguments),
     /// Show a cluster of three nodes on this machine that survives the death of one
@@ -83,6 +91,10 @@ fn main() -> ExitCode {
         _ => match Cli::parse_from(args).command {
             Command::Simulate(arguments) => simulate::run("node-daemon simulate", *arguments),
             Command::Survey(arguments) => survey::invoke(&arguments),
+            Command::Export(arguments) => policy::export(&arguments),
+            Command::Verify(arguments) => policy::verify(&arguments),
+            Command::Plan(arguments) => policy::plan(&arguments),
+            Command::Apply(arguments) => policy::apply(&arguments),
             Command::Page(arguments) => page::run(&arguments),
             Command::Demo(arguments) => {
                 let links: Vec<&str> =

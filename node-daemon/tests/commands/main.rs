@@ -24,6 +24,7 @@
 
 mod classic;
 mod live;
+mod policy;
 #[path = "../power/mod.rs"]
 mod power;
 mod secrets;

@@ -127,6 +127,25 @@ fn a_service_is_back_as_soon_as_on_corosync() {
 
 #[test]
 #[ignore = "needs Debian's Pacemaker, and namespaces"]
+fn a_policy_is_planned_for_debians_pacemaker() {
+    let machines = cluster(3);
+    let target = start_service(&machines) % 3 + 1;
+    let program = env!("CARGO_BIN_EXE_node-daemon");
+    let exported = machines.run(1, &format!("cibadmin --query | {program} export -"));
+    let location = format!("[[location]]\nresource = 'service'\nnode = 'n{target}'\nscore = inf\n");
+    machines.write(1, "/run/policy.toml", &(exported + &location));
+    let plan = format!(
+        "cibadmin --query | {program} plan /run/policy.toml --against - --save-cib /run/new.xml"
+    );
+
+    assert!(machines.run(1, &plan).contains(&format!(" to n{target}")));
+    machines.run(1, "cibadmin --replace --scope configuration --xml-file /run/new.xml");
+    wait("the service has moved", || home(&machines, 1).filter(|home| *home == target));
+    assert!(machines.run(1, &plan).starts_with("No changes\n"));
+}
+
+#[test]
+#[ignore = "needs Debian's Pacemaker, and namespaces"]
 fn debians_pacemaker_keeps_a_service_through_failures() {
     let mut machines = cluster(3);
     let first = start_service(&machines);

@@ -58,6 +58,9 @@ mod pacemakerd;
 pub mod page;
 mod patch_text;
 #[doc(hidden)]
+pub mod policy;
+mod progress;
+#[doc(hidden)]
 pub mod ring;
 #[doc(hidden)]
 pub mod simulate;

@@ -9,6 +9,7 @@ mod hanging;
 mod leaving;
 mod page;
 mod partition;
+mod policy;
 mod remote;
 mod start;
 mod subsystem;

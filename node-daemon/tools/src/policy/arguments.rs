@@ -1,0 +1,107 @@
+//! The options of `export`, `verify`, `plan` and `apply`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use cib_model::configuration::TimeSpan;
+use clap::Args;
+
+/// Options of `export`.
+#[derive(Debug, Clone, Args)]
+pub struct ExportArguments {
+    /// A CIB, which may be compressed with bzip2; - is standard input [default: the running cluster]
+    pub(super) file: Option<PathBuf>,
+    /// Export the running cluster
+    #[arg(short = 'L', long, conflicts_with = "file")]
+    live: bool,
+    /// Leave out standby, maintenance, target roles, moves and bans, so that `apply` leaves them to operators
+    #[arg(long)]
+    pub(super) no_run_time_state: bool,
+    /// Print passwords instead of references to environment variables
+    #[arg(long)]
+    pub(super) show_secrets: bool,
+}
+
+#[derive(Debug, Clone, Args)]
+pub(super) struct PolicyArguments {
+    /// The policy: TOML, or the XML of a CIB or of its configuration; - is standard input
+    pub file: PathBuf,
+    /// Accept a finding, as a [[suppress]] table does
+    #[arg(long, value_name = "CODE:SUBJECT", value_parser = suppression)]
+    pub suppress: Vec<(String, String)>,
+    /// Do not run the installed agents to check their names, parameters and operations
+    #[arg(long)]
+    pub no_agents: bool,
+}
+
+/// Options of `verify`.
+#[derive(Debug, Clone, Args)]
+#[command(
+    after_help = "Exit status: 1 if there is an error or an expectation does not hold, otherwise 0."
+)]
+pub struct VerifyArguments {
+    #[command(flatten)]
+    pub(super) policy: PolicyArguments,
+    /// Print the result as JSON
+    #[arg(long)]
+    pub(super) json: bool,
+    /// Exit with 1 on warnings, too
+    #[arg(long)]
+    pub(super) strict: bool,
+}
+
+/// Options of `plan`.
+#[derive(Debug, Clone, Args)]
+#[command(
+    after_help = "Exit status: 1 if the change adds an error or an expectation does not hold, otherwise 0."
+)]
+pub struct PlanArguments {
+    #[command(flatten)]
+    pub(super) policy: PolicyArguments,
+    /// A saved CIB, or an earlier policy file [default: the running cluster]
+    #[arg(long, value_name = "CIB")]
+    pub(super) against: Option<PathBuf>,
+    /// Exit with 2 instead of 0 if there are changes
+    #[arg(long, alias = "detailed-exit-code")]
+    pub(super) detailed_exitcode: bool,
+    /// Print the plan as JSON
+    #[arg(long)]
+    pub(super) json: bool,
+    /// Save the new configuration with the current status, for `simulate`, `survey` or `page`; it holds the secrets
+    #[arg(long, value_name = "FILE")]
+    pub(super) save_cib: Option<PathBuf>,
+}
+
+/// Options of `apply`.
+#[derive(Debug, Clone, Args)]
+#[command(
+    after_help = "Exit status: 0 if the cluster has the configuration and runs as predicted, otherwise 1."
+)]
+pub struct ApplyArguments {
+    #[command(flatten)]
+    pub(super) policy: PolicyArguments,
+    /// Do not ask for confirmation
+    #[arg(short, long, alias = "auto-approve")]
+    pub(super) yes: bool,
+    /// Have the cluster revert the change after this time, unless everything is running then
+    #[arg(long = "try", value_name = "DURATION", value_parser = duration)]
+    pub(super) trial: Option<Duration>,
+    /// How long to wait for the cluster to become idle
+    #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "10m")]
+    pub(super) timeout: Duration,
+    /// Apply even if the change adds an error or an expectation does not hold
+    #[arg(long)]
+    pub(super) force: bool,
+}
+
+fn duration(text: &str) -> Result<Duration, &'static str> {
+    TimeSpan::from(text)
+        .duration()
+        .filter(|time| !time.is_zero())
+        .ok_or("write a duration such as 60s or 5m")
+}
+
+fn suppression(text: &str) -> Result<(String, String), &'static str> {
+    let (code, subject) = text.split_once(':').ok_or("write CODE:SUBJECT")?;
+    Ok((code.to_owned(), subject.to_owned()))
+}

@@ -1,0 +1,306 @@
+//! `export`, `verify`, `plan` and `apply`: thin commands over [`cluster_policy`].
+
+mod arguments;
+mod text;
+
+pub use arguments::{ApplyArguments, ExportArguments, PlanArguments, VerifyArguments};
+
+use std::io::{self, BufRead, Read};
+use std::path::Path;
+use std::process::ExitCode;
+
+use anstream::{eprint, eprintln, print, println};
+use cib_model::configuration::{Configuration, ExportOptions, Positions};
+use cib_model::operation::Operation;
+use cib_model::{DateTime, Document};
+use cluster_client::cib::CibError;
+use cluster_policy::{Context, Error, Outcome, Plan, Policy, Store, is_xml};
+use policy_engine::lint::{Agents, NoAgents, Severity};
+use policy_engine::simulate::Request;
+use serde_json::json;
+
+use crate::crm_verify::InstalledAgents;
+use crate::source::{self, Call, Failure, Source};
+use arguments::PolicyArguments;
+
+/// The exit status of `plan --detailed-exitcode` if there are changes.
+const HAS_CHANGES: u8 = 2;
+
+fn finish(command: &str, result: Result<ExitCode, String>) -> ExitCode {
+    result.unwrap_or_else(|error| {
+        eprintln!("node-daemon {command}: {error}");
+        ExitCode::FAILURE
+    })
+}
+
+fn about(path: &Path, error: impl ToString) -> String {
+    format!("{}: {}", path.display(), error.to_string())
+}
+
+fn read(path: &Path) -> Result<Vec<u8>, String> {
+    source::read(path).map_err(|error| about(path, source::cause(&error)))
+}
+
+fn parse_cib(path: &Path, bytes: &[u8]) -> Result<Document, String> {
+    let cib = Document::parse_bytes(bytes).map_err(|error| about(path, error))?;
+    Policy::from_cib(cib).and_then(|policy| policy.to_cib()).map_err(|error| about(path, error))
+}
+
+fn print_json(value: &impl serde::Serialize) -> Result<(), String> {
+    println!("{}", serde_json::to_string_pretty(value).map_err(|error| error.to_string())?);
+    Ok(())
+}
+
+fn connect() -> Result<(Source, Document), String> {
+    let failed = |failure: Failure| {
+        format!("failed to query the CIB: {}; is the cluster running on this node?", failure.text())
+    };
+    let mut source = Source::open("apply").map_err(failed)?;
+    let cib = source.whole().map_err(failed)?;
+    if cib.root().attribute("epoch").is_none() {
+        return Err("ACLs hide part of the CIB from this user".to_owned());
+    }
+    Ok((source, cib))
+}
+
+/// The time at which a saved CIB was scheduled, if it has one.
+fn time_of(cib: &Document) -> DateTime {
+    Request { now: Some(source::now()), ..Request::default() }.evaluation_time(cib)
+}
+
+/// Whether a file is a policy in TOML. Anything else is left to the XML parser and its errors.
+pub(crate) fn is_toml(path: &Path, bytes: &[u8]) -> bool {
+    let parses = |text: &str| text.contains('=') && Positions::new(text).is_ok();
+    !is_xml(bytes)
+        && (path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml"))
+            || Configuration::decode(bytes).is_ok_and(|text| parses(&text)))
+}
+
+/// The XML of a policy's cluster at rest; other files stay as they are.
+pub(crate) fn as_xml(path: &Path, bytes: Vec<u8>) -> io::Result<Vec<u8>> {
+    if !is_toml(path, &bytes) {
+        return Ok(bytes);
+    }
+    let cib = Policy::parse(&bytes).and_then(|policy| policy.at_rest(&Context::at(source::now())));
+    Ok(cib
+        .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))?
+        .to_xml()
+        .into_bytes())
+}
+
+impl PolicyArguments {
+    fn parse(&self, bytes: &[u8]) -> Result<Policy, Error> {
+        let suppress =
+            |policy: Policy, (code, subject): &(String, String)| policy.suppress(code, subject);
+        Ok(self.suppress.iter().fold(Policy::parse(bytes)?, suppress))
+    }
+
+    fn load(&self) -> Result<Policy, String> {
+        self.parse(&read(&self.file)?).map_err(|error| about(&self.file, error))
+    }
+
+    fn with_context<T>(&self, now: DateTime, work: impl FnOnce(&Context<'_>) -> T) -> T {
+        let installed = InstalledAgents::default();
+        let agents: &dyn Agents = if self.no_agents { &NoAgents } else { &installed };
+        let directory = self.file.parent().unwrap_or(Path::new(""));
+        crate::progress::with_progress(|progress| {
+            work(&Context::at(now).agents(agents).progress(progress).secrets(directory))
+        })
+    }
+
+    /// A saved CIB, or the cluster of an earlier version of the policy, with the same secrets.
+    fn saved_cluster(&self, path: &Path) -> Result<Document, String> {
+        let bytes = read(path)?;
+        if !is_toml(path, &bytes) {
+            return parse_cib(path, &bytes);
+        }
+        let at_rest =
+            |earlier: Policy| self.with_context(source::now(), |context| earlier.at_rest(context));
+        Policy::parse(&bytes).and_then(at_rest).map_err(|error| about(path, error))
+    }
+
+    fn plan(&self, policy: &Policy, current: &Document) -> Result<Plan, String> {
+        let plan = self.with_context(time_of(current), |context| {
+            cluster_policy::plan(policy, current, context)
+        });
+        plan.map_err(|error| about(&self.file, error))
+    }
+}
+
+fn show(plan: &Plan) {
+    print!("{}", text::plan(plan));
+    plan.verification.notes.iter().for_each(|note| eprintln!("note: {note}"));
+}
+
+/// Prints a configuration as TOML.
+pub fn export(arguments: &ExportArguments) -> ExitCode {
+    let run = || {
+        let cib = match &arguments.file {
+            Some(path) => parse_cib(path, &read(path)?)?,
+            None => connect()?.1,
+        };
+        let mut options = ExportOptions::default();
+        options.hide_secrets = !arguments.show_secrets;
+        options.omit_run_time_state = arguments.no_run_time_state;
+        let export = Configuration::export(&cib, options).map_err(|error| error.to_string())?;
+        export.notes.iter().for_each(|note| eprintln!("note: {note}"));
+        io::Write::write_all(&mut io::stdout(), export.configuration.to_toml().as_bytes())
+            .or_else(
+                |error| if error.kind() == io::ErrorKind::BrokenPipe { Ok(()) } else { Err(error) },
+            )
+            .map_err(|error| format!("failed to write the configuration: {error}"))?;
+        Ok(ExitCode::SUCCESS)
+    };
+    finish("export", run())
+}
+
+/// Lints a policy and checks its expectations.
+pub fn verify(arguments: &VerifyArguments) -> ExitCode {
+    let VerifyArguments { policy: input, json, strict } = arguments;
+    let run = || {
+        let result = input.parse(&read(&input.file)?).and_then(|policy| {
+            input.with_context(time_of(&policy.to_cib()?), |context| {
+                cluster_policy::verify(&policy, context)
+            })
+        });
+        let verification = match result {
+            Err(error) if *json => return print_json(&invalid(&error)).map(|()| ExitCode::FAILURE),
+            result => result.map_err(|error| about(&input.file, error))?,
+        };
+        if *json {
+            print_json(&verification)?;
+        } else {
+            print!("{}", text::verification(&verification));
+        }
+        let passes =
+            verification.passes() && !(*strict && verification.count(Severity::Warning) > 0);
+        Ok(if passes { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    };
+    finish("verify", run())
+}
+
+/// A file that cannot be checked, in the shape of a verification.
+fn invalid(error: &Error) -> serde_json::Value {
+    let mut finding = json!({ "code": "invalid", "severity": "error", "subject": "", "message": error.to_string() });
+    if let Error::Configuration(error) = error {
+        finding["subject"] = error.path.to_string().into();
+        finding["message"] = error.message.clone().into();
+        if let Some(position) = error.position {
+            (finding["line"], finding["column"]) = (position.line.into(), position.column.into());
+        }
+    }
+    json!({ "findings": [finding], "suppressed": 0, "expectations": [], "notes": [] })
+}
+
+/// Shows what applying a policy would do.
+pub fn plan(arguments: &PlanArguments) -> ExitCode {
+    let run = || {
+        let policy = arguments.policy.load()?;
+        let current = match &arguments.against {
+            Some(path) => arguments.policy.saved_cluster(path)?,
+            None => connect()?.1,
+        };
+        let plan = arguments.policy.plan(&policy, &current)?;
+        if let Some(path) = &arguments.save_cib {
+            source::write(path, plan.cib().to_xml().as_bytes())
+                .map_err(|error| about(path, source::cause(&error)))?;
+        }
+        if arguments.json {
+            print_json(&plan)?;
+        } else {
+            show(&plan);
+        }
+        Ok(match plan.verification.passes() {
+            false => ExitCode::FAILURE,
+            true if arguments.detailed_exitcode && plan.has_changes() => HAS_CHANGES.into(),
+            true => ExitCode::SUCCESS,
+        })
+    };
+    finish("plan", run())
+}
+
+/// Shows the plan, asks, commits it and reports the outcome.
+pub fn apply(arguments: &ApplyArguments) -> ExitCode {
+    finish("apply", try_apply(arguments))
+}
+
+fn try_apply(arguments: &ApplyArguments) -> Result<ExitCode, String> {
+    let policy = arguments.policy.load()?;
+    let (mut source, current) = connect()?;
+    if arguments.trial.is_some() && !source.is_live() {
+        return Err("--try needs a running cluster, but CIB_file or CIB_shadow is set".to_owned());
+    }
+    let plan = arguments.policy.plan(&policy, &current)?;
+    show(&plan);
+    plan.check_applicable(arguments.trial.is_some()).map_err(|error| error.to_string())?;
+    if !plan.verification.passes() && !arguments.force {
+        return Err("there is an error or an unmet expectation; nothing was applied (--force overrides this)".to_owned());
+    }
+    if !plan.has_changes() {
+        return Ok(ExitCode::SUCCESS);
+    }
+    if !arguments.yes && !confirm() {
+        return Err("not confirmed; nothing was applied (--yes skips the question)".to_owned());
+    }
+    let applied = plan
+        .apply(&mut source, arguments.trial, source::now().offset())
+        .map_err(|error| error.to_string())?;
+    match arguments.trial {
+        Some(time) => println!(
+            "\nApplied on trial. The cluster reverts it in {time:?} unless everything is running."
+        ),
+        None => println!("\nApplied."),
+    }
+    if !source.is_live() {
+        return source
+            .close()
+            .map(|()| ExitCode::SUCCESS)
+            .map_err(|error| format!("failed to save the CIB: {error}"));
+    }
+    match applied
+        .wait(&mut source, arguments.timeout)
+        .map_err(|error| format!("applied, but the outcome is unknown: {error}"))?
+    {
+        Outcome::Running => {
+            println!("The cluster is idle, and all resources run as planned.");
+            Ok(ExitCode::SUCCESS)
+        }
+        Outcome::Degraded(cause) => Err(format!("applied, but {cause}; see `crm_mon -1`")),
+        Outcome::Reverted(cause) => Err(format!("the change was reverted: {cause}")),
+        Outcome::RevertFailed(cause) => {
+            Err(format!("the trial failed, and the change could not be reverted: {cause}"))
+        }
+        Outcome::TimedOut(cause) => Err(format!("applied, but timed out waiting: {cause}")),
+        outcome => Err(format!("applied, with the outcome {outcome:?}")),
+    }
+}
+
+fn confirm() -> bool {
+    eprint!("\nApply this plan? [y/N] ");
+    let mut answer = String::new();
+    io::stdin().lock().take(16).read_line(&mut answer).is_ok()
+        && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes")
+}
+
+impl Store for Source {
+    fn query(&mut self) -> Result<Document, CibError> {
+        match self {
+            Source::Live(cib) => cib.query(),
+            Source::File(_) => self.whole().map_err(refusal),
+        }
+    }
+
+    fn patch(&mut self, patch: Document) -> Result<(), CibError> {
+        match self {
+            Source::Live(cib) => Store::patch(&mut **cib, patch),
+            Source::File(_) => self
+                .call(Operation::ApplyPatch, &Call { data: Some(patch), ..Call::default() })
+                .map(drop)
+                .map_err(refusal),
+        }
+    }
+}
+
+fn refusal(failure: Failure) -> CibError {
+    CibError::Refused { code: failure.code, reason: Some(failure.text().to_owned()), output: None }
+}

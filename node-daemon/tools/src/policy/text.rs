@@ -1,0 +1,81 @@
+//! Verifications and plans as text.
+
+use cluster_policy::{Plan, Verification};
+use policy_engine::expect::Status;
+use policy_engine::forecast::End;
+use policy_engine::lint::Severity;
+
+fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// A heading with indented lines, or nothing if there are none.
+fn section(out: &mut String, heading: &str, items: impl IntoIterator<Item = impl ToString>) {
+    let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
+    if !items.is_empty() {
+        out.push_str(&format!("{}{heading}:\n", if out.is_empty() { "" } else { "\n" }));
+        out.extend(items.iter().flat_map(|item| item.lines()).map(|line| format!("  {line}\n")));
+    }
+}
+
+pub fn verification(result: &Verification) -> String {
+    let findings = result.findings.iter().map(ToString::to_string);
+    let notes = result.notes.iter().map(|note| format!("note: {note}"));
+    let expectations = result.expectations.iter().map(ToString::to_string);
+    let mut summary = vec![
+        counted(result.count(Severity::Error), "error"),
+        counted(result.count(Severity::Warning), "warning"),
+    ];
+    if result.suppressed > 0 {
+        summary.push(format!("{} suppressed", result.suppressed));
+    }
+    let checked: Vec<_> =
+        result.expectations.iter().filter(|checked| checked.status != Status::NoChange).collect();
+    if !checked.is_empty() {
+        let holding = checked.iter().filter(|checked| checked.holds()).count();
+        summary.push(format!("{holding} of {} met", counted(checked.len(), "expectation")));
+    }
+    findings
+        .chain(notes)
+        .chain(expectations)
+        .chain([summary.join(", ")])
+        .map(|line| line + "\n")
+        .collect()
+}
+
+pub fn plan(plan: &Plan) -> String {
+    let mut out = if plan.has_changes() { String::new() } else { "No changes\n".to_owned() };
+    section(&mut out, "Configuration", &plan.differences);
+    if let Some(forecast) = &plan.forecast {
+        let with_reason = |subject: String, reason: &Option<String>| match reason {
+            Some(reason) => format!("{subject} because {reason}"),
+            None => subject,
+        };
+        let mut effects: Vec<String> =
+            forecast.fenced.iter().map(|node| format!("fence {node}")).collect();
+        effects.extend(
+            forecast.changes.iter().map(|change| with_reason(change.to_string(), &change.reason)),
+        );
+        if forecast.end != End::Stable {
+            effects.push(forecast.end.to_string());
+        }
+        if effects.is_empty() {
+            effects.push("nothing starts, stops or moves".to_owned());
+        }
+        section(&mut out, "Effects", effects);
+        let stranded = plan
+            .stranded
+            .iter()
+            .map(|stranded| stranded.reason.as_ref().unwrap_or(&stranded.resource));
+        section(&mut out, "Will not run", stranded);
+    }
+    section(&mut out, "Run-time state that stays", &plan.kept);
+    section(&mut out, "New findings", &plan.verification.findings);
+    let expectations = plan.verification.expectations.iter();
+    section(
+        &mut out,
+        "Expectations",
+        expectations.filter(|checked| plan.has_changes() || !checked.holds()),
+    );
+    out
+}
