@@ -5,6 +5,8 @@
 //! | `rust` | it is an excerpt of a file that is compiled, or a whole example |
 //! | `sh`, `console` | each command succeeds and prints the lines shown, unless it is in one of the two lists below |
 //! | `xml` | it is saved as `shop.xml` for the commands that follow |
+//! | `toml` | it is saved under the name in its first line, or else added to the last such file, which must verify |
+//! | `yaml` | the arguments of each `node-daemon` command in it are valid |
 //! | `text` | none: diagrams, log lines and sample output |
 
 mod pages;
@@ -31,7 +33,8 @@ const EXCERPTED: [&str; 4] = [
 ];
 
 /// These change the host, need a running node or its files, or do not exit. Only their arguments are checked.
-const PARSED_ONLY: [&str; 10] = [
+const PARSED_ONLY: [&str; 11] = [
+    "node-daemon apply --try",
     "node-daemon check",
     "node-daemon claims",
     "node-daemon demo",
@@ -92,10 +95,24 @@ fn check_command(terminal: &Terminal, command: &Command) -> Result<(), String> {
     if should_plan && !output.contains("Transition Summary:") {
         return Err(format!("no transition in\n{output}"));
     }
-    if line.starts_with("cibadmin") || line.starts_with("crm_resource") {
+    if line.contains("node-daemon apply")
+        || line.starts_with("cibadmin")
+        || line.starts_with("crm_resource")
+    {
         terminal.settle();
     }
     check_output(&command.shown, &output)
+}
+
+fn check_toml(terminal: &Terminal, text: &str) -> Result<(), String> {
+    let named =
+        text.split_once('\n').and_then(|(first, rest)| Some((first.strip_prefix("# ")?, rest)));
+    let named = named.filter(|(name, _)| name.ends_with(".toml"));
+    if named.is_some_and(|(name, rest)| name.contains('/') && source(name) != rest) {
+        return Err("the project's file has another text".to_owned());
+    }
+    let name = terminal.save_policy(named.map(|(name, _)| name), text);
+    terminal.run(&format!("node-daemon verify --no-agents {name}")).map(drop)
 }
 
 fn check(terminal: &Terminal, listing: &Listing) -> Result<(), String> {
@@ -107,6 +124,14 @@ fn check(terminal: &Terminal, listing: &Listing) -> Result<(), String> {
         "xml" => {
             terminal.save("shop.xml", &listing.text);
             Ok(())
+        }
+        "toml" => check_toml(terminal, &listing.text),
+        "yaml" => {
+            let mut commands =
+                listing.text.lines().filter_map(|line| line.split_once(": node-daemon "));
+            commands.try_for_each(|(_, arguments)| {
+                terminal.run(&format!("node-daemon {arguments} --help")).map(drop)
+            })
         }
         "text" => Ok(()),
         other => Err(format!("no check for the language `{other}`")),
@@ -136,6 +161,8 @@ fn wrong_listings_are_reported() {
         ("sh", "node-daemon simulate -x shop.xml -f anna\n"),
         ("sh", "node-daemon install --no-such-option\n"),
         ("console", "$ node-daemon survey shop.xml\nnothing is lost\n"),
+        ("toml", "# shop.toml\n[resource.web]\nagnet = 'systemd:nginx'\n"),
+        ("yaml", "- run: node-daemon verify --no-such-option shop.toml\n"),
         ("", "crm_mon -1\n"),
     ] {
         let listing =

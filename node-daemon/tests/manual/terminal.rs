@@ -1,5 +1,6 @@
 //! Runs the manual's commands in a scratch directory. A CIB file stands in for the running cluster.
 
+use std::cell::RefCell;
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
@@ -9,7 +10,8 @@ use crate::pages::root;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_node-daemon");
 
-pub struct Terminal(tempfile::TempDir);
+/// The directory, and the name and text of the last policy file.
+pub struct Terminal(tempfile::TempDir, RefCell<(String, String)>);
 
 impl Terminal {
     pub fn new() -> Terminal {
@@ -26,11 +28,22 @@ impl Terminal {
         for name in ["shop.xml", "cib.xml", "cluster.xml", "node-daemon/examples/shop.xml"] {
             fs::copy(root().join("node-daemon/examples/shop.xml"), path.join(name)).unwrap();
         }
-        Terminal(home)
+        Terminal(home, RefCell::default())
     }
 
     pub fn save(&self, name: &str, text: &str) {
         fs::write(self.0.path().join(name), text).unwrap();
+    }
+
+    /// Starts a policy file, or without a name continues the last one. Returns its name.
+    pub fn save_policy(&self, name: Option<&str>, text: &str) -> String {
+        let mut policy = self.1.borrow_mut();
+        if let Some(name) = name {
+            *policy = (name.to_owned(), String::new());
+        }
+        policy.1 += text;
+        self.save(&policy.0, &policy.1);
+        policy.0.clone()
     }
 
     /// The output of a command, or why it failed.
