@@ -89,7 +89,8 @@ fn main() -> ExitCode {
             supervisor::run_subsystem(&SubsystemCli::parse_from(&args[1..]).arguments)
         }
         _ => match Cli::parse_from(args).command {
-            Command::Simulate(arguments) => simulate::run("node-daemon simulate", *arguments),
+            Command::Simulate(arguments) => policy::refuse_in_place(&arguments)
+                .unwrap_or_else(|| simulate::run("node-daemon simulate", *arguments)),
             Command::Survey(arguments) => survey::invoke(&arguments),
             Command::Export(arguments) => policy::export(&arguments),
             Command::Verify(arguments) => policy::verify(&arguments),

@@ -69,7 +69,7 @@ fn time_of(cib: &Document) -> DateTime {
 }
 
 /// Whether a file is a policy in TOML. Anything else is left to the XML parser and its errors.
-pub(crate) fn is_toml(path: &Path, bytes: &[u8]) -> bool {
+fn is_toml(path: &Path, bytes: &[u8]) -> bool {
     let parses = |text: &str| text.contains('=') && Positions::new(text).is_ok();
     !is_xml(bytes)
         && (path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml"))
@@ -86,6 +86,17 @@ pub(crate) fn as_xml(path: &Path, bytes: Vec<u8>) -> io::Result<Vec<u8>> {
         .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))?
         .to_xml()
         .into_bytes())
+}
+
+/// Refuses a simulation that would replace a policy file with XML.
+pub fn refuse_in_place(arguments: &crate::simulate::Arguments) -> Option<ExitCode> {
+    let path = arguments.file().filter(|path| arguments.in_place && path.is_file())?;
+    is_toml(path, &read(path).ok()?).then(|| {
+        eprintln!(
+            "node-daemon simulate: --in-place would overwrite the policy file; use --save-output"
+        );
+        ExitCode::from(crate::exit::USAGE)
+    })
 }
 
 impl PolicyArguments {

@@ -92,7 +92,8 @@ impl InputError {
 /// Reads a file, or standard input, decompressed.
 pub fn read(voice: Voice, path: Option<&Path>) -> Result<Vec<u8>, InputError> {
     let path = path.unwrap_or(Path::new("-"));
-    source::read_cib(path).map_err(|error| {
+    let read = if voice.classic { source::read } else { source::read_cib };
+    read(path).map_err(|error| {
         let cause = cause(&error);
         let is_named = path != Path::new("-") && error.kind() != ErrorKind::FileTooLarge;
         let reason = if is_named { format!("{}: {cause}", path.display()) } else { cause };
