@@ -1,5 +1,6 @@
 //! How each kind of action is begun.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cluster_mailbox::tenure::Terms;
@@ -64,6 +65,8 @@ impl Run {
 
     pub fn request(&self, cx: &Context, action: &GraphAction) -> ActionRequest {
         let head = &action.head;
+        let mut attributes = BTreeMap::from(&action.attributes);
+        attributes.extend(action.params.iter().cloned());
         ActionRequest {
             operation: head.operation.to_string(),
             on_node: node(head).unwrap_or_default().to_owned(),
@@ -73,7 +76,7 @@ impl Run {
                 provider: r.provider.clone(),
                 kind: r.agent.clone(),
             }),
-            attributes: (&action.attributes).into(),
+            attributes,
             transition_key: self.transition_key(cx, action),
             shutdown_lock: action.shutdown_lock,
         }

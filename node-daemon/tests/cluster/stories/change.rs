@@ -260,3 +260,16 @@ fn an_old_file_put_in_the_place_of_the_whole_cib_brings_its_configuration_and_no
         scene.finish();
     });
 }
+
+#[test]
+fn a_parameter_whose_name_starts_with_a_digit_reaches_the_agent() {
+    let resource = "<primitive id='p' class='ocf' provider='virtual' type='Dummy'><instance_attributes id='p-a'>\
+        <nvpair id='p-2fa' name='2fa' value='on'/></instance_attributes></primitive>";
+    let mut scene = Bed::three().resource(resource).settled(1);
+    scene.mark();
+    // An agent that ran without it has another digest, which every transition answers with a restart.
+    scene.set_option("batch-limit", "7");
+    scene.settle();
+    assert_eq!(scene.changes(), [""; 0]);
+    assert_eq!(scene.places("p").len(), 1);
+}
