@@ -73,7 +73,7 @@ pub use cluster_ipc::client::ClientError;
 pub use {
     error::Cause,
     status::leaves,
-    wait::{Pending, scheduled},
+    wait::{Pending, in_flight, scheduled, summary},
 };
 
 use std::time::Duration;

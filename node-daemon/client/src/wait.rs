@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::{Duration, Instant};
 
-use cib_model::{Document, Element};
+use cib_model::{DateTime, Document, Element};
 use policy_engine::transition::ActionKind;
 use policy_engine::{Options, plan};
 
@@ -118,8 +118,8 @@ pub enum Pending {
 
 /// The actions that the scheduler calculates from a CIB of the current schema.
 #[doc(hidden)]
-pub fn scheduled(cib: &Document) -> Vec<Pending> {
-    let planned = plan(cib, crate::now(), &Options::default());
+pub fn scheduled(cib: &Document, now: DateTime) -> Vec<Pending> {
+    let planned = plan(cib, now, &Options::default());
     let actions = planned.transition.synapses().iter().map(|synapse| &synapse.action.head);
     actions
         .filter(|action| action.kind != ActionKind::Pseudo && action.operation != "notify")
@@ -133,7 +133,7 @@ pub fn scheduled(cib: &Document) -> Vec<Pending> {
 
 fn outstanding(status: &Status) -> Result<Vec<Pending>> {
     let cib = status.upgraded()?;
-    let mut pending = scheduled(&cib);
+    let mut pending = scheduled(&cib, crate::now());
     pending.extend(in_flight(&cib));
     // ACLs hide all attributes of the root, or none.
     let may_see_dc = cib.root().attribute("epoch").is_some();
@@ -144,7 +144,9 @@ fn outstanding(status: &Status) -> Result<Vec<Pending>> {
     Ok(pending)
 }
 
-fn in_flight(cib: &Document) -> impl Iterator<Item = Pending> {
+/// The operations that are running on members.
+#[doc(hidden)]
+pub fn in_flight(cib: &Document) -> impl Iterator<Item = Pending> {
     let states = cib.root().child("status").into_iter().flat_map(Element::children);
     let members = states.filter(|state| !matches!(state.attribute("in_ccm"), Some("0" | "false")));
     let entries = members.flat_map(|state| state.descendants().map(move |entry| (state, entry)));
@@ -154,7 +156,9 @@ fn in_flight(cib: &Document) -> impl Iterator<Item = Pending> {
         .map(|(key, node)| Pending::InFlight { key: key.to_owned(), node: node.to_owned() })
 }
 
-fn summary(pending: &[Pending]) -> String {
+/// Names the first few.
+#[doc(hidden)]
+pub fn summary(pending: &[Pending]) -> String {
     let named = pending.iter().take(NAMED).map(|pending| match pending {
         Pending::Election => "the election of a DC".to_owned(),
         Pending::Scheduled { key, node: None, .. } => key.clone(),

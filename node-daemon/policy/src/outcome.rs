@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use cib_model::configuration::trial::{self, Census};
 use cib_model::model::CibVersion;
 use cib_model::{DateTime, Document, Element};
+use cluster_client::{in_flight, scheduled, summary};
 use cluster_mailbox::census::census;
-use policy_engine::transition::ActionKind;
 
 use crate::apply::{epoch, patch_for};
 use crate::policy::for_scheduler;
@@ -121,12 +121,12 @@ impl Applied {
         }
         let upgraded = for_scheduler(cib)?;
         let mut pending = scheduled(&upgraded, self.now());
-        pending.extend(in_flight(&upgraded).map(str::to_owned));
+        pending.extend(in_flight(&upgraded));
         let outcome = match self.deadline.and_then(|deadline| trial::Outcome::read(cib, deadline)) {
             Some(trial::Outcome::Reverted(cause)) => Outcome::Reverted(cause),
             Some(trial::Outcome::RevertFailed(cause)) => Outcome::RevertFailed(cause),
             _ if !pending.is_empty() => {
-                Outcome::TimedOut(format!("still pending: {}", pending.join(", ")))
+                Outcome::TimedOut(format!("still pending: {}", summary(&pending)))
             }
             _ => match self.required.shortfall(&census(&upgraded, self.now())).as_slice() {
                 [] => Outcome::Running,
@@ -135,25 +135,6 @@ impl Applied {
         };
         Ok((outcome, pending.is_empty()))
     }
-}
-
-/// The keys of the operations that the scheduler would start.
-fn scheduled(cib: &Document, now: DateTime) -> Vec<String> {
-    let transition = policy_engine::plan(cib, now, &policy_engine::Options::default()).transition;
-    let actions = transition.synapses().iter().map(|synapse| &synapse.action.head);
-    let real =
-        actions.filter(|action| action.kind != ActionKind::Pseudo && action.operation != "notify");
-    real.map(|action| action.operation_key.to_string()).collect()
-}
-
-/// The keys of the operations that are running on members.
-fn in_flight(cib: &Document) -> impl Iterator<Item = &str> {
-    let states = cib.root().child("status").into_iter().flat_map(Element::children);
-    let members = states.filter(|state| !matches!(state.attribute("in_ccm"), Some("0" | "false")));
-    let pending = members
-        .flat_map(Element::descendants)
-        .filter(|entry| entry.attribute("op-status") == Some("-1"));
-    pending.filter_map(|entry| entry.attribute("operation_key"))
 }
 
 #[cfg(test)]

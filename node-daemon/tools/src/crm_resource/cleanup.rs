@@ -113,7 +113,7 @@ pub fn fail(work: &Work, matches: &ArgMatches, resource: &str, out: &mut Output)
 pub fn wait(work: &Work, matches: &ArgMatches, out: &mut Output) -> u8 {
     if !work.source.is_live() {
         // No cluster acts on a file, so waiting would change nothing.
-        let pending = cluster_client::scheduled(&work.current);
+        let pending = cluster_client::scheduled(&work.current, cluster_client::now());
         return if pending.is_empty() { exit::OK } else { timed_out(&pending, out) };
     }
     let seconds = text(matches, "timeout").and_then(|t| t.trim_end_matches('s').parse().ok());

@@ -8,20 +8,16 @@ mod table;
 
 pub use arguments::{Arguments, Invocation};
 
+use crate::progress::with_progress;
 use crate::simulate::{Voice, input, now};
 use findings::Findings;
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use policy_engine::simulate::Request;
 use policy_engine::survey::{Outcome, Surveyor, UnknownDomain};
 use rayon::prelude::*;
 use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
-use std::sync::Once;
-use std::time::{Duration, Instant};
-
-/// Runs that take longer than this show how far they are.
-const PATIENCE: Duration = Duration::from_secs(2);
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 const TOOL: &str = "node-daemon survey";
 const VOICE: Voice = Voice { tool: TOOL, classic: false };
@@ -89,26 +85,15 @@ fn execute(invocation: &Invocation) -> Result<(), SurveyError> {
 /// Runs all scenarios on all threads; their order stays.
 fn all(surveyor: &Surveyor) -> Vec<Outcome> {
     let scenarios = surveyor.scenarios();
-    let bar =
-        ProgressBar::with_draw_target(Some(scenarios.len() as u64), ProgressDrawTarget::hidden());
-    if let Ok(style) = ProgressStyle::with_template("{bar:40} {pos}/{len} scenarios, {eta} left") {
-        bar.set_style(style);
-    }
-    let (started, shown) = (Instant::now(), Once::new());
-    let outcomes = scenarios
-        .par_iter()
-        .map(|scenario| {
+    let done = AtomicUsize::new(0);
+    with_progress(|report| {
+        let run = |scenario| {
             let outcome = surveyor.run(scenario);
-            bar.inc(1);
-            if started.elapsed() > PATIENCE {
-                // Draws only if standard error is a terminal.
-                shown.call_once(|| bar.set_draw_target(ProgressDrawTarget::stderr()));
-            }
+            report(done.fetch_add(1, Ordering::Relaxed) + 1, scenarios.len());
             outcome
-        })
-        .collect();
-    bar.finish_and_clear();
-    outcomes
+        };
+        scenarios.par_iter().map(run).collect()
+    })
 }
 
 fn write(arguments: &Arguments, title: &str, findings: &Findings) -> Result<(), SurveyError> {
