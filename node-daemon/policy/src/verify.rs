@@ -84,6 +84,17 @@ impl Verification {
             None => Some(Position { line: cib.get_by_id(id)?.line() as usize, column: 1 })
                 .filter(|at| at.line > 0),
         };
+        // A finding may quote the value that it objects to.
+        let is_secret =
+            |name| rendered.is_some_and(|rendered| rendered.secret_names.contains(name));
+        let pairs = cib.elements().filter(|pair| pair.attribute("name").is_some_and(is_secret));
+        let secrets: Vec<&str> = pairs.filter_map(|pair| pair.attribute("value")).collect();
+        let mask = |mut lint: lint::Finding| {
+            for secret in &secrets {
+                lint.message = lint.message.replace(&format!("'{secret}'"), "a secret");
+            }
+            lint
+        };
         let locate = |lint: lint::Finding| Finding {
             position: lint
                 .element
@@ -93,7 +104,7 @@ impl Verification {
             lint,
         };
         Ok(Verification {
-            findings: open.into_iter().map(locate).collect(),
+            findings: open.into_iter().map(mask).map(locate).collect(),
             suppressed: suppressed.len(),
             expectations: Vec::new(),
             notes: policy.notes.iter().cloned().chain(notes).collect(),

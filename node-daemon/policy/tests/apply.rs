@@ -57,3 +57,17 @@ fn a_change_of_the_configuration_does() {
     });
     assert!(matches!(result, (Err(Error::Outdated), false)), "{result:?}");
 }
+
+#[test]
+fn a_finding_does_not_quote_a_secret() {
+    let context = Context::at(DateTime::from_epoch(1_790_000_000, 0)).secrets(".");
+    let cib = Policy::parse(POLICY.as_bytes()).unwrap().at_rest(&context).unwrap();
+    // Cargo sets this variable for tests.
+    let changed = format!("{POLICY}resource-defaults.priority = {{ env = 'CARGO_PKG_NAME' }}");
+    let plan = plan(&Policy::parse(changed.as_bytes()).unwrap(), &cib, &context).unwrap();
+    let findings = format!("{:?}", plan.verification.findings);
+    assert!(
+        findings.contains("is a secret") && !findings.contains(env!("CARGO_PKG_NAME")),
+        "{findings}"
+    );
+}
