@@ -17,6 +17,11 @@ pub(super) fn of(cluster: &Cluster<'_>, failures: &Failures) -> Result<Vec<Vec<F
     match failures {
         Failures::Domain(attribute) => {
             let faults = domains(cluster, &up, attribute).map_err(|error| error.to_string())?;
+            // A node outside all domains would never fail, which could make the expectation hold.
+            let mut nodes = up.iter().map(|node| cluster.node(*node));
+            if let Some(node) = nodes.find(|node| node.attributes.get(&**attribute).is_none()) {
+                return Err(format!("node {} has no attribute {attribute}", node.name));
+            }
             Ok(faults.into_iter().map(|fault| vec![fault]).collect())
         }
         Failures::Nodes(most) => {

@@ -33,7 +33,9 @@ pub(super) fn validate(
             return refuse(cluster.no_such_resource(name));
         }
         if score_attributes(&cluster, name).is_empty() {
-            return refuse(format!("{name} is not promotable"));
+            return refuse(format!(
+                "{name} has a promotion score, but not the meta attribute promotable=true"
+            ));
         }
     }
     for id in &assumptions.tickets {

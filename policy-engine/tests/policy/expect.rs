@@ -111,3 +111,11 @@ fn expectations_share_their_scenarios() {
     });
     assert_eq!(calls.into_inner(), [1, 2, 3, 4, 5, 6].map(|done| (done, 6)));
 }
+
+#[test]
+fn a_node_outside_all_domains_leaves_the_expectation_unchecked() {
+    let cib = edited(&cib(&[], &shop(""), ""), "b-rack\" name=\"rack", "b-rack\" name=\"rakc");
+    let text =
+        checked(&settled(&cib), Expectation::survives("shop", Failures::Domain("rack".into())));
+    assert!(text.contains("node b has no attribute rack"), "{text}");
+}

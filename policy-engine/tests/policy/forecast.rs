@@ -139,7 +139,7 @@ fn wrong_names_are_refused() {
     assert!(
         refusal(none().promotion_score("sqll", None, Score::ZERO)).ends_with("did you mean sql?")
     );
-    assert!(refusal(none().promotion_score("web", None, Score::ZERO)).ends_with("not promotable"));
+    assert!(refusal(none().promotion_score("web", None, Score::ZERO)).ends_with("promotable=true"));
     assert!(refusal(none().ticket("site")).contains("ticket site"));
     let event = Event::ResourceFails { resource: "wbe".into(), node: "a".into() };
     assert!(settled(&cib).then(&[event]).unwrap_err().to_string().ends_with("did you mean web?"));

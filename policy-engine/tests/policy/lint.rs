@@ -53,7 +53,32 @@ fn each_mistake_is_one_finding() {
     let banned = ["a", "b", "c"].map(|node| location("shop", node, "-INFINITY")).concat();
     let by_rack = NEEDS_PING.replace("pingd", "rakc");
     let bare = "<primitive id='x' class='ocf' provider='test' type='Service'/>";
+    let level = |target, device| {
+        let level =
+            format!("<fencing-level id='l' target='{target}' index='1' devices='{device}'/>");
+        edited(
+            &plain,
+            "</configuration>",
+            &format!("<fencing-topology>{level}</fencing-topology></configuration>"),
+        )
+    };
+    let any_role = WITH_PROMOTED.replace("with-rsc-role='Promoted'", "")
+        + "<rsc_order id='o' first='db' first-action='promote' then='shop' then-action='start'/>";
+    let single = |from, to| cib(&[], &primitive("x", "").replace(from, to), "");
     for (cib, start, end) in [
+        (level("a", "vip"), "error[invalid-fencing-level] l", "not a fence device"),
+        (level("d", "fence"), "warning[unknown-node] l", ""),
+        (single("11s", "10s"), "error[duplicate-operation] x", "another interval"),
+        (
+            single("'monitor' interval='11s'", "'start' interval='11s'"),
+            "warning[ineffective-setting] x",
+            "recur",
+        ),
+        (
+            cib(&[], &(shop("") + &database()), &any_role),
+            "warning[order-without-colocation] with-db",
+            "instance",
+        ),
         (
             with_option("no-qourum-policy", "stop"),
             "error[unknown-option] no-qourum-policy",

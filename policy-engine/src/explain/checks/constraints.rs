@@ -169,6 +169,30 @@ pub(super) fn orders_without_colocation(
     lone.collect()
 }
 
+/// Resources that start after a promotion, but are colocated with any instance of that clone.
+pub(super) fn colocations_without_role(
+    cluster: &Cluster<'_>,
+    configuration: Element<'_>,
+) -> Vec<Finding> {
+    let promotions = named(configuration, "rsc_order")
+        .filter(|o| o.attribute("first-action") == Some("promote"));
+    let loose = promotions.filter_map(|order| {
+        let (first, then) = (order.attribute("first")?, order.attribute("then")?);
+        let ends = |c: &Element<'_>| (c.attribute("rsc"), c.attribute("with-rsc")) == (Some(then), Some(first));
+        let all: Vec<_> = named(configuration, "rsc_colocation").filter(ends).collect();
+        let is_loose = |c: &Element<'_>| {
+            c.attribute("with-rsc-role").and_then(Role::parse).is_none_or(|role| role == Role::Started)
+        };
+        let is_single = cluster.resource(cluster.outermost(cluster.resource_named(then)?)).variant_rank() <= 2;
+        let id = all.first().filter(|_| is_single && all.iter().all(is_loose))?.xml_id()?;
+        let text = format!(
+            "{then} starts after {first} is promoted, but {id} names no role: {then} may run beside an unpromoted instance"
+        );
+        Some(Finding::on(Code::OrderWithoutColocation, id, text))
+    });
+    loose.collect()
+}
+
 /// Outermost resources in sets that colocations connect (union-find).
 struct Related(Vec<usize>);
 

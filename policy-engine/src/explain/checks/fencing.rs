@@ -1,4 +1,4 @@
-//! Nodes that nobody can fence.
+//! Nodes that nobody can fence, and fencing levels that cannot work.
 
 use super::{Code, Finding};
 use crate::cluster::input::generate;
@@ -62,6 +62,30 @@ pub(super) fn check(cluster: &Cluster<'_>) -> Vec<Finding> {
         Some(Finding::new(Code::UnfenceableNode, target, text))
     });
     told.collect()
+}
+
+/// A device that the CIB lacks is left out: it may be registered with the fencer directly.
+pub(super) fn levels(cluster: &Cluster<'_>, configuration: Element<'_>) -> Vec<Finding> {
+    let mut out = Vec::new();
+    for level in configuration.child("fencing-topology").into_iter().flat_map(Element::children) {
+        let Some(id) = level.xml_id() else { continue };
+        let is_unknown = |node: &&str| {
+            !cluster.nodes.is_empty() && cluster.find_node(None, Some(node)).is_none()
+        };
+        if let Some(target) = level.attribute("target").filter(is_unknown) {
+            let text = format!("{id} has no effect: {}", cluster.no_such_node(target));
+            out.push(Finding::on(Code::UnknownNode, id, text));
+        }
+        let is_other = |device: &&str| {
+            cluster.resource_named(device).is_some_and(|r| !cluster.resource(r).flags.fence_device)
+        };
+        let devices = level.attribute("devices").unwrap_or_default().split(',');
+        out.extend(devices.filter(is_other).map(|device| {
+            let text = format!("{id} always fails: {device} is not a fence device");
+            Finding::on(Code::InvalidFencingLevel, id, text)
+        }));
+    }
+    out
 }
 
 impl<'d> Device<'d> {

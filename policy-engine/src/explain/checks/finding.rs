@@ -93,6 +93,10 @@ codes! {
     FormerName = "former-name", Note;
     /// An operation gets less time than its agent advises.
     ShortTimeout = "short-timeout", Note;
+    /// Two recurring operations have the same name and interval, so that only one can run.
+    DuplicateOperation = "duplicate-operation", Error;
+    /// A fencing level names a resource that is no fence device.
+    InvalidFencingLevel = "invalid-fencing-level", Error;
     /// No recurring monitor watches a resource, or its promoted role.
     NoMonitor = "no-monitor", Warning;
     /// A constraint from a manual move or ban is still there.

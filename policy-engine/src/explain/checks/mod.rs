@@ -41,6 +41,8 @@ pub fn lint(
         out.extend(constraints::misspelt_attributes(cluster, &assumed));
         out.extend(constraints::unpromotable(cluster, configuration));
         out.extend(constraints::orders_without_colocation(cluster, configuration));
+        out.extend(constraints::colocations_without_role(cluster, configuration));
+        out.extend(fencing::levels(cluster, configuration));
         out.extend(scheduler_messages(cluster, configuration, &out));
         out
     });

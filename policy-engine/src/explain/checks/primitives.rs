@@ -61,6 +61,7 @@ pub(super) fn check(cluster: &Cluster<'_>, agents: &Cache) -> Vec<Finding> {
             out.extend(primitive.unpromotable(agent));
         }
         out.extend(primitive.unknown_operations(described));
+        out.extend(primitive.ineffective_operations());
         out.extend(primitive.unmonitored());
     }
     out
@@ -210,6 +211,26 @@ impl<'c, 'd> Primitive<'c, 'd> {
             (agent.is_some() || meant.is_some()).then(|| finding.suggesting(meant))
         };
         unknown.filter_map(finding).collect()
+    }
+
+    fn ineffective_operations(&self) -> Vec<Finding> {
+        const ONE_TIME: [&str; 6] =
+            ["start", "stop", "promote", "demote", "migrate_to", "migrate_from"];
+        let (id, mut seen) = (self.name(), BTreeSet::new());
+        let recurring = self.operations().iter().filter(|op| op.interval_ms > 0 && op.enabled);
+        let finding = |op: &'c OperationDefinition<'d>| {
+            let (name, interval) = (op.name, op.element.attribute("interval").unwrap_or_default());
+            let (code, problem) = if ONE_TIME.contains(&name) {
+                (Code::IneffectiveSetting, "is ignored: this action cannot recur")
+            } else if !seen.insert((name, op.interval_ms)) {
+                (Code::DuplicateOperation, "is defined twice; each role needs another interval")
+            } else {
+                return None;
+            };
+            let text = format!("{name} of {id} with interval {interval} {problem}");
+            Some(Finding::new(code, id, text).at(op.element.xml_id()))
+        };
+        recurring.filter_map(finding).collect()
     }
 
     /// Fence devices are left out: they are used whether or not they are monitored.

@@ -180,6 +180,12 @@ impl Decider<'_, '_> {
         let (graph, colocation) = (self.graph, self.graph.placement.colocation(id));
         let dependent = graph.resource(colocation.dependent);
         let (name, group) = (&dependent.id, dependent.parent.map(|parent| graph.resource(parent)));
+        // Any colocation with a clone weighs on its promotion, also one that names no role.
+        let it = if it == "its promoted role" && colocation.primary_role != Role::Promoted {
+            "it"
+        } else {
+            it
+        };
         match group.filter(|parent| parent.is_group()) {
             _ if colocation.explicit => {
                 format!("{name}, which depends on {it} by constraint {},", colocation.id)
