@@ -76,7 +76,7 @@ impl Run {
                 drop(self.cluster.add_node(via, self.last_node));
             }
             1 => drop(self.cluster.remove_node(via, target)),
-            // A disk may be lost only while the others are a majority and no other change is under way.
+            // A disk may be lost only while the others are a majority and no other change is in progress.
             2 if is_stable && nodes.len() >= 3 => self.replace(),
             _ => {}
         }
