@@ -19,7 +19,7 @@ pub(super) fn of(cluster: &Cluster<'_>, failures: &Failures) -> Result<Vec<Vec<F
             let faults = domains(cluster, &up, attribute).map_err(|error| error.to_string())?;
             // A node outside all domains would never fail, which could make the expectation hold.
             let mut nodes = up.iter().map(|node| cluster.node(*node));
-            if let Some(node) = nodes.find(|node| node.attributes.get(&**attribute).is_none()) {
+            if let Some(node) = nodes.find(|node| !node.attributes.contains_key(&**attribute)) {
                 return Err(format!("node {} has no attribute {attribute}", node.name));
             }
             Ok(faults.into_iter().map(|fault| vec![fault]).collect())
