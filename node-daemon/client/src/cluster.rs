@@ -135,11 +135,17 @@ impl Cluster {
     pub fn constrain(&self, mut constraint: Constraint) -> Result<()> {
         let (mut cib, status) = self.open()?;
         check_resource(status.cib(), &constraint.resource)?;
+        let top = resource::top(status.cib(), &constraint.resource).map(Element::name);
+        if constraint.promoted_only && matches!(top, Some("primitive" | "group")) {
+            let message =
+                format!("'{}' is not a clone, so it has no promoted role", constraint.resource);
+            return Err(Error::new(ErrorKind::InvalidInput, message));
+        }
         constraint.node = status.known_node(&constraint.node)?.name.clone();
         Ok(cib.apply(&constraint.edits(status.cib()))?)
     }
 
-    /// Removes the moves and bans of a resource, and returns the ids of these constraints.
+    /// Removes the moves and bans of a resource and its members, and returns the ids of these constraints.
     pub fn clear(&self, resource: &str) -> Result<Vec<String>> {
         self.remove_constraints(resource, None)
     }
@@ -153,7 +159,11 @@ impl Cluster {
         let (mut cib, status) = self.open()?;
         check_resource(status.cib(), resource)?;
         let node = node.map(|node| status.known_node(node)).transpose()?;
-        let found = location::select(status.cib(), Some(resource), node.map(|node| &*node.name));
+        let members =
+            resource::find(status.cib(), resource).into_iter().flat_map(Element::descendants);
+        let ids: Vec<&str> = members.filter_map(Element::xml_id).chain([resource]).collect();
+        let mut found = location::select(status.cib(), None, node.map(|node| &*node.name));
+        found.retain(|old| ids.contains(&old.resource));
         cib.apply(&found.iter().map(location::Existing::deletion).collect::<Vec<_>>())?;
         Ok(found.iter().map(|old| old.id.to_owned()).collect())
     }
@@ -198,7 +208,8 @@ impl Cluster {
     /// Sets a node attribute.
     ///
     /// # Errors
-    /// [`ErrorKind::InvalidInput`] for an empty name or one with an apostrophe, and for a transient
+    /// [`ErrorKind::InvalidInput`] for a name that is empty, starts with `#` or has an apostrophe,
+    /// and for a transient
     /// value that the attribute manager would evaluate as an increment, such as `value++`.
     pub fn set_attribute(
         &self,
@@ -223,6 +234,10 @@ impl Cluster {
         lifetime: Lifetime,
     ) -> Result<()> {
         check_name(name)?;
+        if name.starts_with('#') {
+            let message = format!("attribute name {name:?} is reserved for the cluster");
+            return Err(Error::new(ErrorKind::InvalidInput, message));
+        }
         let (mut cib, status) = self.open()?;
         let node = status.known_node(node)?;
         if lifetime == Lifetime::Transient {
@@ -248,6 +263,12 @@ impl Cluster {
     /// Declares that a node is off, without using a device. If it is not, its resources may run on
     /// two nodes and corrupt data.
     pub fn confirm_fenced(&self, node: &str) -> Result<()> {
+        self.confirm_fenced_unchecked(&self.status()?.known_node(node)?.name)
+    }
+
+    /// Accepts any name, as `stonith_admin --confirm` does.
+    #[doc(hidden)]
+    pub fn confirm_fenced_unchecked(&self, node: &str) -> Result<()> {
         Fence::off(node).confirm(self)
     }
 

@@ -222,7 +222,7 @@ fn fence(
     out: &mut Output,
 ) -> u8 {
     let (verb, result) = match command {
-        "confirm" => ("confirm", cluster.confirm_fenced(target)),
+        "confirm" => ("confirm", cluster.confirm_fenced_unchecked(target)),
         "unfence" => ("unfence", cluster.fence(with_options(Fence::on(target), matches))),
         "reboot" => ("fence", cluster.fence(with_options(Fence::reboot(target), matches))),
         _ => ("fence", cluster.fence(with_options(Fence::off(target), matches))),

@@ -15,7 +15,7 @@ pub struct Constraint {
     pub(crate) resource: String,
     pub(crate) node: String,
     is_ban: bool,
-    promoted_only: bool,
+    pub(crate) promoted_only: bool,
     end: Option<SystemTime>,
 }
 
@@ -27,7 +27,7 @@ impl Constraint {
         Constraint { resource, node, is_ban: false, promoted_only: false, end: None }
     }
 
-    /// Keeps a resource off this node, even if no other node is left.
+    /// Keeps a resource off this node, even if no other node is left. Replaces its earlier ban from this node.
     pub fn ban(resource: &str, node: &str) -> Constraint {
         Constraint { is_ban: true, ..Constraint::move_to(resource, node) }
     }
@@ -113,7 +113,7 @@ pub fn date(time: SystemTime) -> String {
 #[derive(Debug, Clone, Copy)]
 pub struct Existing<'d> {
     pub id: &'d str,
-    resource: &'d str,
+    pub(crate) resource: &'d str,
     node: Option<&'d str>,
     is_ban: bool,
     element: Element<'d>,

@@ -252,3 +252,22 @@ fn wait_until_sees_a_state_that_lasts_one_version() {
     });
     assert_eq!(rack(&found.unwrap()), Some(2));
 }
+
+#[test]
+fn a_call_that_could_have_no_effect_is_an_error() {
+    let (_node, _, cluster) = start("ineffective");
+    assert_eq!(cluster.confirm_fenced("node9").unwrap_err().kind(), ErrorKind::NotFound);
+    for result in [
+        cluster.constrain(Constraint::ban("my_web", "node1").promoted_only()),
+        cluster.set_attribute("node1", "#uname", "x", Lifetime::Permanent),
+    ] {
+        assert_eq!(result.unwrap_err().kind(), ErrorKind::InvalidInput);
+    }
+}
+
+#[test]
+fn clearing_a_clone_clears_its_members() {
+    let (_node, _, cluster) = start("members");
+    cluster.ban("disk", "node1").unwrap();
+    assert_eq!(cluster.clear("shops").unwrap(), ["cli-ban-disk-on-node1"]);
+}
