@@ -69,7 +69,10 @@ fn comparable(lines: &[String]) -> Vec<String> {
     // It does not say that it waits for a reply that has come already.
     let is_wait = |line: &str| line.starts_with("Waiting for ") && line.ends_with("the controller");
     let kept = lines.iter().filter(|line| !is_supervisor(line.trim_start()) && !is_wait(line));
-    kept.map(|line| plain(line)).collect()
+    let mut kept: Vec<String> = kept.map(|line| plain(line)).collect();
+    // It reports each reply when it arrives, which may be before it reports the request.
+    kept.sort_by_key(|line| line == "... got reply");
+    kept
 }
 
 fn plain(line: &str) -> String {

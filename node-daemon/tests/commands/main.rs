@@ -96,9 +96,8 @@ fn difference(other: &str, command: &Command, wanted: &Ended, got: &Ended) -> St
     for line in got.iter().filter(|line| !wanted.contains(line)) {
         text.push_str(&format!("  got: {line}\n"));
     }
-    if wanted.len() == got.len() && wanted.iter().all(|line| got.contains(line)) {
-        text.push_str(&format!("  the order of lines differs from {other}\n"));
-    }
+    // The lines above do not show a difference in order or number.
+    text.push_str(&format!("  in full, {other}: {wanted:?}\n  in full, got: {got:?}\n"));
     text
 }
 
