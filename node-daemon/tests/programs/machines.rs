@@ -3,7 +3,7 @@
 //! Nothing of a machine is left when its handle is dropped: all of its processes belong to a namespace that ends with
 //! its first one.
 
-use std::io::Write;
+use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
@@ -197,8 +197,15 @@ impl Machines {
 
     /// Starts a program that goes on; it ends with its machine. What it says is in the log of that name.
     pub fn start_program(&self, n: usize, name: &str, line: &str) {
-        let line = format!("echo $$ >/run/{name}.pid; exec {line} >/var/log/{name}.log 2>&1");
-        let mut child = self.command(n, &line).spawn().unwrap();
+        let line = format!(
+            "exec 3>/var/log/{name}.log && echo $$ >/run/{name}.pid && echo started && \
+             exec {line} >&3 2>&3 3>&-"
+        );
+        let mut child = self.command(n, &line).stdout(Stdio::piped()).spawn().unwrap();
+        // Callers read the log and the pid file, so both must exist before this returns.
+        let mut answer = String::new();
+        BufReader::new(child.stdout.take().unwrap()).read_line(&mut answer).unwrap();
+        assert_eq!(answer, "started\n", "n{n}: {line}");
         std::thread::spawn(move || child.wait());
     }
 
