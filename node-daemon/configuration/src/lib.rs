@@ -3,8 +3,8 @@
 //!
 //! **Internal to `node-daemon`.** Released items keep working, but none is supported for new programs.
 //!
-//! `settings` reads the file, `advice` says what can be done about one with which no node starts. `reload` reads
-//! it again, `keys` change one by one, and `orders` is the socket at which a running node is told to.
+//! `settings` reads the file, `preflight` checks whether a node can start, and `advice` says what to do if not.
+//! `reload` reads it again, `keys` change one by one, and `orders` is the socket at which a running node is told to.
 //! `directories` has the node's paths, and `understood` the feature set and schema that the installed CLI tools accept.
 //!
 //! # Example
@@ -26,6 +26,8 @@ pub mod settings;
 mod known_keys;
 
 pub mod advice;
+
+pub mod preflight;
 
 pub mod reload;
 

@@ -23,6 +23,7 @@ use std::sync::mpsc::Sender;
 use std::time::Duration;
 use std::{io, thread};
 
+use cluster_configuration::preflight::{self, Environment};
 use cluster_configuration::settings::Places;
 use cluster_mailbox::{Address, Body, Ending, Envelope, NodeId, Room, Target};
 use fencing::watchdog::{HostReset, SelfReset, parse_panic_action};
@@ -30,8 +31,8 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
 use crate::logging;
+use crate::wiring::NodeSettings;
 use crate::wiring::memory::{self, Hold};
-use crate::wiring::{NodeSettings, SettingsError, advice};
 
 /// Subsystems in the order in which they are started, after messaging; they are stopped in reverse.
 pub const ORDER: [Room; 7] = [
@@ -136,18 +137,10 @@ fn start_log(places: &PlaceArguments, room: Option<&str>) -> io::Result<()> {
 
 /// The configuration, with the log following it.
 fn read_settings(places: &Places) -> Result<NodeSettings, String> {
-    let advised = |error: SettingsError| match advice::next_step(&error) {
-        Some(step) => format!("{error}. Next step: {step}."),
-        None => error.to_string(),
-    };
-    let node = NodeSettings::read(places).map_err(advised)?;
-    node.key().map_err(advised)?;
+    let node = NodeSettings::read(places).map_err(|error| preflight::with_next_step(&error))?;
     logging::add_detail(&node);
     logging::configure(&node.cluster().logging)
         .map_err(|error| format!("parse error in config: {error}"))?;
-    for warning in &node.cluster().warnings {
-        log::warn!("{warning}");
-    }
     Ok(node)
 }
 
@@ -164,6 +157,12 @@ fn run_logged(arguments: &RunArguments, places: &Places) -> ExitCode {
             return ExitCode::from(78);
         }
     };
+    let findings = preflight::check(&node, &Environment::of_process());
+    findings.warnings().iter().for_each(|warning| log::warn!("{warning}"));
+    findings.errors().iter().for_each(|error| log::error!("{error}"));
+    if !findings.errors().is_empty() {
+        return ExitCode::from(78);
+    }
     let ended = if arguments.messaging_only {
         ring_alone::run(&node)
     } else if arguments.single_process {

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 use anstream::{print, println};
 use clap::{Args, CommandFactory, FromArgMatches, Parser};
+use cluster_configuration::preflight::{self, Environment, Findings};
 use cluster_configuration::settings::{LogSettings, Places, default_state};
 use cluster_configuration::{NodeSettings, SettingsError, advice};
 use cpg::configuration::Crypto;
@@ -75,12 +76,9 @@ pub fn run_as_corosync(words: &[OsString]) -> u8 {
         );
         return 1;
     }
-    match look(&classic.config, None) {
-        Ok(_) => 0,
-        Err(error) => {
-            complain(&error);
-            CLASSIC_UNUSABLE
-        }
+    match usable(&classic.config, None) {
+        Some(_) => 0,
+        None => CLASSIC_UNUSABLE,
     }
 }
 
@@ -97,32 +95,41 @@ pub fn run(arguments: &Arguments) -> ExitCode {
         print!("{EXAMPLE}");
         return ExitCode::SUCCESS;
     }
-    match look(&arguments.config, arguments.name.as_deref()) {
-        Ok(text) => {
-            println!("{text}");
-            ExitCode::SUCCESS
-        }
-        Err(error) => {
-            complain(&error);
-            ExitCode::from(UNUSABLE)
-        }
+    let Some((node, findings)) = usable(&arguments.config, arguments.name.as_deref()) else {
+        return ExitCode::from(UNUSABLE);
+    };
+    println!("{}", describe(&node));
+    for warning in findings.warnings() {
+        println!("Note: {warning}");
     }
+    println!("A node can start with this.");
+    ExitCode::SUCCESS
 }
 
-fn look(config: &Path, name: Option<&str>) -> Result<String, SettingsError> {
+/// Runs the preflight checks. If a node could not start, prints all findings and returns nothing.
+fn usable(config: &Path, name: Option<&str>) -> Option<(NodeSettings, Findings)> {
     let node = NodeSettings::read(&Places {
         config: config.to_owned(),
         name: name.map(str::to_owned),
         state: default_state().to_owned(),
-        ocf_root: PathBuf::new(),
-        fence_agents: PathBuf::new(),
+        ocf_root: "/usr/lib/ocf".into(),
+        fence_agents: "/usr/sbin".into(),
         ipc_directory: None,
         schema: String::new(),
         watchdog: None,
         log: LogSettings::default(),
-    })?;
-    let (votes, device) = node.votes()?;
-    node.key()?;
+    });
+    let node = node.inspect_err(complain).ok()?;
+    let findings = preflight::check(&node, &Environment::of_unit());
+    if findings.errors().is_empty() {
+        return Some((node, findings));
+    }
+    findings.warnings().iter().for_each(|warning| eprintln!("Note: {warning}"));
+    findings.errors().iter().for_each(|error| eprintln!("{error}"));
+    None
+}
+
+fn describe(node: &NodeSettings) -> String {
     let cluster = node.cluster();
     let mut lines = vec![format!(
         "This machine is node {} ({}) of the cluster {}.",
@@ -136,8 +143,10 @@ fn look(config: &Path, name: Option<&str>) -> Result<String, SettingsError> {
             cluster.addresses(configured).iter().map(|end| end.address.to_string()).collect();
         lines.push(format!("  node {}: {name}, {}", configured.id, addresses.join(" and ")));
     }
-    let arbiter = if device.is_some() { ", with a quorum device" } else { "" };
-    lines.push(format!("Votes expected: {}{arbiter}.", votes.expected_votes));
+    if let Ok((votes, device)) = node.votes() {
+        let arbiter = if device.is_some() { ", with a quorum device" } else { "" };
+        lines.push(format!("Votes expected: {}{arbiter}.", votes.expected_votes));
+    }
     lines.push(match &cluster.crypto {
         Crypto::Off => "Messages are sent in clear.".to_owned(),
         Crypto::On { inline_key: Some(_), .. } => {
@@ -147,7 +156,5 @@ fn look(config: &Path, name: Option<&str>) -> Result<String, SettingsError> {
             format!("Messages are encrypted with the key in {}.", key_file.display())
         }
     });
-    lines.extend(cluster.warnings.iter().map(|warning| format!("Note: {warning}")));
-    lines.push("A node can start with this.".to_owned());
-    Ok(lines.join("\n"))
+    lines.join("\n")
 }

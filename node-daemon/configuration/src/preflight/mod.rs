@@ -1,0 +1,69 @@
+//! The checks that precede the start of a node. `run`, `check` and `adopt` all call [`check`], so they agree.
+//!
+//! A check only reads: it must be safe while this stack or the classic one is running.
+
+mod environment;
+
+pub use environment::Environment;
+
+use std::fmt::Display;
+
+use crate::{NodeSettings, SettingsError, advice};
+
+/// What the checks found, as messages for the administrator.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Findings {
+    errors: Vec<String>,
+    warnings: Vec<String>,
+}
+
+impl Findings {
+    /// Adds a reason why the node cannot start.
+    pub fn error(&mut self, message: impl Display) {
+        self.errors.push(message.to_string());
+    }
+
+    /// Adds something that weakens the cluster, or a setting that has no effect.
+    pub fn warning(&mut self, message: impl Display) {
+        self.warnings.push(message.to_string());
+    }
+
+    /// The reasons why the node cannot start.
+    pub fn errors(&self) -> &[String] {
+        &self.errors
+    }
+
+    /// What does not prevent a start.
+    pub fn warnings(&self) -> &[String] {
+        &self.warnings
+    }
+
+    /// Adds the error of a setting that cannot be used, with the next step if one is known.
+    pub fn unusable(&mut self, error: &SettingsError) {
+        self.error(with_next_step(error));
+    }
+}
+
+/// An error, followed by what to do about it if that is known.
+pub fn with_next_step(error: &SettingsError) -> String {
+    match advice::next_step(error) {
+        Some(step) => format!("{error}. Next step: {step}."),
+        None => error.to_string(),
+    }
+}
+
+/// Runs every check.
+pub fn check(node: &NodeSettings, environment: &Environment) -> Findings {
+    let mut findings = Findings::default();
+    for warning in &node.cluster().warnings {
+        findings.warning(warning);
+    }
+    if let Err(error) = node.key() {
+        findings.unusable(&error);
+    }
+    if let Err(error) = node.votes() {
+        findings.unusable(&error);
+    }
+    environment.check_files(&mut findings);
+    findings
+}
