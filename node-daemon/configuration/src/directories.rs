@@ -32,6 +32,12 @@ pub fn directory(state: &Path, name: &str) -> PathBuf {
     }
 }
 
+/// Where [`directory`] finds its content, without changing anything.
+pub(crate) fn existing(state: &Path, name: &str) -> PathBuf {
+    let own = state.join(name);
+    if state != default_state() || own.exists() { own } else { Path::new(CLASSIC).join(name) }
+}
+
 /// Moves a directory to the classic place, and leaves a link.
 fn settle(own: &Path, classic: &Path) -> io::Result<()> {
     let is_own = match fs::symlink_metadata(own) {

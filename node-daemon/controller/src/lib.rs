@@ -56,6 +56,7 @@ mod alerts;
 mod attributes;
 mod older_release;
 mod remote;
+mod start_state;
 mod status;
 
 mod requests;

@@ -8,9 +8,7 @@
 use std::time::Duration;
 
 use cib_model::Document;
-use cluster_mailbox::{
-    CibUpdate, ControllerPeer, NodeId, RemoteState, Room, Scope, SharedDocument,
-};
+use cluster_mailbox::{CibUpdate, ControllerPeer, NodeId, RemoteState, Room};
 
 use crate::context::{Call, Context, ago};
 use crate::status::{delete_all, modify_status};
@@ -120,12 +118,10 @@ fn write_up(cx: &mut Context, node: &str, start_state: Option<&str>) {
     let since = cx.now.epoch().to_string();
     let mut updates = status::history_removal(cx, node);
     updates.push(node_state(node, &[("in_ccm", &since), ("node_fenced", "0")]));
-    let standby = match start_state {
-        Some("standby") => Some("on"),
-        Some("online") => Some("off"),
-        _ => None,
-    };
-    updates.extend(standby.map(|value| standby_update(node, value)));
+    if let Some(state @ ("standby" | "online")) = start_state {
+        let attributes = [("uname", node), ("type", "remote")];
+        updates.extend(crate::start_state::updates(node, &attributes, state == "standby"));
+    }
     cx.write(updates, Call::Write { what: "Pacemaker Remote node" });
 }
 
@@ -174,26 +170,4 @@ pub(crate) fn removal_of_unheard_of(node: &str, known: &[&str]) -> CibUpdate {
     let under_way = "[lrm_rsc_op[@op-status='-1' and @interval='0']]";
     let history = format!("lrm_resource{known}{under_way}/lrm_rsc_op");
     delete_all(format!("/cib/status/node_state[@uname='{node}']//{history}"))
-}
-
-/// The state in which the node wants to begin.
-fn standby_update(node: &str, value: &str) -> CibUpdate {
-    let mut content = Document::new("node");
-    let root = content.root_id();
-    for (name, value) in [("id", node), ("uname", node), ("type", "remote")] {
-        content.set_attribute(root, name, value);
-    }
-    let set = content.append_element(root, "instance_attributes");
-    content.set_attribute(set, "id", &format!("nodes-{node}"));
-    let pair = content.append_element(set, "nvpair");
-    let id = format!("nodes-{node}-standby");
-    for (name, value) in [("id", id.as_str()), ("name", "standby"), ("value", value)] {
-        content.set_attribute(pair, name, value);
-    }
-    CibUpdate::Modify {
-        scope: Scope::Section("nodes".to_owned()),
-        content: SharedDocument::new(content),
-        create: true,
-        scores: false,
-    }
 }

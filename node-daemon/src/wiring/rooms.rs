@@ -4,6 +4,7 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
+use cluster_configuration::preflight;
 use cluster_configuration::understood::Understood;
 use cluster_configuration::{directories, settings};
 use cluster_controller::Controller;
@@ -102,12 +103,18 @@ pub fn run(
         Room::Attributes => inside.run(me, clock, outbox, attribute_snapshot::manager(node)),
         Room::Scheduler => {
             let inputs = InputFiles::new(&directories::directory(&node.state, "pengine"))?;
-            inside.run(me, clock, outbox, Scheduler::new(utc_offset()).keeping(Box::new(inputs)))
+            let scheduler = Scheduler::new(utc_offset()).keeping(Box::new(inputs));
+            inside.run(me, clock, outbox, scheduler.warning_of(preflight::unsupported))
         }
         Room::Controller => {
             let controller = Controller::new(me, name, seed);
             let controller = controller.with_watchdog(node.watchdog.is_some());
             let controller = controller.with_cluster_name(node.cluster().cluster_name.clone());
+            let start_state = variable("PCMK_node_start_state");
+            let standby = start_state.as_deref().and_then(preflight::variables::standby);
+            let limit = variable("PCMK_node_action_limit").and_then(|text| text.parse().ok());
+            let controller = controller.with_start_state(standby);
+            let controller = controller.with_action_limit(limit.unwrap_or(0));
             let controller = controller.with_meter(Box::new(load_average));
             let controller = controller.with_clients_of(&Understood::here().feature_set);
             inside.run(me, clock, outbox, controller.with_utc_offset(utc_offset()))

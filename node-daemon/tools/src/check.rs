@@ -120,7 +120,9 @@ fn usable(config: &Path, name: Option<&str>) -> Option<(NodeSettings, Findings)>
         log: LogSettings::default(),
     });
     let node = node.inspect_err(complain).ok()?;
-    let findings = preflight::check(&node, &Environment::of_unit());
+    let mut findings = preflight::check(&node, &Environment::of_unit());
+    // `run` finds out by opening them.
+    preflight::check_log_files(&node, &mut findings);
     if findings.errors().is_empty() {
         return Some((node, findings));
     }

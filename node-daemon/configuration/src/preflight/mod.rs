@@ -2,9 +2,14 @@
 //!
 //! A check only reads: it must be safe while this stack or the classic one is running.
 
+mod cib;
 mod environment;
+mod files;
+pub mod variables;
 
+pub use cib::unsupported;
 pub use environment::Environment;
+pub use files::check_log_files;
 
 use std::fmt::Display;
 
@@ -64,6 +69,8 @@ pub fn check(node: &NodeSettings, environment: &Environment) -> Findings {
     if let Err(error) = node.votes() {
         findings.unusable(&error);
     }
-    environment.check_files(&mut findings);
+    variables::check(environment, variables::Daemon::Cluster, &mut findings);
+    files::check(node, &mut findings);
+    cib::check(node, environment, &mut findings);
     findings
 }

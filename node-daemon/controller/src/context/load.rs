@@ -17,6 +17,8 @@ pub type Meter = Box<dyn FnMut() -> f64 + Send>;
 #[derive(Default)]
 pub(crate) struct Load {
     pub meter: Option<Meter>,
+    /// Overrides `node-action-limit` unless it is 0.
+    pub own_limit: u32,
     /// What all were told last.
     told: Option<(Strain, u32)>,
     /// What others told: how they do, and how much they do at most.
@@ -51,7 +53,8 @@ impl Load {
     /// Looks how this node does. Gives what all are to be told, if that has changed.
     pub fn measure(&mut self, options: &Options) -> Option<ControllerPeer> {
         let strain = strain_of(self.meter.as_mut()?(), cores(), options.load_threshold);
-        let report = (strain, own_job_limit(options));
+        let limit = if self.own_limit > 0 { self.own_limit } else { own_job_limit(options) };
+        let report = (strain, limit);
         if self.told.replace(report) == Some(report) {
             return None;
         }

@@ -190,6 +190,12 @@ impl Controller {
         };
         let is_first = self.cx.confirmed.replace((dc, round)).is_none();
         let must_greet = is_first && older_release::is_present(&self.cx);
+        if let Some(standby) = self.starts_in_standby.take().filter(|_| !self.cx.shutting_down) {
+            log::info!("controller: setting standby={standby}, as PCMK_node_start_state says");
+            let (id, name) = (self.cx.me.to_string(), self.cx.name.clone());
+            let updates = crate::start_state::updates(&id, &[("uname", &name)], standby);
+            self.cx.write(updates.into(), crate::context::Call::Write { what: "start state" });
+        }
         let confirmation = self.resources.confirm(&self.cx);
         if let Role::Leader(leader) = &mut self.role {
             // A message to itself could be overtaken by a result, which would then be written over.

@@ -57,6 +57,8 @@ pub struct Controller {
     /// The token with which messaging will confirm that this node's tenure is closed.
     closing: Option<u64>,
     older_nodes: OlderNodes,
+    /// The value that `standby` gets at the first join.
+    starts_in_standby: Option<bool>,
 }
 
 impl Controller {
@@ -75,6 +77,7 @@ impl Controller {
             gives_up: false,
             closing: None,
             older_nodes: OlderNodes::default(),
+            starts_in_standby: None,
         }
     }
 
@@ -133,6 +136,22 @@ impl Controller {
     #[must_use]
     pub fn with_meter(mut self, meter: Meter) -> Controller {
         self.cx.load.meter = Some(meter);
+        self
+    }
+
+    /// Sets the node's permanent attribute `standby` when it first joins.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_start_state(mut self, standby: Option<bool>) -> Controller {
+        self.starts_in_standby = standby;
+        self
+    }
+
+    /// Overrides the cluster option `node-action-limit` for this node; 0 does not.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_action_limit(mut self, limit: u32) -> Controller {
+        self.cx.load.own_limit = limit;
         self
     }
 

@@ -24,12 +24,21 @@ pub struct Scheduler {
     transitions: u32,
     utc_offset: i32,
     inputs: Option<Box<dyn Inputs>>,
+    unsupported: fn(&cib_model::Document) -> Vec<String>,
+    /// The warnings about the last input, which are not repeated.
+    warned: Vec<String>,
 }
 
 impl Scheduler {
     /// A scheduler whose dates are read at this offset from UTC, in seconds.
     pub fn new(utc_offset: i32) -> Scheduler {
-        Scheduler { transitions: 0, utc_offset, inputs: None }
+        Scheduler {
+            transitions: 0,
+            utc_offset,
+            inputs: None,
+            unsupported: |_| Vec::new(),
+            warned: Vec::new(),
+        }
     }
 
     /// The same, with a place for what it plans for.
@@ -39,9 +48,22 @@ impl Scheduler {
         self
     }
 
+    /// Logs what the function finds in an input, once for each finding.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn warning_of(mut self, unsupported: fn(&cib_model::Document) -> Vec<String>) -> Scheduler {
+        self.unsupported = unsupported;
+        self
+    }
+
     fn plan(&mut self, now: Now, request: ScheduleRequest) -> ScheduleAnswer {
         self.transitions = self.transitions.wrapping_add(1);
         let date = DateTime::from_epoch(now.epoch(), self.utc_offset);
+        let warnings = (self.unsupported)(&request.cib);
+        for warning in warnings.iter().filter(|warning| !self.warned.contains(warning)) {
+            log::warn!("scheduler: {warning}");
+        }
+        self.warned = warnings;
         let kept = self.inputs.is_some().then(|| request.cib.clone());
         let (transition, series) = calculate(request.cib.into_document(), date, self.transitions);
         let input = kept.zip(self.inputs.as_mut()).and_then(|(cib, inputs)| {
