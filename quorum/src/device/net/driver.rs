@@ -16,7 +16,7 @@ use crate::votes::{DeviceRequest, NodeState};
 
 use super::client::{Client, Input, NetNotice, Output};
 use super::commands::Run;
-use super::settings::{IpVersion, NetSettings, TlsMode};
+use super::settings::{IpVersion, NetSettings};
 use super::tls::{Credentials, TlsError};
 
 /// Bytes that may wait to be sent.
@@ -80,13 +80,23 @@ impl NetDevice {
         wake: Wake,
         tell: impl FnMut(NetNotice) + Send + 'static,
     ) -> Result<NetDevice, NetDeviceError> {
+        let credentials = Credentials::of(&settings)?;
+        NetDevice::with_credentials(settings, credentials, registry, token, wake, tell)
+    }
+
+    /// As [`NetDevice::new`], with the result of [`Credentials::of`], so that it does not block.
+    ///
+    /// # Errors
+    /// When the settings cannot work, or the registry cannot be shared.
+    pub fn with_credentials(
+        settings: NetSettings,
+        credentials: Option<Credentials>,
+        registry: &Registry,
+        token: Token,
+        wake: Wake,
+        tell: impl FnMut(NetNotice) + Send + 'static,
+    ) -> Result<NetDevice, NetDeviceError> {
         settings.check().map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
-        let credentials = match settings.tls {
-            TlsMode::Off => None,
-            TlsMode::On | TlsMode::Required => {
-                Some(Credentials::read(&settings.tls_file, &settings.cluster)?)
-            }
-        };
         Ok(NetDevice {
             client: Client::new(settings),
             registry: registry.try_clone()?,

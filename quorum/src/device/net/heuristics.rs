@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use super::settings::NetError;
+use super::settings::{NetError, switch};
 
-/// How many `exec_NAME` keys are accepted.
+/// With more `exec_NAME` keys the heuristics are off.
 const MAX_COMMANDS: usize = 32;
 const TIMEOUT: std::ops::RangeInclusive<u64> = 1000..=120_000;
 const INTERVAL: std::ops::RangeInclusive<u64> = 1000..=3_600_000;
@@ -66,13 +66,12 @@ impl<'a> CheckKeys<'a> {
         timeout: Duration,
         sync_timeout: Duration,
     ) -> Result<Option<Checks>, NetError> {
-        let regular = match self.mode {
-            None | Some("off") => return Ok(None),
-            Some("sync") => false,
-            Some("on") => true,
-            Some(other) => {
-                return Err(NetError::value("heuristics.mode", other, "on, off or sync"));
-            }
+        let mode = self.mode.unwrap_or("off");
+        let regular = match switch(mode) {
+            Some(false) => return Ok(None),
+            Some(true) => true,
+            None if mode.eq_ignore_ascii_case("sync") => false,
+            None => return Err(NetError::value("heuristics.mode", mode, "on, off or sync")),
         };
         let within = |key, text: Option<&str>, range: std::ops::RangeInclusive<u64>, accepted| {
             let Some(text) = text else { return Ok(None) };
@@ -91,7 +90,7 @@ impl<'a> CheckKeys<'a> {
         let long = "milliseconds from 1000 to 3600000";
         let interval = within("heuristics.interval", self.interval, INTERVAL, long)?;
         if self.commands.is_empty() || self.commands.len() > MAX_COMMANDS {
-            return Err(NetError::CheckCommands(self.commands.len()));
+            return Ok(None);
         }
         let commands: Result<_, _> =
             self.commands.into_iter().map(|(name, text)| command(name, text)).collect();
@@ -105,27 +104,21 @@ impl<'a> CheckKeys<'a> {
 }
 
 fn command(name: &str, text: &str) -> Result<CheckCommand, NetError> {
-    let mut words = split(text).into_iter().flatten();
-    match words.next() {
-        Some(program) if program.starts_with('/') => {
-            Ok(CheckCommand { name: name.to_owned(), program, arguments: words.collect() })
-        }
-        _ => Err(NetError::value(
-            "heuristics.exec_NAME",
-            text,
-            "an absolute path with arguments, double quotes and backslashes in pairs",
-        )),
-    }
+    let mut words = split(text).into_iter();
+    let missing = || NetError::value("heuristics.exec_NAME", text, "a program with its arguments");
+    let program = words.next().ok_or_else(missing)?;
+    // corosync-qdevice does not search PATH, and runs in the root directory.
+    let program = if program.starts_with('/') { program } else { format!("/{program}") };
+    Ok(CheckCommand { name: name.to_owned(), program, arguments: words.collect() })
 }
 
-/// Splits a line into words; double quotes and backslashes keep blanks. `None` if something is left
-/// open.
-fn split(text: &str) -> Option<Vec<String>> {
+/// Splits a line into words; double quotes and backslashes keep blanks. The end of the line closes a quote.
+fn split(text: &str) -> Vec<String> {
     let (mut words, mut word, mut quoted) = (Vec::new(), None::<String>, false);
     let mut rest = text.chars();
     while let Some(c) = rest.next() {
         match c {
-            '\\' => word.get_or_insert_default().push(rest.next()?),
+            '\\' => word.get_or_insert_default().extend(rest.next()),
             '"' => {
                 quoted = !quoted;
                 word.get_or_insert_default();
@@ -135,7 +128,7 @@ fn split(text: &str) -> Option<Vec<String>> {
         }
     }
     words.extend(word);
-    (!quoted).then_some(words)
+    words
 }
 
 #[cfg(test)]
@@ -153,19 +146,29 @@ mod tests {
     #[test]
     fn lines_are_split_as_a_shell_would() {
         for (text, words) in [
-            ("/bin/ping -c 1 10.0.0.1", Some(&["/bin/ping", "-c", "1", "10.0.0.1"][..])),
-            (r#"/bin/sh -c "exit 0""#, Some(&["/bin/sh", "-c", "exit 0"])),
-            (r#"/x a\ b "" "q\"q""#, Some(&["/x", "a b", "", "q\"q"])),
-            ("", Some(&[])),
-            (r#"/x "open"#, None),
-            (r"/x \", None),
+            ("/bin/ping -c 1 10.0.0.1", &["/bin/ping", "-c", "1", "10.0.0.1"][..]),
+            (r#"/bin/sh -c "exit 0""#, &["/bin/sh", "-c", "exit 0"]),
+            (r#"/x a\ b "" "q\"q""#, &["/x", "a b", "", "q\"q"]),
+            ("", &[]),
+            (r#"/x "left open"#, &["/x", "left open"]),
+            (r"/x a\", &["/x", "a"]),
         ] {
-            assert_eq!(
-                split(text).as_deref().map(|w| w.iter().map(String::as_str).collect()),
-                words.map(<[&str]>::to_vec),
-                "{text}"
-            );
+            assert_eq!(split(text), words, "{text}");
         }
+    }
+
+    #[test]
+    fn settings_are_accepted_as_corosync_qdevice_accepts_them() {
+        let command = ("exec_a", "/bin/true");
+        let regular = |mode| {
+            read(&[("mode", mode), command]).unwrap().map(|checks| checks.interval.is_some())
+        };
+        assert_eq!(["yes", "ON", "1"].map(regular), [Some(true); 3]);
+        assert_eq!(["no", "0", "SYNC"].map(regular), [None, None, Some(false)]);
+        assert_eq!(read(&[("mode", "on")]), Ok(None));
+        assert_eq!(read(&[&[("mode", "on")][..], &[command; 33]].concat()), Ok(None));
+        let relative = read(&[("mode", "on"), ("exec_a", "ping x")]).unwrap().unwrap();
+        assert_eq!(relative.commands[0].program, "/ping");
     }
 
     #[test]
@@ -186,9 +189,7 @@ mod tests {
         let command = ("exec_a", "/bin/true");
         for (keys, expected) in [
             (&[("mode", "maybe"), command][..], "on, off or sync"),
-            (&[("mode", "on")], "1 to 32 exec_NAME keys (found: 0)"),
-            (&[("mode", "on"), ("exec_a", "ping")], "an absolute path"),
-            (&[("mode", "on"), ("exec_a", "/x \"")], "an absolute path"),
+            (&[("mode", "on"), ("exec_a", "")], "a program with its arguments"),
             (&[("mode", "on"), command, ("timeout", "10")], "from 1000 to 120000"),
             (&[("mode", "on"), command, ("sync_timeout", "x")], "from 1000 to 120000"),
             (&[("mode", "on"), command, ("interval", "0")], "from 1000 to 3600000"),

@@ -5,13 +5,8 @@
 //! the algorithm the client names (`ffsplit`, `lms`); the client reports its rings and obeys.
 //!
 //! With `tls: on` (the default) or `tls: required` the connection is encrypted and both sides show
-//! certificates: `corosync-qdevice-net-certutil` makes the node's, and one `openssl` command brings it into
-//! the form that is read here, [`Credentials::read`]:
-//!
-//! ```sh
-//! cd /etc/corosync/qdevice/net
-//! (umask 077; openssl pkcs12 -in nssdb/qdevice-net-node.p12 -passin pass: -nodes -out qdevice-net-node.pem)
-//! ```
+//! certificates. [`Credentials::read`] takes the node's from the NSS database that `pcs` or
+//! `corosync-qdevice-net-certutil` has made, or from a PEM file.
 //!
 //! The node's own checks ([`Checks`], `heuristics`) are run when rings change, on connecting, and with
 //! `mode: on` regularly; the arbiter prefers partitions of nodes that pass theirs.
@@ -22,6 +17,7 @@ mod driver;
 mod embedded;
 mod heuristics;
 mod message;
+mod nss;
 mod settings;
 mod tls;
 

@@ -90,7 +90,7 @@ pub struct NetSettings {
     pub connect_timeout: Duration,
     /// Whether the connection is encrypted.
     pub tls: TlsMode,
-    /// PEM file with the cluster's certificate and key and the authority's certificate.
+    /// PEM file or NSS database with the cluster's certificate and key and the authority's certificate.
     pub tls_file: PathBuf,
     /// The node's own checks.
     pub checks: Option<Checks>,
@@ -115,7 +115,7 @@ pub enum NetError {
     /// The arbiter must know all nodes.
     #[error("nodelist is missing; quorum.device.model 'net' needs it")]
     NoNodes,
-    /// Checks without a command, or with too many.
+    /// No longer returned: heuristics without a command, or with too many, are off.
     #[error("quorum.device.heuristics: expected 1 to 32 exec_NAME keys (found: {0})")]
     CheckCommands(usize),
     /// A value that is not of its key's type.
@@ -277,11 +277,11 @@ impl NetSettings {
             }
             "net.tie_breaker" => {
                 let listed = |breaker: &TieBreaker| match breaker {
-                    TieBreaker::List(ids) => ids.len() == 1 && self.nodes.contains(&ids[0]),
+                    TieBreaker::List(ids) => ids.len() == 1,
                     _ => true,
                 };
                 let breaker = TieBreaker::parse(value).filter(listed);
-                let accepted = "lowest, highest or the id of a node in the nodelist";
+                let accepted = "lowest, highest or the id of a node";
                 self.tie_breaker = breaker.ok_or_else(|| refuse("net.tie_breaker", accepted))?;
             }
             "net.connect_timeout" => {
@@ -291,20 +291,15 @@ impl NetSettings {
                 self.connect_timeout = Duration::from_millis(millis);
             }
             "net.keep_active_partition_tie_breaker" => {
-                self.keep_active = match value {
-                    "on" => true,
-                    "off" => false,
-                    _ => {
-                        return Err(refuse("net.keep_active_partition_tie_breaker", "on or off"));
-                    }
-                };
+                let refused = || refuse("net.keep_active_partition_tie_breaker", "on or off");
+                self.keep_active = switch(value).ok_or_else(refused)?;
             }
             "net.tls" => {
-                self.tls = match value {
-                    "off" => TlsMode::Off,
-                    "on" => TlsMode::On,
-                    "required" => TlsMode::Required,
-                    _ => return Err(refuse("net.tls", "on, off or required")),
+                self.tls = match switch(value) {
+                    Some(false) => TlsMode::Off,
+                    Some(true) => TlsMode::On,
+                    None if value.eq_ignore_ascii_case("required") => TlsMode::Required,
+                    None => return Err(refuse("net.tls", "on, off or required")),
                 };
             }
             "net.tls_file" => self.tls_file = PathBuf::from(value),
@@ -344,6 +339,15 @@ impl NetSettings {
     }
 }
 
+/// A boolean as corosync-qdevice reads it.
+pub(super) fn switch(value: &str) -> Option<bool> {
+    match value.to_ascii_lowercase().as_str() {
+        "on" | "yes" | "1" => Some(true),
+        "off" | "no" | "0" => Some(false),
+        _ => None,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -380,10 +384,9 @@ mod tests {
     fn what_cannot_work_is_refused_with_what_would_be_right() {
         for (entries, nodes, expected) in [
             (&[("device.net.tls", "off")][..], 2, "host is missing"),
-            (&[BASE[0], ("device.net.tls", "yes")], 2, "on, off or required"),
-            (&[BASE[0], ("device.heuristics.mode", "sync")], 2, "1 to 32 exec_NAME keys"),
+            (&[BASE[0], ("device.net.tls", "true")], 2, "on, off or required"),
             (&[BASE[0], BASE[1], ("device.net.algorithm", "test")], 2, "ffsplit or lms"),
-            (&[BASE[0], BASE[1], ("device.net.tie_breaker", "7")], 2, "id of a node"),
+            (&[BASE[0], BASE[1], ("device.net.tie_breaker", "1 2")], 2, "id of a node"),
             (&[BASE[0], BASE[1], ("device.net.port", "0")], 2, "1 to 65535"),
             (&[BASE[0], BASE[1], ("device.net.connect_timeout", "5")], 2, "1000 to 120000"),
             (&BASE, 4, "needs quorum.device.votes: 1"),
@@ -396,6 +399,19 @@ mod tests {
             let error = read(entries, nodes).unwrap_err().to_string();
             assert!(error.contains(expected), "{entries:?}: {error}");
         }
+    }
+
+    #[test]
+    fn values_are_accepted_in_the_spellings_of_corosync_qdevice() {
+        let with = |key, value| read(&[BASE[0], (key, value)], 2).unwrap();
+        for (value, mode) in
+            [("yes", TlsMode::On), ("0", TlsMode::Off), ("REQUIRED", TlsMode::Required)]
+        {
+            assert_eq!(with("device.net.tls", value).tls, mode);
+        }
+        assert!(!with("device.net.keep_active_partition_tie_breaker", "No").keep_active);
+        let unlisted = TieBreaker::List(vec![NodeId::new(7).unwrap()]);
+        assert_eq!(with("device.net.tie_breaker", "7").tie_breaker, unlisted);
     }
 
     #[test]

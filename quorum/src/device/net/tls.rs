@@ -1,17 +1,8 @@
 //! TLS to the arbiter: the node's certificate, and who may call itself the arbiter.
 //!
-//! `corosync-qdevice-net-certutil` leaves the cluster's certificate and key, with the certificate of the
-//! arbiter's authority, in `qdevice-net-node.p12`. This client wants the same in one PEM file that only
-//! its owner can read:
-//!
-//! ```sh
-//! cd /etc/corosync/qdevice/net
-//! (umask 077; openssl pkcs12 -in nssdb/qdevice-net-node.p12 -passin pass: -nodes -out qdevice-net-node.pem)
-//! ```
-//!
-//! (older files need `-legacy` too), and finds it there or where `quorum.device.net.tls_file` says. The
-//! arbiter must show a certificate of that authority for the name `Qnetd Server`; the cluster's
-//! certificate must be for `totem.cluster_name`.
+//! The cluster's certificate and key, with the certificate of the arbiter's authority, come from an NSS
+//! database or from one PEM file that only its owner can read. The arbiter must show a certificate of that
+//! authority for the name `Qnetd Server`; the cluster's certificate must be for `totem.cluster_name`.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -30,8 +21,13 @@ use rustls::{
     SignatureScheme,
 };
 
-/// Where the PEM file is unless `net.tls_file` says otherwise.
+use super::nss;
+use super::settings::{NetSettings, TlsMode};
+
+/// The default of `net.tls_file`: the NSS database `nssdb` beside this path, or else this PEM file.
 pub const TLS_FILE: &str = "/etc/corosync/qdevice/net/qdevice-net-node.pem";
+/// Where corosync's tools and `pcs` keep the certificate.
+const NSS_DIRECTORY: &str = "/etc/corosync/qdevice/net/nssdb";
 /// Name in the arbiter's certificate.
 const ARBITER: &[u8] = b"Qnetd Server";
 /// The longest PEM file that is read, in bytes.
@@ -42,11 +38,11 @@ const MAX_FILE: u64 = 1 << 20;
 pub enum TlsError {
     /// The file cannot be read.
     #[error(
-        "quorum.device.net.tls needs {path}: {source}; it is made with openssl pkcs12 -nodes from \
-         qdevice-net-node.p12 (or use tls: off)"
+        "quorum.device.net.tls needs a certificate in {path}: {source}; create it with `pcs quorum device \
+         add` or corosync-qdevice-net-certutil, or set tls: off"
     )]
     Read {
-        /// The path of the PEM file.
+        /// The path of the PEM file or NSS database.
         path: PathBuf,
         /// The error of the system.
         source: io::Error,
@@ -74,7 +70,7 @@ pub enum TlsError {
     /// A certificate or the key is missing, cannot be read or is for another cluster.
     #[error("{path}: {what}")]
     Content {
-        /// The path of the PEM file.
+        /// The path of the PEM file or NSS database.
         path: PathBuf,
         /// What is wrong with its content, as a sentence.
         what: String,
@@ -83,7 +79,17 @@ pub enum TlsError {
 
 /// What a node shows the arbiter, and what it wants to see.
 #[derive(Clone)]
-pub struct Credentials(Arc<ClientConfig>);
+pub struct Credentials {
+    config: Arc<ClientConfig>,
+    certificates: Vec<CertificateDer<'static>>,
+}
+
+/// Equal if they have the same certificates.
+impl PartialEq for Credentials {
+    fn eq(&self, other: &Credentials) -> bool {
+        self.certificates == other.certificates
+    }
+}
 
 impl std::fmt::Debug for Credentials {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -92,21 +98,51 @@ impl std::fmt::Debug for Credentials {
 }
 
 impl Credentials {
-    /// Reads the PEM file for a node of this cluster.
+    /// Reads the credentials of a node of this cluster from a PEM file, or from a directory with an NSS
+    /// database. For [`TLS_FILE`] the database of corosync's tools is tried first.
+    ///
+    /// A database is read with the programs `pk12util` and `openssl`, which takes a second or more.
     ///
     /// # Errors
-    /// When it cannot be read, others can read it, or it does not fit the cluster.
+    /// When they cannot be read, others can read the PEM file, or they do not fit the cluster.
     pub fn read(path: &Path, cluster: &str) -> Result<Credentials, TlsError> {
+        if path == Path::new(TLS_FILE) {
+            return Credentials::read_either(Path::new(NSS_DIRECTORY), path, cluster);
+        }
+        Credentials::read_one(path, cluster)
+    }
+
+    /// What these settings need: nothing with `tls: off`.
+    ///
+    /// # Errors
+    /// As [`Credentials::read`].
+    pub fn of(settings: &NetSettings) -> Result<Option<Credentials>, TlsError> {
+        let read = || Credentials::read(&settings.tls_file, &settings.cluster);
+        (settings.tls != TlsMode::Off).then(read).transpose()
+    }
+
+    /// The database wins, because `pcs` renews only that. Release 0.1.0 needed the file and no tools.
+    fn read_either(database: &Path, file: &Path, cluster: &str) -> Result<Credentials, TlsError> {
+        match Credentials::read_one(database, cluster) {
+            Err(_) if file.exists() => Credentials::read_one(file, cluster),
+            result => result,
+        }
+    }
+
+    fn read_one(path: &Path, cluster: &str) -> Result<Credentials, TlsError> {
         let content = |what: String| TlsError::Content { path: path.to_owned(), what };
-        let text = read_private(path)?;
-        let all: Vec<CertificateDer<'static>> = CertificateDer::pem_slice_iter(&text)
+        let text = match path.is_dir() {
+            true => nss::export(path).map_err(content)?,
+            false => read_private(path)?,
+        };
+        let certificates: Vec<CertificateDer<'static>> = CertificateDer::pem_slice_iter(&text)
             .collect::<Result<_, _>>()
             .map_err(|error| content(format!("a certificate cannot be read: {error}")))?;
         let key = PrivateKeyDer::from_pem_slice(&text)
             .map_err(|error| content(format!("the private key cannot be read: {error}")))?;
         let mut roots = RootCertStore::empty();
         let mut own = Vec::new();
-        for certificate in all {
+        for certificate in certificates.clone() {
             let (subject, issuer) = names(&certificate)
                 .map_err(|error| content(format!("a certificate cannot be read: {error}")))?;
             if subject == issuer {
@@ -144,12 +180,12 @@ impl Credentials {
             .map_err(|error| content(error.to_string()))?;
         config.enable_sni = false;
         config.resumption = rustls::client::Resumption::disabled();
-        Ok(Credentials(Arc::new(config)))
+        Ok(Credentials { config: Arc::new(config), certificates })
     }
 
     pub(super) fn connect(&self) -> io::Result<ClientConnection> {
         let name = ServerName::try_from("qnetd").map_err(io::Error::other)?;
-        ClientConnection::new(Arc::clone(&self.0), name).map_err(io::Error::other)
+        ClientConnection::new(Arc::clone(&self.config), name).map_err(io::Error::other)
     }
 }
 
@@ -294,7 +330,8 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("node.pem");
         let error = |path: &Path| Credentials::read(path, "lab").unwrap_err().to_string();
-        assert!(error(&path).contains("openssl pkcs12 -nodes"), "{}", error(&path));
+        assert!(error(&path).contains("pcs quorum device add"), "{}", error(&path));
+        assert!(error(directory.path()).contains("no NSS certificate database"));
         std::fs::write(&path, "").unwrap();
         for (mode, expected) in [(0o644, "mode 0644"), (0o640, "mode 0640"), (0o600, "private key")]
         {
