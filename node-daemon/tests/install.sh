@@ -36,4 +36,11 @@ for program in sbd corosync-notifyd; do
     cp "$scratch/usr/sbin/$program" "$classic/"
     rm -r "$scratch"
 done
+if [ ! -x "$classic/corosync-qdevice" ]; then
+    scratch=$(mktemp -d)
+    (cd "$scratch" && apt-get download -qq corosync-qdevice 2>/dev/null && dpkg -x corosync-qdevice_*.deb .)
+    cp "$scratch"/usr/sbin/corosync-qdevice* "$classic/"
+    rm -r "$scratch"
+fi
+"$(dirname "$0")/../../quorum/tests/install.sh"
 chromium --version

@@ -99,6 +99,12 @@ impl Key {
         self.fingerprint[0] % 255
     }
 
+    /// Distinguishes keys and their ciphers without revealing them.
+    #[doc(hidden)]
+    pub fn fingerprint(&self) -> u128 {
+        u128::from_le_bytes(self.fingerprint)
+    }
+
     /// The key of one boot of one node.
     pub(super) fn derive(&self, sender: u32, epoch: u64) -> Option<LessSafeKey> {
         let algorithm = self.cipher.algorithm();

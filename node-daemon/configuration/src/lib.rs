@@ -4,7 +4,8 @@
 //! **Internal to `node-daemon`.** Released items keep working, but none is supported for new programs.
 //!
 //! `settings` reads the file, `preflight` checks whether a node can start, and `advice` says what to do if not.
-//! `reload` reads it again, `keys` change one by one, and `orders` is the socket at which a running node is told to.
+//! `reload` reads it again, `keys` change one by one, and `candidate` validates the result of either. `orders` is
+//! the socket at which a running node is told to, built on `desk`.
 //! `directories` has the node's paths, and `understood` the feature set and schema that the installed CLI tools accept.
 //!
 //! # Example
@@ -31,9 +32,13 @@ pub mod preflight;
 
 pub mod reload;
 
+pub mod candidate;
+
 pub mod keys;
 
 pub mod orders;
+
+pub mod desk;
 
 pub mod directories;
 

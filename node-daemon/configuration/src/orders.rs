@@ -5,27 +5,22 @@
 //! order as JSON per connection, up to the end of what the other side writes, and answers with an
 //! [`Answer`].
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
 use std::os::unix::net::UnixStream as Stream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use mio::net::{UnixListener, UnixStream};
-use mio::{Interest, Registry, Token};
+use mio::{Registry, Token};
 use quorum::votes::Refusal;
 use serde::{Deserialize, Serialize};
+
+use crate::desk::{Desk, Framing, MAX_REQUEST};
 
 /// How long the one who orders waits for the answer: an order waits while a ring forms.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// Longest answer that is read.
 const MAX_ANSWER: u64 = 1 << 20;
-/// Longest order that is read.
-const MAX_ORDER: usize = 4096;
-/// How many may be connected; then the longest that has not ordered anything yet has to go, or else the
-/// new one.
-const MAX_CALLERS: usize = 16;
 
 /// What an administrator can order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -141,7 +136,7 @@ pub struct Answer {
     pub refused: Option<Refused>,
     /// Keys whose value changed, came or went in a reload.
     pub changed: Vec<String>,
-    /// What was not changed, because it cannot change while the node runs.
+    /// Warnings, such as a member whose `config_version` differs.
     pub notices: Vec<String>,
     /// What should have changed and could not.
     pub errors: Vec<String>,
@@ -170,27 +165,12 @@ impl From<Result<(), Refusal>> for Answer {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Caller(pub u64);
 
-struct Call {
-    stream: UnixStream,
-    token: Token,
-    text: Vec<u8>,
-    /// The order was handed over; its answer is awaited.
-    taken: bool,
-}
-
 fn socket_of(state: &Path) -> PathBuf {
     state.join("ring").join("orders")
 }
 
 /// Where orders are taken.
-pub struct OrderDesk {
-    listener: UnixListener,
-    path: PathBuf,
-    registry: Registry,
-    door: Token,
-    calls: BTreeMap<Caller, Call>,
-    next: u64,
-}
+pub struct OrderDesk(Desk);
 
 impl OrderDesk {
     /// Opens the socket; what an earlier run left is removed. Tokens from `door` up to and with
@@ -199,107 +179,28 @@ impl OrderDesk {
     /// # Errors
     /// When there can be no socket.
     pub fn open(state: &Path, registry: &Registry, door: Token) -> io::Result<OrderDesk> {
-        let path = socket_of(state);
-        match std::fs::remove_file(&path) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
-        let mut listener = UnixListener::bind(&path)?;
-        let registry = registry.try_clone()?;
-        registry.register(&mut listener, door, Interest::READABLE)?;
-        Ok(OrderDesk { listener, path, registry, door, calls: BTreeMap::new(), next: 0 })
+        Desk::open(&socket_of(state), Framing::EndOfFile, registry, door).map(OrderDesk)
     }
 
     /// Lets callers in and reads what they order; to be told which tokens are ready.
     pub fn take(&mut self, ready: &[Token]) -> Vec<(Caller, Order)> {
-        if ready.contains(&self.door) {
-            while let Ok((stream, _)) = self.listener.accept() {
-                self.admit(stream);
+        let mut orders = Vec::new();
+        for (caller, json) in self.0.take(ready) {
+            let order = match json.len() > MAX_REQUEST {
+                true => Err(format!("an order has at most {MAX_REQUEST} bytes")),
+                false => serde_json::from_slice(&json).map_err(|error| error.to_string()),
+            };
+            match order {
+                Ok(order) => orders.push((caller, order)),
+                Err(reason) => self.answer(caller, &Answer::refused(Code::InvalidParam, &reason)),
             }
         }
-        let spoken: Vec<Caller> = self
-            .calls
-            .iter()
-            .filter(|(_, call)| ready.contains(&call.token) && !call.taken)
-            .map(|(caller, _)| *caller)
-            .collect();
-        spoken.into_iter().filter_map(|caller| Some((caller, self.read(caller)?))).collect()
-    }
-
-    fn admit(&mut self, mut stream: UnixStream) {
-        if self.calls.len() >= MAX_CALLERS {
-            let silent = self.calls.iter().find(|(_, call)| !call.taken).map(|(caller, _)| *caller);
-            let Some(silent) = silent else { return };
-            self.hang_up(silent);
-        }
-        let used: BTreeSet<usize> = self.calls.values().map(|call| call.token.0).collect();
-        let Some(token) = (self.door.0 + 1..).find(|token| !used.contains(token)) else { return };
-        let token = Token(token);
-        // What was written before this is told, too.
-        if let Err(error) = self.registry.register(&mut stream, token, Interest::READABLE) {
-            log::warn!("an order cannot be taken: {error}");
-            return;
-        }
-        let call = Call { stream, token, text: Vec::new(), taken: false };
-        self.calls.insert(Caller(self.next), call);
-        self.next += 1;
-    }
-
-    /// The order, when all of it is there.
-    fn read(&mut self, caller: Caller) -> Option<Order> {
-        let call = self.calls.get_mut(&caller)?;
-        let mut buffer = [0; 1024];
-        loop {
-            match call.stream.read(&mut buffer) {
-                Ok(0) => break,
-                Ok(read) => call.text.extend_from_slice(&buffer[..read]),
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return None,
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
-                Err(_) => {
-                    self.hang_up(caller);
-                    return None;
-                }
-            }
-            if call.text.len() > MAX_ORDER {
-                let text = format!("an order has at most {MAX_ORDER} bytes");
-                self.answer(caller, &Answer::refused(Code::InvalidParam, &text));
-                return None;
-            }
-        }
-        match serde_json::from_slice(&call.text) {
-            Ok(order) => {
-                call.taken = true;
-                Some(order)
-            }
-            Err(error) => {
-                self.answer(caller, &Answer::refused(Code::InvalidParam, &error));
-                None
-            }
-        }
+        orders
     }
 
     /// Answers. The ring waits for nobody: who does not read misses it.
     pub fn answer(&mut self, caller: Caller, answer: &Answer) {
-        let (Some(call), Ok(json)) = (self.calls.get_mut(&caller), serde_json::to_vec(answer))
-        else {
-            return;
-        };
-        if let Err(error) = call.stream.write_all(&json) {
-            log::debug!("the answer to an order was not taken: {error}");
-        }
-        self.hang_up(caller);
-    }
-
-    fn hang_up(&mut self, caller: Caller) {
-        if let Some(mut call) = self.calls.remove(&caller) {
-            let _ = self.registry.deregister(&mut call.stream);
-        }
-    }
-}
-
-impl Drop for OrderDesk {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_file(&self.path);
+        self.0.answer(caller, &serde_json::to_vec(answer).unwrap_or_default());
     }
 }
 
@@ -320,6 +221,8 @@ pub fn give(state: &Path, order: &Order) -> io::Result<Answer> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::desk::MAX_CALLERS;
+    use mio::net::UnixListener;
     use mio::{Events, Poll};
 
     /// Answers every order with itself, until so many were taken.
@@ -380,7 +283,7 @@ mod tests {
         let connect = || Stream::connect(socket_of(state.path())).unwrap();
         let silent: Vec<Stream> = (0..2 * MAX_CALLERS).map(|_| connect()).collect();
         let (mut long, mut senseless) = (connect(), connect());
-        long.write_all(&[b'x'; MAX_ORDER + 1]).unwrap();
+        long.write_all(&[b'x'; MAX_REQUEST + 1]).unwrap();
         senseless.write_all(b"{\"Expected\": -1}").unwrap();
         senseless.shutdown(Shutdown::Write).unwrap();
         let place = state.path().to_owned();
@@ -396,7 +299,7 @@ mod tests {
             let refused = answer.refused.unwrap();
             assert!(refused.reason.contains(reason), "{refused:?}");
         }
-        assert!(desk.calls.len() <= MAX_CALLERS);
+        assert!(desk.0.connections() <= MAX_CALLERS);
         drop(silent);
     }
 }

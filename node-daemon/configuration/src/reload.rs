@@ -1,8 +1,6 @@
 //! Reading the configuration again while the node runs.
 //!
-//! The node that is asked looks at its own file first. If that can be used, the order goes round
-//! the ring, and every node reads its own file at the same point of the message order. The
-//! requester gets this node's result.
+//! This reads the file and checks its links; [`candidate`](crate::candidate) validates the rest.
 
 use std::collections::BTreeSet;
 

@@ -363,11 +363,8 @@ impl NodeSettings {
     /// When the `quorum` section is wrong.
     pub fn votes(&self) -> Result<(Settings, Option<NetSettings>), SettingsError> {
         let (section, nodes) = self.quorum_section()?;
-        let (settings, notices) = Settings::start(self.id.into(), &section, &nodes)
+        let (settings, _) = Settings::start(self.id.into(), &section, &nodes)
             .map_err(|error| self.wrong(None, &error))?;
-        for notice in notices {
-            log::warn!("quorum: {notice}");
-        }
         let device = self.device(&section, &nodes, &settings)?;
         Ok((settings, device))
     }
@@ -383,13 +380,8 @@ impl NodeSettings {
         settings: &Settings,
     ) -> Result<Option<NetSettings>, SettingsError> {
         let cluster = self.cluster.cluster_name.as_deref();
-        let device = NetSettings::read(section, settings, nodes, cluster)
-            .map_err(|error| self.wrong(error.key(), &error))?;
-        for key in device.iter().flat_map(|device| &device.unknown) {
-            let place = self.map.place(&format!("quorum.device.{key}"));
-            log::warn!("{place}: quorum.device.{key} means nothing here");
-        }
-        Ok(device)
+        NetSettings::read(section, settings, nodes, cluster)
+            .map_err(|error| self.wrong(error.key(), &error))
     }
 
     /// What ring, links and sockets run with; the ring's state is kept in this directory.

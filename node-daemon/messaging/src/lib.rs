@@ -60,6 +60,8 @@ mod names;
 mod orders;
 mod presence;
 mod receiving;
+pub mod reload;
+mod reloading;
 mod report;
 pub mod report_socket;
 mod sending;
@@ -162,7 +164,10 @@ pub struct Messaging {
     membership: Membership,
     /// Sequence number of the ring this node was in when it was looked at last.
     present: Option<u64>,
+    votes_changed: bool,
     reload_ordered: bool,
+    /// `None` unless the owner takes part in reloads.
+    reloads: Option<reloading::Host>,
     killed_by: Option<NodeId>,
     replies: VecDeque<(u64, Result<(), votes::Refusal>)>,
     /// What the votes have said of rings, if somebody wants to hear it.
@@ -204,7 +209,9 @@ impl Messaging {
             joins: BTreeMap::new(),
             membership,
             present: None,
+            votes_changed: false,
             reload_ordered: false,
+            reloads: None,
             killed_by: None,
             replies: VecDeque::new(),
             rulings: None,
@@ -251,6 +258,12 @@ impl Messaging {
     /// The votes, for status displays.
     pub fn votes(&self) -> &Votes {
         &self.votes
+    }
+
+    /// Whether the status of the votes may have changed since the last call. Votes and the device's flags
+    /// also change without a ruling.
+    pub fn take_votes_changed(&mut self) -> bool {
+        std::mem::take(&mut self.votes_changed)
     }
 
     /// Why the node cannot go on, if it cannot.
@@ -317,6 +330,9 @@ impl Messaging {
         if due(self.device.as_ref().and_then(Device::poll_timeout)) {
             self.device_ready(now);
         }
+        if due(self.reload_timeout()) {
+            self.reload_input(now, reload::Input::Timeout);
+        }
         if due(self.votes.poll_timeout()) {
             self.vote(now, votes::Input::Timeout);
         }
@@ -334,7 +350,10 @@ impl Messaging {
     pub fn poll_timeout(&self) -> Option<Duration> {
         let device = self.device.as_ref().and_then(Device::poll_timeout);
         let names = self.names.awaited(&self.membership.members);
-        [self.votes.poll_timeout(), device, names].into_iter().flatten().min()
+        [self.votes.poll_timeout(), device, names, self.reload_timeout()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// A node's name, or its id if it is not in the configuration.

@@ -9,8 +9,8 @@ use quorum::votes;
 use super::Messaging;
 use super::device::Device;
 
-/// The word on which every node reads its configuration again. It travels among the votes' messages, none
-/// of which looks like it.
+/// The reload message of release 0.1.0, on which nodes reload without a vote. It travels among the votes'
+/// messages, none of which looks like it.
 pub(super) const RELOAD: &[u8] = b"read the configuration again";
 
 /// Before the id of a node that is to end at once, among the same messages.
@@ -47,7 +47,7 @@ impl Messaging {
         self.replies.pop_front()
     }
 
-    /// Has every node read its configuration again, at one point of the message order.
+    /// Sends the reload message of release 0.1.0. [`Messaging::with_reloads`] validates on all members first.
     pub fn order_reload(&mut self) {
         if !self.ballots.iter().any(|waiting| waiting == RELOAD) {
             self.ballots.push_back(Bytes::from_static(RELOAD));

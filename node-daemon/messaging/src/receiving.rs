@@ -7,7 +7,7 @@ use quorum::votes;
 
 use super::fragments::whole;
 use super::orders::{KILL, RELOAD};
-use super::{Connection, Messaging, Speaker, TENURES};
+use super::{Connection, Messaging, Speaker, TENURES, reload, reloading};
 
 impl Messaging {
     /// Takes an event of the node.
@@ -17,7 +17,10 @@ impl Messaging {
                 let Some(speaker) = self.speaker(client) else { return };
                 let sender = NodeId::from(message.sender.node);
                 match speaker {
-                    Speaker::Votes if message.payload == RELOAD => self.reload_ordered = true,
+                    Speaker::Votes if message.payload == RELOAD => {
+                        self.reload_ordered = true;
+                        self.reload_input(now, reload::Input::Legacy(sender));
+                    }
                     Speaker::Votes if message.payload.starts_with(KILL) => {
                         if message.payload[KILL.len()..] == self.me.get().to_be_bytes() {
                             self.killed_by = Some(sender);
@@ -27,6 +30,9 @@ impl Messaging {
                     Speaker::Votes => {
                         let (from, bytes) = (sender.into(), message.payload.to_vec());
                         self.vote(now, votes::Input::Message { from, bytes });
+                    }
+                    TENURES if message.payload.first() == Some(&reloading::MARK) => {
+                        self.reload_received(now, sender, &message.payload[1..]);
                     }
                     TENURES => self.tenure_received(sender, &message.payload),
                     Speaker::Room(room) => {

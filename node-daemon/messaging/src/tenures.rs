@@ -29,7 +29,7 @@ pub(super) struct Tenures {
     pub outbox: VecDeque<Bytes>,
     /// The sequence number and members of the ring; `None` between two rings.
     ring: Option<(u64, Vec<NodeId>)>,
-    group: Vec<NodeId>,
+    pub group: Vec<NodeId>,
     /// Members of the last ring with a quorum result that are not in the group.
     not_upgraded: Vec<NodeId>,
     /// The transition keys of open requests, by id.

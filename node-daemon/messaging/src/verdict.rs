@@ -48,6 +48,7 @@ impl Messaging {
             nodes.iter().map(|node| NodeId::from(*node).into()).collect()
         };
         self.tenure_ring_changed(&configuration);
+        self.reload_ring_changed(now, &configuration);
         match configuration.kind {
             ConfigurationKind::Transitional => {
                 self.together = ids(&configuration.members);
@@ -85,6 +86,7 @@ impl Messaging {
             self.votes.handle(now.elapsed, request);
             self.carry_out(now);
         }
+        self.votes_changed |= !self.votes.is_synchronising();
     }
 
     /// Carries out what the votes want done.
@@ -129,6 +131,7 @@ impl Messaging {
                             self.membership.sequence
                         );
                     }
+                    self.reload_members_known(now);
                     self.tell_all();
                 }
                 votes::Output::Notice(notice) => log_notice(&notice),

@@ -199,6 +199,12 @@ pub fn configure(logging: &Logging) -> Result<(), LogFileError> {
     Ok(())
 }
 
+/// Whether [`configure`] could open these destinations. Missing files are created.
+pub(crate) fn check(logging: &Logging) -> Result<(), LogFileError> {
+    let Some(logger) = LOGGER.get() else { return Ok(()) };
+    Plan::open(logging, &logger.given, false, logger.plan().style.clone()).map(drop)
+}
+
 /// From the next [`configure`] on Pacemaker's log file is written too, unless the command line names the only one.
 pub(crate) fn add_detail(node: &NodeSettings) {
     if let Some(logger) = LOGGER.get().filter(|logger| logger.given.file.is_none())

@@ -1,37 +1,37 @@
 //! The loop of messaging: the ring on its sockets, the mailboxes of the node, and programs written for corosync.
 
+mod device;
 mod order;
 mod programs;
+mod reload;
 mod view;
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use cluster_configuration::candidate::Loaded;
 use cluster_configuration::keys::{Effect, OwnKeys};
-use cluster_configuration::orders::{Answer, Caller, Code, OrderDesk};
-use cluster_configuration::reload::check_reach;
+use cluster_configuration::orders::{Answer, Caller, OrderDesk};
 use cluster_mailbox::{Address, Body, Ending, Envelope, HealthQuestion, Now, Room, Target};
 use cluster_transport::mailbox::{Gathering, Inbox, Mail, Mailbox, Mailboxes};
 use cluster_transport::socket::{News, SubsystemSocket};
-use cpg::driver::{Driver, DriverConfiguration, DriverError, FIRST_FREE_TOKEN};
+use cpg::driver::{Driver, DriverError, FIRST_FREE_TOKEN};
 use cpg::node::NodeEvent;
-use cpg::security::{Key, KeyId};
 use mio::{Token, Waker};
 use quorum::Votes;
-use quorum::device::net::{NetDevice, NetDeviceError, NetNotice, NetSettings};
-use quorum::options::{NodeVotes, Section};
+use quorum::device::net::NetDeviceError;
 use quorum::votes::Request;
 
+use self::device::DeviceHost;
 use self::programs::Programs;
+use self::reload::Reloading;
 use super::claims_file::ClaimsFile;
 use super::disk::VotesFile;
 use super::pulse::{self, Pulse};
 use super::report_socket::ReportSocket;
 use super::{Clock, NodeSettings, Outbox, SettingsError, rooms};
-use crate::logging;
-use crate::messaging::{DeviceChange, Messaging, RingReport};
+use crate::messaging::{Messaging, RingReport};
 
 /// How long an orderly leave may take.
 const FAREWELL: Duration = Duration::from_millis(200);
@@ -46,62 +46,20 @@ const DEVICE: Token = Token(FIRST_FREE_TOKEN + 2);
 
 /// Somebody orders something; more tokens after it are those of the connections.
 const ORDERS: Token = Token(FIRST_FREE_TOKEN + 3);
+/// `corosync-qdevice-tool` connects; more tokens after it are those of the connections.
+const DEVICE_STATUS: Token = Token(FIRST_FREE_TOKEN + 32);
 /// The subsystems in processes of their own; more tokens after it are those of the connections.
 const SUBSYSTEM_SOCKET: Token = Token(1 << 16);
 /// Programs written for corosync; more tokens after it are those of their connections.
 const PROGRAMS: usize = 1 << 40;
 
-/// The configuration as it was read again.
-struct Fresh {
-    node: NodeSettings,
-    answer: Answer,
-    section: Section,
-    nodes: Vec<NodeVotes>,
-    net: Option<NetSettings>,
-    key: Option<Key>,
-}
-
-/// The quorum device of model `net`; it connects with the first ring.
-fn connect(
-    settings: NetSettings,
-    driver: &Driver,
-    waker: Arc<Waker>,
-    resolved: Arc<AtomicBool>,
-) -> Result<NetDevice, NetDeviceError> {
-    let host = format!("{}:{}", settings.host, settings.port);
-    let wake = move || {
-        resolved.store(true, Ordering::Release);
-        if let Err(error) = waker.wake() {
-            log::error!("wiring: {error}");
-        }
-    };
-    let tell = move |notice| match notice {
-        NetNotice::Connected { encrypted } => {
-            let how = if encrypted { "over TLS" } else { "in clear" };
-            log::info!("quorum device: {host} has accepted this node, {how}");
-        }
-        NetNotice::Checked { passed } => {
-            let result = if passed { "pass" } else { "fail" };
-            log::info!("quorum device: this node's checks {result}");
-        }
-        NetNotice::Apart(problem) => log::warn!("quorum device: {host}: {problem}"),
-        NetNotice::Word { ring, cast } => {
-            let counts = if cast { "count" } else { "do not count" };
-            log::info!("quorum device: its votes {counts} in ring {ring}");
-        }
-    };
-    NetDevice::new(settings, driver.registry(), DEVICE, Arc::new(wake), tell)
-}
-
 /// Messaging on real sockets.
 pub struct RingLoop {
-    node: NodeSettings,
+    /// The configuration in force.
+    running: Loaded,
     driver: Driver,
     messaging: Messaging,
-    /// What the quorum device runs with.
-    net: Option<NetSettings>,
-    /// The key to which the ring is about to change.
-    new_key: Option<KeyId>,
+    device: DeviceHost,
     report_socket: ReportSocket,
     desk: OrderDesk,
     subsystem_socket: SubsystemSocket,
@@ -112,14 +70,11 @@ pub struct RingLoop {
     pulse: Pulse,
     /// Keys of the map that administrators have made.
     own_keys: OwnKeys,
-    /// Who waits for a reload.
-    reloading: Vec<Caller>,
+    reloading: Reloading,
     waker: Arc<Waker>,
     inbox: Inbox,
     mailbox: Mailbox,
     clock: Clock,
-    /// The name of the quorum device's host has been resolved.
-    resolved: Arc<AtomicBool>,
     /// Whom to tell what messaging cannot do itself.
     tell: Box<dyn Fn(Wish) + Send>,
 }
@@ -169,9 +124,10 @@ impl RingLoop {
         cluster_transport::make_private(&directory)?;
         let (store, remembered) =
             VotesFile::open(&directory).map_err(|error| RingError::Votes(error.to_string()))?;
-        let (settings, net) = node.votes()?;
-        let votes = Votes::new(settings, remembered);
+        let running = Loaded::read(node.clone())?;
+        let votes = Votes::new(node.votes()?.0, remembered);
         let messaging = Messaging::new(node.id, node.node_names(), votes, Box::new(store));
+        let messaging = messaging.with_reloads();
         let claims = ClaimsFile::in_directory(&rooms::fleeting(&node.state, &node.ipc));
         let stored = claims.read()?;
         let mut messaging =
@@ -188,19 +144,17 @@ impl RingLoop {
         let programs = programs.inspect_err(|error| {
             log::warn!("programs written for corosync do not find this node: {error}");
         });
-        let resolved = Arc::new(AtomicBool::new(false));
-        if let Some(net) = &net {
-            let device = connect(net.clone(), &driver, waker.clone(), resolved.clone())?;
-            messaging = messaging.with_device(Box::new(device));
+        let place = programs.is_ok().then_some(&node.ipc);
+        let mut device = DeviceHost::new(driver.registry(), waker.clone(), place)?;
+        if let Some(client) = device.activate(device.client(running.device.as_ref())?) {
+            messaging = messaging.with_device(client);
         }
         let (mailbox, inbox) = Mailbox::new(Some(waker.clone()));
-        let (node, new_key) = (node.clone(), None);
         Ok(RingLoop {
-            node,
+            running,
             driver,
             messaging,
-            net,
-            new_key,
+            device,
             report_socket,
             desk,
             subsystem_socket,
@@ -208,12 +162,11 @@ impl RingLoop {
             unshown: true,
             pulse: Pulse::default(),
             own_keys: OwnKeys::default(),
-            reloading: Vec::new(),
+            reloading: Reloading::default(),
             waker,
             inbox,
             mailbox,
             clock: clock.ageless(),
-            resolved,
             tell: Box::new(|_| {}),
         })
     }
@@ -256,7 +209,7 @@ impl RingLoop {
             // Before any mail is passed on: the ring for which it was written may be over.
             self.messaging.look(self.driver.endpoint().node(), self.driver.now());
             self.hand_out(mailboxes);
-            if ready.contains(&DEVICE) || self.resolved.swap(false, Ordering::Acquire) {
+            if self.device.is_ready(&ready) {
                 self.messaging.device_ready(self.now());
             }
             if ready.contains(&REPORT_SOCKET) {
@@ -265,6 +218,7 @@ impl RingLoop {
             }
             if !ready.is_empty() {
                 self.take_orders(&ready)?;
+                self.device.serve(&ready, self.running.device.as_ref(), self.messaging.votes());
             }
             self.serve_programs(&ready)?;
             self.serve_subsystems(&ready, mailboxes)?;
@@ -316,7 +270,7 @@ impl RingLoop {
         let now = self.driver.now();
         RingReport::of(&self.messaging, self.driver.endpoint(), now, date)
             .with_misses(self.driver.schedule_misses())
-            .with_configuration(self.node.cluster(), self.node.map())
+            .with_configuration(self.running.node.cluster(), self.running.node.map())
             .with_keys(self.own_keys.iter())
     }
 
@@ -326,9 +280,11 @@ impl RingLoop {
         if now < self.pulse.next() {
             return true;
         }
+        // A failure was logged when the device was activated.
+        let _ = self.device.listen();
         let subsystem_socket = &self.subsystem_socket;
         let look = self.pulse.look(now, |room| pulse::works(room, subsystem_socket.process(room)));
-        let from = Address { node: self.node.id, room: Room::Messaging };
+        let from = Address { node: self.running.node.id, room: Room::Messaging };
         for room in look.ask {
             let body = HealthQuestion { round: look.round }.into();
             mailboxes.post(Envelope { from, to: Target::Here(room), body });
@@ -395,6 +351,7 @@ impl RingLoop {
     /// Carries what waits to the ring, and what the ring delivers to the mailboxes.
     fn carry(&mut self, mailboxes: &Mailboxes) -> Result<(), RingError> {
         loop {
+            self.serve_reloads()?;
             let messaging = &mut self.messaging;
             self.driver.act(|node, time| messaging.flush(node, time))?;
             let mut idle = true;
@@ -406,9 +363,7 @@ impl RingLoop {
                 let Some(event) = self.tell_programs(event) else { continue };
                 self.messaging.look(self.driver.endpoint().node(), self.driver.now());
                 self.messaging.event(self.now(), event);
-                if self.messaging.take_reload() {
-                    self.reload()?;
-                }
+                self.serve_reloads()?;
             }
             self.hand_out(mailboxes);
             while let Some((caller, result)) = self.messaging.poll_reply() {
@@ -432,10 +387,7 @@ impl RingLoop {
     fn follow(&mut self, effect: Result<Effect, Answer>) -> Result<Answer, RingError> {
         self.unshown = true;
         match effect {
-            Ok(Effect::Configuration(node, answer)) => match self.fresh(*node, answer) {
-                Ok(fresh) => self.take_over(fresh),
-                Err(error) => Ok(Answer::refused(Code::InvalidParam, &error)),
-            },
+            Ok(Effect::Configuration(node, answer)) => self.apply_locally((*node, answer)),
             Ok(Effect::ForceGather) => {
                 log::error!("Forcing into GATHER state");
                 self.driver.act(|node, now| node.force_gather(now))?;
@@ -444,137 +396,6 @@ impl RingLoop {
             Ok(Effect::Kept | Effect::CancelWaiting) => Ok(Answer::default()),
             Err(refused) => Ok(refused),
         }
-    }
-
-    /// Somebody asks: the order goes round if this node's own file can be used.
-    fn ask_for_reload(&mut self, caller: Caller) {
-        let usable = self.look_again().and_then(|fresh| {
-            check_reach(self.driver.endpoint(), self.node.cluster(), fresh.node.cluster())
-        });
-        match usable {
-            Ok(()) => {
-                self.reloading.push(caller);
-                self.messaging.order_reload();
-            }
-            Err(error) => {
-                log::error!("Unable to reload config file: {error}");
-                self.answer(caller, &Answer::refused(Code::InvalidParam, &error));
-            }
-        }
-    }
-
-    fn answer_reload(&mut self, answer: &Answer) {
-        self.unshown = true;
-        for caller in std::mem::take(&mut self.reloading) {
-            self.answer(caller, answer);
-        }
-    }
-
-    /// The file as it is now, and what it would make of the quorum device.
-    fn look_again(&self) -> Result<Fresh, SettingsError> {
-        let (node, answer) = self.node.reread()?;
-        self.fresh(node, answer)
-    }
-
-    fn fresh(&self, node: NodeSettings, answer: Answer) -> Result<Fresh, SettingsError> {
-        let (section, nodes) = node.quorum_section()?;
-        let settings = self.messaging.votes().settings_after(&section, &nodes);
-        let usable = settings.device.as_ref().is_some_and(|device| device.enabled);
-        let net = if usable { node.device(&section, &nodes, &settings)? } else { None };
-        let key = node.key()?;
-        Ok(Fresh { node, answer, section, nodes, net, key })
-    }
-
-    /// All nodes are at this point of the order: the configuration is read again, and taken over if it can
-    /// be used.
-    fn reload(&mut self) -> Result<(), RingError> {
-        let fresh = match self.look_again() {
-            Ok(fresh) => fresh,
-            Err(error) => {
-                log::error!("Unable to reload config file: {error}");
-                self.answer_reload(&Answer::refused(Code::InvalidParam, &error));
-                return Ok(());
-            }
-        };
-        let answer = self.take_over(fresh)?;
-        self.answer_reload(&answer);
-        Ok(())
-    }
-
-    /// This configuration is in force from now on.
-    fn take_over(&mut self, fresh: Fresh) -> Result<Answer, RingError> {
-        let Fresh { node, mut answer, section, nodes, net, key } = fresh;
-        let device = match (net == self.net, &net) {
-            (true, _) => DeviceChange::Keep,
-            (false, None) => DeviceChange::Replace(None),
-            (false, Some(new)) => {
-                let parts = (self.waker.clone(), self.resolved.clone());
-                match connect(new.clone(), &self.driver, parts.0, parts.1) {
-                    Ok(device) => DeviceChange::Replace(Some(Box::new(device))),
-                    Err(error) => {
-                        log::error!("quorum device: {error}");
-                        answer.errors.push(format!("the quorum device is off: {error}"));
-                        DeviceChange::Replace(None)
-                    }
-                }
-            }
-        };
-        let cluster = node.cluster();
-        let binds = DriverConfiguration::binds_of(cluster);
-        for error in self.driver.reconfigure(cluster.ring(), cluster.links(), &binds)? {
-            log::error!("{error}");
-            answer.errors.push(error.to_string());
-        }
-        if let Some(key) = key {
-            self.change_key(key, &mut answer)?;
-        }
-        let (own, nameless) = node.nameless();
-        self.messaging.expect_names(own, nameless);
-        self.messaging.reload(self.now(), node.node_names(), section, nodes, device);
-        log::info!("the configuration has changed: {:?}", answer.changed);
-        for notice in &answer.notices {
-            log::warn!("{notice}");
-        }
-        if answer.changed.iter().any(|key| key.starts_with("logging.")) {
-            match logging::configure(&node.cluster().logging) {
-                Ok(()) => (self.tell)(Wish::FollowLog),
-                Err(error) => {
-                    log::error!("{error}");
-                    answer.errors.push(error.to_string());
-                }
-            }
-        }
-        (self.node, self.net) = (node, net);
-        Ok(answer)
-    }
-
-    /// Every node has the new key from here on, as all are at this point; then all begin to send with it,
-    /// and then the old one is dropped. Every node orders both, so that it does not hang on one.
-    fn change_key(&mut self, key: Key, answer: &mut Answer) -> Result<(), RingError> {
-        let loaded = self.driver.act_on_endpoint(|endpoint, _| {
-            let before = endpoint.active_key();
-            endpoint.load_key(key).map(|new| (before != Some(new)).then_some(new))
-        })?;
-        match loaded {
-            Ok(None) => {}
-            Ok(Some(new)) => {
-                self.new_key = Some(new);
-                self.driver.act(|node, now| node.activate_key(new, now))?;
-            }
-            Err(error) => {
-                log::error!("the new key: {error}");
-                answer.errors.push(format!("the new key: {error}"));
-            }
-        }
-        Ok(())
-    }
-
-    fn retire_old_keys(&mut self, key: KeyId) -> Result<(), RingError> {
-        if self.new_key.take_if(|new| *new == key).is_some() {
-            log::info!("crypto reconfigured: the new key is in use");
-            self.driver.act(|node, now| node.retire_keys_except(key, now))?;
-        }
-        Ok(())
     }
 
     fn leave(mut self, mailboxes: &Mailboxes) -> Result<Ending, RingError> {

@@ -1,6 +1,7 @@
 //! Programs of Debian that are written for corosync, on nodes of ours.
 
 mod machines;
+mod quorum_device;
 
 use std::time::{Duration, Instant};
 

@@ -2,7 +2,7 @@
 
 use std::net::UdpSocket;
 use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
@@ -123,8 +123,12 @@ impl Bed {
 
     /// Starts a node with these further options.
     pub fn start_with(&self, n: u32, options: &[&str]) -> Node {
+        self.start_binary(Path::new(env!("CARGO_BIN_EXE_node-daemon")), n, options)
+    }
+
+    pub fn start_binary(&self, binary: &Path, n: u32, options: &[&str]) -> Node {
         let home = self.home(n);
-        let mut command = Command::new(env!("CARGO_BIN_EXE_node-daemon"));
+        let mut command = Command::new(binary);
         command.env_remove("SBD_WATCHDOG_DEV");
         command.args(["run", "--name", &format!("node{n}"), "--config"]).arg(&home);
         for option in ["--state", "--ipc-directory"] {

@@ -16,7 +16,7 @@ fn a_node_is_added_and_the_key_changed_without_a_new_ring() {
     assert!(bed.log(1).contains(primary), "operators look for it");
     let ring = bed.status(1).unwrap()["ring"].clone();
     for n in 1..=3 {
-        bed.configure(n, 3, 2, "  config_version: 2\n  token: 4000\n  cluster_name: other\n");
+        bed.configure(n, 3, 2, "  config_version: 2\n  token: 4000\n");
     }
 
     let output = bed.ring(1, &["reload"]);
@@ -25,10 +25,6 @@ fn a_node_is_added_and_the_key_changed_without_a_new_ring() {
     assert!(
         said.contains("changed: totem.token\n")
             && said.contains("changed: nodelist.node.2.nodeid\n"),
-        "{said}"
-    );
-    assert!(
-        said.contains("'totem.cluster_name' in corosync.conf cannot be changed at run-time"),
         "{said}"
     );
     bed.until("both expect three votes", || (1..=2).all(|n| bed.is(n, 2, 3)));
@@ -76,6 +72,74 @@ fn a_file_that_cannot_be_used_changes_nothing_and_is_refused_with_its_place() {
     assert!(!bed.ring(1, &["reload"]).status.success());
     let nobody = bed.home(7);
     assert!(!Path::new(&nobody).exists() && !bed.ring(7, &["reload"]).status.success());
+}
+
+/// Node 1 has a valid new file each time.
+#[test]
+fn one_member_refuses_a_reload_for_all_and_is_named() {
+    let bed = Bed::new();
+    (1..=2).for_each(|n| bed.configure(n, 2, 1, ""));
+    let _nodes = [bed.start(1), bed.start(2)];
+    bed.until("a ring of two", || (1..=2).all(|n| bed.is(n, 2, 2)));
+    let new = File { nodes: 2, totem: "  token: 4000\n", ..File::default() };
+    let has_token = |n| bed.status(n).unwrap()["map"].to_string().contains(r#"["totem.token","#);
+    let device = "device {\n model: net\n net {\n host: 127.0.0.1\n tls_file: /nowhere\n }\n}\n";
+    let log = "logging {\n to_logfile: yes\n logfile: /log\n syslog_facility: none\n}\n";
+    bed.write(1, &new);
+    for (key, file, expected) in [
+        (1, File { more: "}\n", ..new }, "corosync.conf:"),
+        (2, new, "its key (authkey) differs from that of node1"),
+        (1, File { totem: "", ..new }, "its totem section differs"),
+        (1, File { nodes: 3, ..new }, "its nodelist differs"),
+        (1, File { quorum: "two_node: 1\n", ..new }, "its quorum section differs"),
+        (
+            1,
+            File { totem: "cluster_name: other\n", ..new },
+            "'totem.cluster_name' in corosync.conf",
+        ),
+        (1, File { totem: "crypto_cipher: none\n", ..new }, "encryption cannot be switched"),
+        (1, File { quorum: "wait_for_all: 1\n", ..new }, "quorum.wait_for_all cannot be changed"),
+        (1, File { quorum: device, ..new }, "needs a certificate in /nowhere"),
+        (1, File { more: log, ..new }, "facility"),
+    ] {
+        bed.write_key(2, key);
+        bed.write(2, &file);
+        let output = bed.ring(1, &["reload"]);
+        let errors = text(&output.stderr);
+        assert_eq!(output.status.code(), Some(7), "{expected}: {errors}");
+        assert!(errors.contains("node node2: ") && errors.contains(expected), "{errors}");
+        assert!(!has_token(1) && !has_token(2), "{expected}");
+    }
+
+    // A config_version that arrives late is only a warning.
+    bed.write(2, &File { totem: "  token: 4000\n  config_version: 2\n", ..new });
+    let output = bed.ring(1, &["reload"]);
+    let errors = text(&output.stderr);
+    assert!(output.status.success() && errors.contains("node2: its config_version"), "{errors}");
+    assert!(has_token(1) && has_token(2), "both have applied it when the command returns");
+}
+
+#[test]
+#[ignore = "needs .ci/previous-release"]
+fn a_member_of_the_previous_release_follows_and_orders_reloads() {
+    let previous =
+        Path::new(env!("CARGO_TARGET_TMPDIR")).join("../previous-release/debug/node-daemon");
+    let bed = Bed::new();
+    (1..=2).for_each(|n| bed.configure(n, 2, 1, ""));
+    let _nodes = [bed.start(1), bed.start_binary(&previous, 2, &["--single-process"])];
+    bed.until("a ring of two", || (1..=2).all(|n| bed.is(n, 2, 2)));
+
+    (1..=2).for_each(|n| bed.configure(n, 3, 2, ""));
+    let errors = text(&bed.ring(1, &["reload"]).stderr);
+    assert!(errors.contains("node2: runs an older release; change the key after"), "{errors}");
+
+    for (coordinator, nodes) in [(1, 3), (2, 2)] {
+        (1..=2).for_each(|n| bed.configure(n, nodes, 1, ""));
+        let output = bed.ring(coordinator, &["reload"]);
+        assert!(output.status.success(), "{}", text(&output.stderr));
+        let listed = |n| bed.status(n).unwrap()["nodes"].as_array().unwrap().len();
+        bed.until("both have the new nodelist", || (1..=2).all(|n| listed(n) == nodes as usize));
+    }
 }
 
 /// Links that node 1 has to node 2, as `(link, address, connected)`.
@@ -152,16 +216,19 @@ fn links_come_move_and_go_while_one_stays() {
     }
     expect("no other link", &[(1, "127.0.9.2")]);
 
-    // An address that is not of this machine: the link stays down here, the ring goes on.
+    // An address that is not of this machine.
     let moved = &[("127.0.1.2", "127.0.9.2"), ("127.0.0.1", "192.0.2.1")];
     let output = reload(&two, moved);
     let said = text(&output.stderr);
-    assert_eq!(output.status.code(), Some(1), "{said}");
-    assert!(said.contains("ERROR from reload: link 0: cannot listen on 192.0.2.1"), "{said}");
-    // The one that works must not go while the other does not.
+    assert_eq!(output.status.code(), Some(7), "{said}");
+    assert!(said.contains("node node1: link 0: cannot listen on 192.0.2.1"), "{said}");
+    // The one that works must not go while the other does not. Loopback's broadcast address can be bound, but
+    // carries nothing.
+    let moved = &[moved[0], ("127.0.0.1", "127.255.255.255")];
+    assert!(reload(&two, moved).status.success());
     let output = reload(&File { links: &[0], ..two }, &moved[1..]);
     let said = text(&output.stderr);
-    assert!(said.contains("node 2 is reached over link [1] only"), "{said}");
+    assert!(said.contains("node2: node 1 is reached over link [1] only"), "{said}");
     assert_eq!(bed.status(1).unwrap()["ring"], ring, "nobody was disturbed");
     assert!((1..=2).all(|n| bed.is(n, 2, 2)));
 }

@@ -5,8 +5,10 @@
 mod cib;
 mod environment;
 mod files;
+mod quorum;
 pub mod variables;
 
+pub use self::quorum::quorum_warnings;
 pub use cib::unsupported;
 pub use environment::Environment;
 pub use files::check_log_files;
@@ -66,9 +68,7 @@ pub fn check(node: &NodeSettings, environment: &Environment) -> Findings {
     if let Err(error) = node.key() {
         findings.unusable(&error);
     }
-    if let Err(error) = node.votes() {
-        findings.unusable(&error);
-    }
+    quorum::check(node, &mut findings);
     variables::check(environment, variables::Daemon::Cluster, &mut findings);
     files::check(node, &mut findings);
     cib::check(node, environment, &mut findings);

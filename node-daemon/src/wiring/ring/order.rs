@@ -2,6 +2,7 @@
 
 use cluster_configuration::keys::{Effect, KeyChange};
 use cluster_configuration::orders::{Answer, Caller, Code, Counters, Order};
+use cluster_messaging::reload;
 use cluster_services::map::Value;
 use cluster_services::{Client, Code as Outcome, Order as Wanted};
 use cpg::node::NodeEvent;
@@ -74,7 +75,7 @@ impl RingLoop {
     fn obey(&mut self, caller: Caller, order: Order) -> Result<(), RingError> {
         let answer = match order {
             Order::Reload => {
-                self.ask_for_reload(caller);
+                self.reload_input(reload::Input::Request(caller.0));
                 return Ok(());
             }
             Order::ShutDown => {
@@ -85,7 +86,7 @@ impl RingLoop {
             Order::Kill(node) => self.kill(node),
             Order::ReopenLogs => {
                 (self.tell)(Wish::FollowLog);
-                reopened(logging::configure(&self.node.cluster().logging))
+                reopened(logging::configure(&self.running.node.cluster().logging))
             }
             Order::ClearCounters(counters) => {
                 self.driver.clear_counters(
@@ -95,7 +96,7 @@ impl RingLoop {
                 );
                 Answer::default()
             }
-            Order::Key(change) => match self.own_keys.change(&self.node, &change) {
+            Order::Key(change) => match self.own_keys.change(&self.running.node, &change) {
                 Ok(Effect::CancelWaiting) => return self.ask(caller, Request::CancelWaiting),
                 effect => self.follow(effect)?,
             },
@@ -155,6 +156,15 @@ impl RingLoop {
                     }
                     continue;
                 }
+                // The built-in client is the only one: a second would take its session or unregister its votes.
+                Wanted::Votes(Request::Device(_)) => {
+                    log::warn!(
+                        "refused a program's quorum device request: this node has its own client, \
+                         and does not need corosync-qdevice"
+                    );
+                    self.answer_program(client, Outcome::Access);
+                    continue;
+                }
                 Wanted::Votes(request) => {
                     self.ask(caller(client), request)?;
                     continue;
@@ -203,7 +213,7 @@ impl RingLoop {
         while let Some(ruling) = self.messaging.poll_ruling() {
             rulings.push(ruling);
         }
-        self.unshown |= !rulings.is_empty();
+        self.unshown |= self.messaging.take_votes_changed() || !rulings.is_empty();
         // The report grows with the cluster, and a new ring is the worst moment to make one for nobody.
         if self.programs.as_ref().is_some_and(Programs::are_connected) {
             self.show_programs();

@@ -99,7 +99,7 @@ pub(super) fn reload(state: &Path) -> u8 {
         println!("changed: {key}");
     }
     for notice in answer.notices {
-        println!("{notice}");
+        eprintln!("Warning: {notice}");
     }
     if !answer.errors.is_empty() {
         for error in answer.errors {

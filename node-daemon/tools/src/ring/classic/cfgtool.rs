@@ -63,10 +63,10 @@ fn reload(out: String) -> Said {
             format!("Could not reload configuration. Error {}\n{}", refused.code, refused.reason);
         return Said { out, code: refused.code.number(), ..failed(&text) };
     }
+    let mut text: String = answer.notices.iter().map(|text| format!("Warning: {text}\n")).collect();
     if answer.errors.is_empty() {
-        return printed(out + "Done\n");
+        return Said { error: text, ..printed(out + "Done\n") };
     }
-    let mut text = String::new();
     for error in answer.errors {
         // Writing to a string does not fail.
         let _ = writeln!(text, "ERROR from reload: {error} - see syslog for more information");

@@ -1,0 +1,408 @@
+//! The protocol by which a reload takes effect on all members or on none. No I/O.
+//!
+//! ```text
+//! coordinator: Propose ->  each member validates its own files, and votes
+//! last Vote delivered  ->  each member computes the same decision, and commits or discards
+//! each member: Applied ->  the coordinator answers its callers
+//! ```
+//!
+//! Messages need safe delivery in total order. A round that is undecided when the next regular configuration is
+//! installed is discarded, and its coordinator proposes again. So members that stay together always decide alike. A
+//! member that is cut off during the last vote may miss it; the coordinator then reports its missing confirmation.
+//!
+//! Members of release 0.1.0 know only one message, on which they reload without voting. If there are any, an approved
+//! round commits when that message is delivered.
+
+mod decision;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use cluster_mailbox::NodeId;
+use serde::{Deserialize, Serialize};
+
+use self::decision::Decision;
+pub use self::decision::{Fingerprint, Problem, Subject, Summary};
+
+/// A request fails after this time. Clients wait 60 s.
+pub const TIMEOUT: Duration = Duration::from_secs(40);
+/// Most characters of a reason that are sent.
+const MAX_REASON: usize = 2000;
+
+/// Identifies a round in the whole cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RoundId {
+    ring: u64,
+    coordinator: NodeId,
+    number: u64,
+}
+
+/// A member's validation of its own files.
+pub type Vote = Result<Summary, String>;
+
+/// A message between members. Encoded by position: only append.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Message {
+    round: RoundId,
+    body: Body,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+enum Body {
+    Propose {
+        voters: BTreeSet<NodeId>,
+        legacy: BTreeSet<NodeId>,
+    },
+    Vote(Vote),
+    /// The coordinator's timeout.
+    Abort,
+    /// With the errors that validation did not foresee.
+    Applied(Vec<String>),
+}
+
+/// An event for [`Reloads::handle`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Input {
+    /// A local caller requests a reload.
+    Request(u64),
+    /// A transitional configuration: the members that remain together.
+    Transitional(BTreeSet<NodeId>),
+    /// A regular configuration, by its ring's sequence number.
+    Regular(u64),
+    /// The members of the present ring are known.
+    Members {
+        /// Members that speak this protocol.
+        voters: BTreeSet<NodeId>,
+        /// Members of release 0.1.0.
+        legacy: BTreeSet<NodeId>,
+    },
+    /// A message was delivered, with its sender.
+    Message(NodeId, Message),
+    /// The reload message of release 0.1.0 was delivered, with its sender.
+    Legacy(NodeId),
+    /// The result of [`Output::Validate`].
+    Validated(RoundId, Vote),
+    /// The errors of [`Output::Commit`].
+    Applied(RoundId, Vec<String>),
+    /// The time of [`Reloads::poll_timeout`] has come.
+    Timeout,
+}
+
+/// An action, to be carried out before the next message is delivered.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Output {
+    /// Send to all members, with safe delivery.
+    Send(Message),
+    /// Send the reload message of release 0.1.0.
+    SendLegacy,
+    /// Read and validate the local files, keep the result, and answer with [`Input::Validated`].
+    Validate(RoundId),
+    /// Apply what was validated, and answer with [`Input::Applied`].
+    Commit(RoundId),
+    /// Drop what was validated; the problems are for the log.
+    Discard(Vec<Problem>),
+    /// A member of release 0.1.0 has reloaded without a vote: read the local files and apply them now.
+    Follow,
+    /// The answer for these callers.
+    Answer(Vec<u64>, Outcome),
+}
+
+/// The result of a request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Outcome {
+    /// This node has not applied it, nor has a member that is still in its ring.
+    Refused(Vec<Problem>),
+    /// The members have applied it.
+    Committed {
+        /// Differences that do not refuse a reload.
+        warnings: Vec<Problem>,
+        /// Members that failed to apply all of it, or did not confirm.
+        errors: Vec<Problem>,
+    },
+}
+
+#[derive(Debug)]
+struct Round {
+    id: RoundId,
+    voters: BTreeSet<NodeId>,
+    legacy: BTreeSet<NodeId>,
+    votes: BTreeMap<NodeId, Vote>,
+    /// The decision, while the message for legacy members is awaited.
+    approved: Option<Decision>,
+}
+
+impl Round {
+    fn silent(&self) -> impl Iterator<Item = NodeId> {
+        self.voters.iter().copied().filter(|node| !self.votes.contains_key(node))
+    }
+}
+
+/// Callers that get the same answer.
+#[derive(Debug)]
+struct Request {
+    callers: Vec<u64>,
+    /// `None` once the abort is sent.
+    deadline: Option<Duration>,
+    warnings: Vec<Problem>,
+    stage: Stage,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Stage {
+    /// For the members to be known, or for another coordinator's round.
+    Waiting,
+    Proposed(RoundId),
+    Confirming {
+        id: RoundId,
+        missing: BTreeSet<NodeId>,
+        errors: Vec<Problem>,
+    },
+}
+
+/// One member's part in the protocol. After each [`Reloads::handle`], drain [`Reloads::poll_output`].
+#[derive(Debug)]
+pub struct Reloads {
+    me: NodeId,
+    ring: u64,
+    /// Voters and legacy members; `None` from a membership change until they are known.
+    members: Option<(BTreeSet<NodeId>, BTreeSet<NodeId>)>,
+    proposals: u64,
+    round: Option<Round>,
+    /// Only the first is proposed. A later caller may have changed the files, so it needs a round of its own.
+    requests: VecDeque<Request>,
+    outputs: VecDeque<Output>,
+}
+
+impl Reloads {
+    /// A member that has no ring yet.
+    pub fn new(me: NodeId) -> Reloads {
+        let (requests, outputs) = Default::default();
+        Reloads { me, ring: 0, members: None, proposals: 0, round: None, requests, outputs }
+    }
+
+    /// Feeds one input. `now` must not go back.
+    pub fn handle(&mut self, now: Duration, input: Input) {
+        match input {
+            Input::Request(caller) => self.request(now, caller),
+            Input::Transitional(together) => self.members_left(&together),
+            Input::Regular(ring) => self.new_ring(ring),
+            Input::Members { voters, legacy } => self.members = Some((voters, legacy)),
+            Input::Message(from, message) => self.receive(from, message),
+            Input::Legacy(from) => self.legacy_reload(from),
+            Input::Validated(id, vote) => self.send(id, Body::Vote(vote.map_err(shortened))),
+            Input::Applied(id, errors) => {
+                self.send(id, Body::Applied(errors.into_iter().map(shortened).collect()));
+            }
+            Input::Timeout => {}
+        }
+        self.answer_if_confirmed();
+        self.expire(now);
+        self.propose();
+    }
+
+    /// The oldest output that has not been taken.
+    pub fn poll_output(&mut self) -> Option<Output> {
+        self.outputs.pop_front()
+    }
+
+    /// When to feed [`Input::Timeout`].
+    pub fn poll_timeout(&self) -> Option<Duration> {
+        self.requests.front()?.deadline
+    }
+
+    fn send(&mut self, round: RoundId, body: Body) {
+        self.outputs.push_back(Output::Send(Message { round, body }));
+    }
+
+    fn request(&mut self, now: Duration, caller: u64) {
+        match self.requests.back_mut() {
+            Some(request) if request.stage == Stage::Waiting => request.callers.push(caller),
+            _ => self.requests.push_back(Request {
+                callers: vec![caller],
+                deadline: Some(now + TIMEOUT),
+                warnings: Vec::new(),
+                stage: Stage::Waiting,
+            }),
+        }
+    }
+
+    fn propose(&mut self) {
+        let (Some(request), Some((voters, legacy)), None) =
+            (self.requests.front_mut(), self.members.clone(), &self.round)
+        else {
+            return;
+        };
+        if request.stage == Stage::Waiting {
+            self.proposals += 1;
+            let id = RoundId { ring: self.ring, coordinator: self.me, number: self.proposals };
+            request.stage = Stage::Proposed(id);
+            self.send(id, Body::Propose { voters, legacy });
+        }
+    }
+
+    fn request_of(&mut self, id: RoundId) -> Option<&mut Request> {
+        self.requests.front_mut().filter(|request| request.stage == Stage::Proposed(id))
+    }
+
+    fn receive(&mut self, from: NodeId, Message { round: id, body }: Message) {
+        let round = self.round.as_mut().filter(|round| round.id == id && round.approved.is_none());
+        match (body, round) {
+            (Body::Propose { voters, legacy }, _) if from == id.coordinator => {
+                self.begin(Round { id, voters, legacy, votes: BTreeMap::new(), approved: None });
+            }
+            (Body::Vote(vote), Some(round)) if round.voters.contains(&from) => {
+                round.votes.entry(from).or_insert(vote);
+                if round.silent().next().is_none() {
+                    self.decide();
+                }
+            }
+            (Body::Abort, Some(round)) if from == id.coordinator => {
+                let problems = round.silent().map(Problem::Silent).collect();
+                self.refuse(problems);
+            }
+            (Body::Applied(errors), _) => self.confirmed(from, id, errors),
+            _ => {}
+        }
+    }
+
+    fn begin(&mut self, round: Round) {
+        if round.id.ring == self.ring && self.round.is_none() && round.voters.contains(&self.me) {
+            self.outputs.push_back(Output::Validate(round.id));
+            self.round = Some(round);
+        } else if let Some(request) = self.request_of(round.id) {
+            request.wait_again();
+        }
+    }
+
+    fn decide(&mut self) {
+        let Some(round) = &mut self.round else { return };
+        match decision::decide(round.id.coordinator, &round.votes, &round.legacy) {
+            Err(problems) => self.refuse(problems),
+            Ok(decision) if round.legacy.is_empty() => self.commit(decision),
+            Ok(decision) => {
+                round.approved = Some(decision);
+                if round.id.coordinator == self.me {
+                    self.outputs.push_back(Output::SendLegacy);
+                }
+            }
+        }
+    }
+
+    fn legacy_reload(&mut self, from: NodeId) {
+        let round = self.round.as_mut().filter(|round| round.id.coordinator == from);
+        match round.and_then(|round| round.approved.take()) {
+            Some(decision) => self.commit(decision),
+            None => self.outputs.push_back(Output::Follow),
+        }
+    }
+
+    fn refuse(&mut self, problems: Vec<Problem>) {
+        let Some(round) = self.round.take() else { return };
+        self.outputs.push_back(Output::Discard(problems.clone()));
+        if self.request_of(round.id).is_some() {
+            self.answer(|_| Outcome::Refused(problems));
+        }
+    }
+
+    fn commit(&mut self, Decision { members, warnings }: Decision) {
+        let Some(Round { id, .. }) = self.round.take() else { return };
+        self.outputs.push_back(match members.contains(&self.me) {
+            true => Output::Commit(id),
+            false => Output::Discard(vec![Problem::Removed(self.me)]),
+        });
+        if let Some(request) = self.request_of(id) {
+            request.warnings.extend(warnings);
+            request.stage = Stage::Confirming { id, missing: members, errors: Vec::new() };
+            request.deadline.get_or_insert(Duration::ZERO);
+        }
+    }
+
+    fn confirmed(&mut self, from: NodeId, round: RoundId, failures: Vec<String>) {
+        if let Some(Request { stage: Stage::Confirming { id, missing, errors }, .. }) =
+            self.requests.front_mut()
+            && *id == round
+            && missing.remove(&from)
+        {
+            errors.extend(failures.into_iter().map(|reason| Problem::Failed(from, reason)));
+        }
+    }
+
+    /// The round goes on: another member may have decided already, on votes that are yet to be delivered here.
+    fn members_left(&mut self, together: &BTreeSet<NodeId>) {
+        let voters = self.members.take().map(|(voters, _)| voters).unwrap_or_default();
+        if let Some(request) = self.requests.front_mut().filter(|r| r.stage != Stage::Waiting) {
+            request.warnings.extend(voters.difference(together).copied().map(Problem::Left));
+        }
+    }
+
+    fn new_ring(&mut self, ring: u64) {
+        (self.ring, self.members) = (ring, None);
+        if self.round.take().is_some() {
+            self.outputs.push_back(Output::Discard(vec![Problem::Unstable]));
+        }
+        let Some(request) = self.requests.front_mut() else { return };
+        let Stage::Confirming { missing, errors, .. } = &mut request.stage else {
+            return request.wait_again();
+        };
+        request.warnings.retain(|warning| {
+            let Problem::Left(node) = warning else { return true };
+            let is_unconfirmed = missing.remove(node);
+            errors.extend(is_unconfirmed.then_some(Problem::Unconfirmed(*node)));
+            !is_unconfirmed
+        });
+    }
+
+    fn answer_if_confirmed(&mut self) {
+        if let Some(Request { stage: Stage::Confirming { missing, .. }, .. }) =
+            self.requests.front()
+            && missing.is_empty()
+        {
+            self.answer(Request::outcome);
+        }
+    }
+
+    fn expire(&mut self, now: Duration) {
+        while let Some(request) = self.requests.front_mut()
+            && request.deadline.is_some_and(|at| at <= now)
+        {
+            match request.stage {
+                // Only an ordered message can end a round on all members alike.
+                Stage::Proposed(id) => {
+                    request.deadline = None;
+                    self.send(id, Body::Abort);
+                }
+                _ => self.answer(Request::outcome),
+            }
+        }
+    }
+
+    fn answer(&mut self, outcome: impl FnOnce(Request) -> Outcome) {
+        if let Some(mut request) = self.requests.pop_front() {
+            let callers = std::mem::take(&mut request.callers);
+            self.outputs.push_back(Output::Answer(callers, outcome(request)));
+        }
+    }
+}
+
+impl Request {
+    fn wait_again(&mut self) {
+        self.stage = Stage::Waiting;
+        self.deadline.get_or_insert(Duration::ZERO);
+    }
+
+    fn outcome(self) -> Outcome {
+        match self.stage {
+            Stage::Confirming { missing, mut errors, .. } => {
+                errors.extend(missing.into_iter().map(Problem::Unconfirmed));
+                Outcome::Committed { warnings: self.warnings, errors }
+            }
+            Stage::Waiting | Stage::Proposed(_) => Outcome::Refused(vec![Problem::Unstable]),
+        }
+    }
+}
+
+fn shortened(reason: String) -> String {
+    reason.chars().take(MAX_REASON).collect()
+}

@@ -1,0 +1,247 @@
+//! Members on one total order, without I/O.
+
+use super::*;
+
+fn id(n: u32) -> NodeId {
+    NodeId::new(n).unwrap()
+}
+
+fn ids(nodes: &[u32]) -> BTreeSet<NodeId> {
+    nodes.iter().copied().map(id).collect()
+}
+
+fn files(subject: Subject, old: u128, new: u128) -> Option<Vote> {
+    let subjects = [(subject, Fingerprint { old, new })].into();
+    Some(Ok(Summary { subjects, ..Summary::default() }))
+}
+
+struct Member {
+    reloads: Reloads,
+    /// `None` if validation hangs.
+    vote: Option<Vote>,
+    failures: Vec<String>,
+    commits: Vec<RoundId>,
+    follows: usize,
+}
+
+#[derive(Default)]
+struct Cluster {
+    members: BTreeMap<u32, Member>,
+    legacy: BTreeSet<NodeId>,
+    /// Sent and not delivered, with the sender.
+    queue: VecDeque<(u32, Input)>,
+    answers: Vec<(Vec<u64>, Outcome)>,
+    ring: u64,
+    now: Duration,
+}
+
+impl Cluster {
+    fn new(votes: impl IntoIterator<Item = Option<Vote>>, legacy: &[u32]) -> Cluster {
+        let member = |(n, vote)| {
+            let reloads = Reloads::new(id(n));
+            (n, Member { reloads, vote, failures: Vec::new(), commits: Vec::new(), follows: 0 })
+        };
+        let members = (1..).zip(votes).map(member).collect();
+        let mut cluster = Cluster { members, legacy: ids(legacy), ..Cluster::default() };
+        cluster.form_ring();
+        cluster
+    }
+
+    fn alike(size: usize) -> Cluster {
+        Cluster::new(vec![files(Subject::Totem, 1, 2); size], &[])
+    }
+
+    fn feed(&mut self, n: u32, input: Input) {
+        let member = self.members.get_mut(&n).unwrap();
+        member.reloads.handle(self.now, input);
+        while let Some(output) = member.reloads.poll_output() {
+            match output {
+                Output::Send(message) => self.queue.push_back((n, Input::Message(id(n), message))),
+                Output::SendLegacy => self.queue.push_back((n, Input::Legacy(id(n)))),
+                Output::Validate(round) => {
+                    if let Some(vote) = member.vote.clone() {
+                        member.reloads.handle(self.now, Input::Validated(round, vote));
+                    }
+                }
+                Output::Commit(round) => {
+                    member.commits.push(round);
+                    member.reloads.handle(self.now, Input::Applied(round, member.failures.clone()));
+                }
+                Output::Follow => member.follows += 1,
+                Output::Discard(_) => {}
+                Output::Answer(callers, outcome) => self.answers.push((callers, outcome)),
+            }
+        }
+    }
+
+    fn feed_all(&mut self, input: &Input) {
+        for n in self.members.keys().copied().collect::<Vec<_>>() {
+            self.feed(n, input.clone());
+        }
+    }
+
+    fn voters(&self) -> BTreeSet<NodeId> {
+        self.members.keys().copied().map(id).collect()
+    }
+
+    fn form_ring(&mut self) {
+        self.ring += 4;
+        self.feed_all(&Input::Regular(self.ring));
+        self.feed_all(&Input::Members { voters: self.voters(), legacy: self.legacy.clone() });
+    }
+
+    fn deliver(&mut self, most: usize) {
+        for _ in 0..most {
+            let Some((_, input)) = self.queue.pop_front() else { return };
+            self.feed_all(&input);
+        }
+    }
+
+    fn reload(&mut self) -> Outcome {
+        self.feed(1, Input::Request(7));
+        self.outcome()
+    }
+
+    fn outcome(&mut self) -> Outcome {
+        self.deliver(1000);
+        assert_eq!(self.answers.len(), 1, "{:?}", self.answers);
+        self.answers.remove(0).1
+    }
+
+    fn commits(&self) -> Vec<usize> {
+        self.members.values().map(|member| member.commits.len()).collect()
+    }
+}
+
+fn committed(warnings: &[Problem], errors: &[Problem]) -> Outcome {
+    Outcome::Committed { warnings: warnings.to_vec(), errors: errors.to_vec() }
+}
+
+fn differs(node: u32, subject: Subject) -> Problem {
+    Problem::Differs { node: id(node), subject, coordinator: id(1) }
+}
+
+#[test]
+fn every_member_with_invalid_files_is_named_and_nobody_commits() {
+    let invalid = || Some(Err("syntax".to_owned()));
+    let mut cluster = Cluster::new([files(Subject::Totem, 1, 2), invalid(), invalid()], &[]);
+    let problems = [2, 3].map(|n| Problem::Failed(id(n), "syntax".to_owned()));
+    assert_eq!(cluster.reload(), Outcome::Refused(problems.to_vec()));
+    assert_eq!(cluster.commits(), [0, 0, 0]);
+}
+
+#[test]
+fn a_difference_refuses_only_a_reload_that_changes_its_subject() {
+    for subject in [Subject::Key, Subject::Totem, Subject::Nodes, Subject::Quorum] {
+        for (first, second) in [(2, 1), (1, 2), (2, 3)] {
+            let mut cluster = Cluster::new([first, second].map(|new| files(subject, 1, new)), &[]);
+            assert_eq!(cluster.reload(), Outcome::Refused(vec![differs(2, subject)]));
+            assert_eq!(cluster.commits(), [0, 0]);
+        }
+        let mut cluster = Cluster::new([files(subject, 1, 1), files(subject, 2, 2)], &[]);
+        assert_eq!(cluster.reload(), committed(&[differs(2, subject)], &[]));
+    }
+    let mut cluster = Cluster::new([6, 5].map(|new| files(Subject::Version, 5, new)), &[]);
+    assert_eq!(cluster.reload(), committed(&[differs(2, Subject::Version)], &[]));
+    assert_eq!(cluster.commits(), [1, 1]);
+}
+
+#[test]
+fn a_node_that_is_being_removed_has_no_veto() {
+    let removes = || Some(Ok(Summary { removed: ids(&[3]), ..Summary::default() }));
+    let mut cluster = Cluster::new([removes(), removes(), Some(Err("no file".into()))], &[]);
+    assert_eq!(cluster.reload(), committed(&[Problem::Removed(id(3))], &[]));
+    assert_eq!(cluster.commits(), [1, 1, 0]);
+}
+
+#[test]
+fn a_member_that_does_not_vote_is_named_and_its_late_vote_commits_nothing() {
+    let mut cluster = Cluster::new([files(Subject::Totem, 1, 2), None], &[]);
+    cluster.feed(1, Input::Request(7));
+    cluster.deliver(1000);
+    let round = cluster.members[&2].reloads.round.as_ref().unwrap().id;
+    cluster.now = cluster.members[&1].reloads.poll_timeout().unwrap();
+    cluster.feed(1, Input::Timeout);
+    cluster.feed(2, Input::Validated(round, files(Subject::Totem, 1, 2).unwrap()));
+    assert_eq!(cluster.outcome(), Outcome::Refused(vec![Problem::Silent(id(2))]));
+    assert_eq!(cluster.commits(), [0, 0]);
+}
+
+#[test]
+fn a_request_times_out_while_the_members_are_unknown() {
+    let mut cluster = Cluster::alike(2);
+    cluster.feed_all(&Input::Regular(99));
+    cluster.feed(1, Input::Request(7));
+    cluster.now = TIMEOUT;
+    cluster.feed(1, Input::Timeout);
+    assert_eq!(cluster.outcome(), Outcome::Refused(vec![Problem::Unstable]));
+}
+
+#[test]
+fn an_error_in_applying_is_reported_from_any_member() {
+    let mut cluster = Cluster::alike(2);
+    cluster.members.get_mut(&2).unwrap().failures.push("bind".to_owned());
+    assert_eq!(cluster.reload(), committed(&[], &[Problem::Failed(id(2), "bind".to_owned())]));
+}
+
+#[test]
+fn concurrent_requests_get_a_round_each() {
+    let mut cluster = Cluster::alike(3);
+    for (n, caller) in [(1, 10), (2, 20), (1, 11), (1, 12)] {
+        cluster.feed(n, Input::Request(caller));
+    }
+    cluster.deliver(1000);
+    cluster.answers.sort_by_key(|(callers, _)| callers.clone());
+    let expected = [vec![10], vec![11, 12], vec![20]].map(|c| (c, committed(&[], &[])));
+    assert_eq!(cluster.answers, expected);
+    assert_eq!(cluster.commits(), [3, 3, 3]);
+}
+
+#[test]
+fn survivors_agree_whenever_a_member_dies() {
+    // A round of three members has seven messages.
+    for (victim, regular, transitional) in
+        (1..=3).flat_map(|v| (0..7).flat_map(move |r| (0..7).map(move |t| (v, r, t))))
+    {
+        let mut cluster = Cluster::alike(3);
+        cluster.feed(1, Input::Request(7));
+        cluster.deliver(regular);
+        cluster.members.remove(&victim);
+        cluster.feed_all(&Input::Transitional(cluster.voters()));
+        cluster.deliver(transitional);
+        cluster.queue.retain(|(sender, _)| *sender != victim);
+        cluster.form_ring();
+        cluster.deliver(1000);
+
+        let case = format!("node {victim} dies after {regular} + {transitional} messages");
+        let commits: Vec<_> = cluster.members.values().map(|member| &member.commits).collect();
+        assert_eq!(commits[0], commits[1], "{case}");
+        assert!(cluster.members.values().all(|member| member.reloads.round.is_none()), "{case}");
+        if victim != 1 {
+            assert_eq!(cluster.commits(), [1, 1], "{case}");
+            let named = [
+                committed(&[Problem::Left(id(victim))], &[]),
+                committed(&[], &[Problem::Unconfirmed(id(victim))]),
+            ];
+            assert!(named.contains(&cluster.outcome()), "{case}");
+        }
+    }
+}
+
+#[test]
+fn members_of_the_previous_release_get_its_message_only_after_approval() {
+    let mut cluster = Cluster::new(vec![files(Subject::Totem, 1, 2); 2], &[3]);
+    cluster.feed(1, Input::Request(7));
+    cluster.deliver(3);
+    assert_eq!(cluster.queue, [(1, Input::Legacy(id(1)))]);
+    assert_eq!(cluster.commits(), [0, 0], "all commit at that message");
+    assert_eq!(cluster.outcome(), committed(&[Problem::Legacy(id(3))], &[]));
+    assert_eq!(cluster.commits(), [1, 1]);
+
+    cluster.feed_all(&Input::Legacy(id(3)));
+    assert!(cluster.members.values().all(|member| member.follows == 1));
+
+    let mut cluster = Cluster::new(vec![files(Subject::Key, 1, 2); 2], &[3]);
+    assert_eq!(cluster.reload(), Outcome::Refused(vec![Problem::LegacyKey(id(3))]));
+    assert!(cluster.members.values().all(|member| member.follows == 0));
+}
