@@ -58,7 +58,6 @@ pub fn certify(directory: &Path, cluster: &str, of_arbiter: bool) -> PathBuf {
     run(directory, &export, &[]);
     let path = directory.join(format!("{cluster}-{authority}.pem"));
     let text = path.to_str().unwrap();
-    // The command of the documentation.
     run(
         directory,
         &format!("openssl pkcs12 -in {cluster}.p12 -passin pass: -nodes -out {text}"),

@@ -49,7 +49,7 @@ fn check_settings(
     let (settings, device) = node.votes()?;
     let notices =
         Settings::start(settings.me, &section, &nodes).map_or(Vec::new(), |found| found.1);
-    // Other unknown keys are reported with those of all sections.
+    // Unknown keys are reported with those of all sections.
     for notice in notices.iter().filter(|notice| !matches!(notice, Notice::UnknownKey { .. })) {
         findings.warning(format!("quorum: {}", notice.to_string().replace('\n', " ")));
     }
@@ -87,9 +87,6 @@ fn check_ignored_keys(
         ignored(key, "set quorum_votes in the nodelist");
     }
     ignored("cancel_wait_for_all", "set it on a running node, with corosync-cmapctl");
-    for (key, _) in section.unknown.iter().filter(|(key, _)| key.contains('.')) {
-        ignored(key, "the key is unknown");
-    }
     if !section.last_man_standing {
         ignored("last_man_standing_window", "last_man_standing is off");
     } else if nodes.iter().any(|node| node.votes > 1) {
@@ -273,7 +270,6 @@ mod tests {
             (4, "auto_tie_breaker: 1;auto_tie_breaker_node: 9", "names no node"),
             (3, "last_man_standing_window: 1", "last_man_standing is off"),
             (3, "device {;votes: 1;}", "quorum.device.votes has no effect"),
-            (3, "devise {;model: net;}", "quorum.devise.model has no effect"),
             (2, &device("hots: q", ""), "quorum.device.net.hots has no effect"),
             (2, &device("tie_breaker: 9", ""), "names no node"),
             (2, &device("host: n2", ""), "n2 is a cluster node"),
