@@ -18,6 +18,8 @@ pub const NAMES: [&str; 2] = ["corosync.service", "pacemaker.service"];
 const OWN_UNITS: &str = "/usr/local/lib/systemd/system";
 /// Where `pcs` and `crmsh` ask the classic daemons for the options that there are.
 const DAEMONS: &str = "/usr/lib/pacemaker";
+/// Keeps corosync-qdevice from starting beside the node's own client.
+const QDEVICE_DROP_IN: &str = "/usr/lib/systemd/system/corosync-qdevice.service.d/understudy.conf";
 /// Is in every text that is installed, so that it is known for ours.
 pub const MARK: &str = "Understudy";
 
@@ -84,8 +86,10 @@ pub type Link = (&'static str, Option<Command>);
 /// None in practice: texts are written to memory.
 pub fn all(program: Command, links: Vec<Link>) -> io::Result<Vec<Item>> {
     let unit = include_bytes!("../../../understudy.service");
+    let drop_in = include_bytes!("../../../system/corosync-qdevice.conf");
     let mut items = vec![
         item(PROGRAM, format!("/usr/sbin/{PROGRAM}"), Content::Program),
+        item(PROGRAM, QDEVICE_DROP_IN, Content::Text(drop_in.to_vec())),
         item(PROGRAM, format!("/usr/lib/systemd/system/{UNIT}"), Content::Text(unit.to_vec())),
     ];
     explain(PROGRAM, program, &mut items)?;
@@ -143,6 +147,8 @@ mod tests {
                 assert!(String::from_utf8_lossy(text).contains(MARK), "{}", item.path.display());
             }
         }
+        let drop_in = "corosync-qdevice.service.d/understudy.conf";
+        assert!(items.iter().any(|item| item.path.ends_with(drop_in)), "pcs starts that unit");
         for page in ["crm_mon.8", "crm_simulate.8", "node-daemon-run.8"] {
             assert!(items.iter().any(|item| item.path.ends_with(page)), "{page}");
         }
