@@ -82,12 +82,14 @@ impl Service {
         self.clients.insert(client, Client { standing, name: None });
     }
 
-    /// A client has gone, and what it had repeated for itself alone ends.
+    /// A client has disconnected. The recurring operations of a local client are cancelled. Those of cluster nodes go on
+    /// until the last one disconnects, because a node that takes a connection over does not request them again.
     pub fn closed(&mut self, executor: &mut Executor, now: Now, client: ClientId) {
         let Some(gone) = self.clients.remove(&client) else { return };
-        executor.client_gone(now, client);
         let is_remote = |client: &Client| client.standing == Standing::Remote;
-        if is_remote(&gone) && !self.clients.values().any(is_remote) {
+        if !is_remote(&gone) {
+            executor.client_gone(now, client);
+        } else if !self.clients.values().any(is_remote) {
             executor.remote_clients_gone(now);
         }
     }
@@ -443,6 +445,17 @@ mod tests {
         world.ask(1, monitor());
         assert_eq!(world.executor.recurring(&id()).unwrap().len(), 1);
         world.service.closed(&mut world.executor, NOW, ClientId(1));
+        assert!(world.executor.recurring(&id()).unwrap().is_empty());
+    }
+
+    #[test]
+    fn monitors_go_on_until_the_last_cluster_node_disconnects() {
+        let mut world = World::new(&[(1, Standing::Remote), (2, Standing::Remote)]);
+        world.ask(1, register());
+        world.ask(1, monitor());
+        world.service.closed(&mut world.executor, NOW, ClientId(1));
+        assert_eq!(world.executor.recurring(&id()).unwrap().len(), 1);
+        world.service.closed(&mut world.executor, NOW, ClientId(2));
         assert!(world.executor.recurring(&id()).unwrap().is_empty());
     }
 }

@@ -112,6 +112,10 @@ impl Leader {
                 self.timers.cancel(&Timer::Written);
                 if !(removed && self.is_expected_down(path)) {
                     self.restart_transition(cx, "Transient attribute change");
+                } else if is_of_remote_node(cx, path) {
+                    // A cluster node rejoins by itself. A remote node needs another transition, which starts its
+                    // connection now that `shutdown` is gone. Priority 0 lets this one complete first.
+                    self.abort(cx, 0, CompletionAction::Restart, "Remote node is down");
                 }
                 continue;
             }
@@ -195,9 +199,7 @@ impl Leader {
         } else if last.starts_with("lrm[") || last == "lrm" || last.starts_with("node_state") {
             // What this controller removes itself, at a join or after fencing, it has planned for. Not so
             // the history of a Pacemaker Remote node that is connected again: it has to be probed first.
-            let is_remote =
-                quoted(path, "node_state").is_some_and(|id| cx.peers.by_xml_id(id).is_none());
-            if (!internal || is_remote) && !self.is_expected_down(path) {
+            if (!internal || is_of_remote_node(cx, path)) && !self.is_expected_down(path) {
                 self.restart_transition(cx, "Resource state removal");
             }
         }
@@ -341,6 +343,10 @@ impl Leader {
         let entry = Appeared { node, resource: record.resource.clone(), get: Box::new(get) };
         self.result(cx, &entry);
     }
+}
+
+fn is_of_remote_node(cx: &Context, path: &str) -> bool {
+    quoted(path, "node_state").is_some_and(|id| cx.peers.by_xml_id(id).is_none())
 }
 
 fn node_name(cx: &Context, xml_id: &str) -> String {

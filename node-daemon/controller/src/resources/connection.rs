@@ -24,8 +24,11 @@ impl Resources {
             RemoteNews::Connected { moved, uptime_s, start_state } => {
                 self.places.forget(&ExecutorPlace::Remote(node.clone()));
                 let running_ms = uptime_s.map(|uptime| uptime.saturating_mul(1000));
-                // Moved, it has what it had, unless it was started anew before anybody noticed.
-                if !moved || cx.remotes.is_new(&node, running_ms, cx.now) {
+                // The history survives a move, unless the daemon has restarted unnoticed, or has cancelled its
+                // monitors because the old connection broke first.
+                let was_interrupted =
+                    cx.remotes.is_up(&node) == Some(true) && cx.remotes.host(&node).is_none();
+                if !moved || was_interrupted || cx.remotes.is_new(&node, running_ms, cx.now) {
                     let uptime = uptime_s.map(Duration::from_secs);
                     remote::come_up(cx, &node, uptime, start_state.as_deref());
                 } else {

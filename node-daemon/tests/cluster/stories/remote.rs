@@ -216,6 +216,49 @@ fn a_remote_node_that_wants_to_leave_is_let_go_when_nothing_runs_there() {
 }
 
 #[test]
+fn a_remote_node_that_restarts_cleanly_is_connected_again() {
+    each_seed(|seed| {
+        let mut scene = bed().settled(seed);
+        scene.world.ask_to_leave(machine());
+        scene.until("its leave", |world| world.may_leave(machine()));
+        scene.world.kill_remote(machine());
+        scene.run(3.0);
+        scene.world.start_remote(machine());
+        scene.until("a connection", |world| !world.clients_of(machine()).is_empty());
+        scene.settle();
+        assert_eq!(scene.place("r"), machine());
+        assert!(scene.fenced().is_empty());
+        scene.finish();
+    });
+}
+
+#[test]
+fn monitors_resume_if_the_old_host_dies_while_the_connection_moves() {
+    each_seed(|seed| {
+        let mut scene = bed().settled(seed);
+        scene.run(5.0);
+        let first = host(&scene);
+        for node in [1, 2, 3].map(id).into_iter().filter(|node| *node != first) {
+            scene.world.cut_line(node, machine());
+        }
+        scene.world.fault(Fault::Standby(first, true));
+        scene.run(2.0);
+        scene.world.kill(first);
+        scene.run(5.0);
+        scene.world.fault(Fault::Heal);
+        scene.run(15.0);
+        scene.settle();
+        assert_eq!(scene.fenced(), [name(first)]);
+        scene.mark();
+        scene.reality().dies(machine(), "r");
+        scene.run(11.0);
+        scene.settle();
+        assert_eq!(fate(&scene, "r"), ["stop r node101", "start r node101"]);
+        scene.finish();
+    });
+}
+
+#[test]
 fn a_guest_comes_with_its_container_and_goes_with_it() {
     each_seed(|seed| {
         let vm = "<primitive id='vm' class='ocf' provider='virtual' type='Dummy'><meta_attributes id='vm-m'>\
