@@ -40,7 +40,8 @@ pub fn census(cib: &Document, now: DateTime) -> Census {
     }
 }
 
-fn primitives(resource: &ResourceStatus) -> Vec<&PrimitiveStatus> {
+/// The primitives that a resource consists of.
+pub fn primitives(resource: &ResourceStatus) -> Vec<&PrimitiveStatus> {
     match resource {
         ResourceStatus::Primitive(primitive) => vec![primitive],
         ResourceStatus::Group { members: parts, .. }

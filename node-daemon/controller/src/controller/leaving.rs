@@ -11,6 +11,9 @@ use crate::role::Role;
 
 /// How long the ring may take to confirm the close of this node's tenure. It may have to form anew first.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(60);
+/// When a shutdown first logs what it is waiting for, and how often after that.
+const FIRST_REPORT: Duration = Duration::from_secs(15);
+const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 
 impl Controller {
     /// This node is to leave the cluster.
@@ -22,6 +25,7 @@ impl Controller {
         self.cx.shutting_down = true;
         self.timers
             .arm(Timer::Escalation, self.cx.now.elapsed + self.cx.options.shutdown_escalation);
+        self.timers.arm(Timer::SlowShutdown, self.cx.now.elapsed + FIRST_REPORT);
         match self.role {
             // What runs here is known only once this node is in.
             Role::Starting(_) => {}
@@ -29,6 +33,21 @@ impl Controller {
         }
         if let Role::Pending(pending) = &mut self.role {
             pending.shut_down(&self.cx);
+        }
+    }
+
+    /// Only the DC's scheduler knows why a resource is not stopped, so this node's log points there.
+    pub(super) fn report_slow_shutdown(&mut self) {
+        self.timers.arm(Timer::SlowShutdown, self.cx.now.elapsed + REPORT_INTERVAL);
+        let active = self.resources.active().join(", ");
+        if active.is_empty() {
+            return;
+        }
+        match self.cx.dc.map(|dc| self.cx.peers.name(dc)) {
+            Some(dc) => log::warn!(
+                "controller: shutdown is waiting; still active: {active}. If a stop is blocked, the DC ({dc}) logs why"
+            ),
+            None => log::warn!("controller: shutdown is waiting for a DC; still active: {active}"),
         }
     }
 

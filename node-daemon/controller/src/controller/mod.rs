@@ -34,6 +34,8 @@ enum Timer {
     FencingHistory,
     /// An orderly shutdown takes too long.
     Escalation,
+    /// Log what a shutdown is waiting for.
+    SlowShutdown,
     /// The close of this node's tenure is not confirmed.
     Close,
     /// A member without a controller.
@@ -265,6 +267,7 @@ impl Controller {
                 log::error!("controller: shutdown takes too long; stopping now");
                 self.give_up();
             }
+            Timer::SlowShutdown => self.report_slow_shutdown(),
             Timer::Close => {
                 log::error!(
                     "controller: the ring did not confirm this node's shutdown; it may be fenced"

@@ -126,6 +126,13 @@ impl Places {
         self.0.get_mut(place)?.0.get_mut(resource)
     }
 
+    /// The resources that may be active on this node.
+    pub fn active(&self) -> Vec<&str> {
+        let here = self.0.get(&ExecutorPlace::Here).into_iter().flat_map(|place| &place.0);
+        let active = here.filter(|(_, known)| known.was_active() || known.is_changing());
+        active.map(|(id, _)| id.as_str()).collect()
+    }
+
     /// An operation is under way.
     pub fn begun(&mut self, place: &ExecutorPlace, accepted: Acceptance) {
         let Acceptance { resource, agent, entry, .. } = accepted;

@@ -41,6 +41,11 @@ impl Resources {
         self.places.may_serve()
     }
 
+    /// The resources that may be active on this node, without connections and fence devices.
+    pub fn active(&self) -> Vec<&str> {
+        self.places.active()
+    }
+
     pub fn confirm(&mut self, cx: &Context) -> Confirmation {
         let state = self.places.node_state(cx.me, &cx.name).into();
         let is_connected = |node: &str| cx.remotes.host(node) == Some(cx.me);

@@ -1,6 +1,7 @@
 //! The scheduler: the policy engine behind a message. It knows nothing but what it is asked, and keeps what it
 //! was asked for whoever wants to know later.
 
+mod blocked_shutdown;
 pub mod inputs;
 mod parting;
 
@@ -113,6 +114,9 @@ pub fn calculate(
         };
         series = series.max(of);
         log::log!(level, "scheduler: {}", message.text);
+    }
+    for warning in blocked_shutdown::warnings(&cib, now, &plan) {
+        log::warn!("scheduler: {warning}");
     }
     let mut transition = parting::with_last_probes(plan.transition, &cib, now);
     drop_orderings_if_planted(&mut transition);

@@ -49,7 +49,7 @@ pub(super) fn with_last_probes(
 }
 
 /// The node whose connection an action stops.
-fn disconnected(action: &GraphAction) -> Option<&str> {
+pub(super) fn disconnected(action: &GraphAction) -> Option<&str> {
     let resource = action.resource.as_ref().filter(|_| &*action.head.operation == "stop")?;
     is_connection(&resource.class, resource.provider.as_deref(), &resource.agent)
         .then_some(&resource.id)
