@@ -14,6 +14,10 @@
 #![doc(hidden)]
 #![deny(unsafe_code)]
 
+// The rings that are shared with corosync's client libraries hold a semaphore in glibc's layout.
+#[cfg(not(target_env = "gnu"))]
+compile_error!("the daemon needs glibc; musl is not supported");
+
 pub use cluster_mailbox as subsystem;
 
 pub use cluster_messaging as messaging;

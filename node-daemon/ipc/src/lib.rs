@@ -26,6 +26,10 @@
 
 #![deny(unsafe_code)] // except in `memory`
 
+// The layout of the handshake and of the rings is that of 64-bit systems.
+#[cfg(not(target_pointer_width = "64"))]
+compile_error!("only 64-bit Linux is supported");
+
 pub mod endpoint;
 
 pub mod handshake;

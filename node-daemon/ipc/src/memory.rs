@@ -13,8 +13,17 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// Most mappings at a time: six for each of a thousand connections.
-const MAX_MAPPINGS: usize = 6 * 1024;
+/// Most connections that share memory with one process.
+pub(crate) const MAX_SHARING: usize = 1024;
+/// A connection has three rings of two files.
+const MAX_MAPPINGS: usize = 6 * MAX_SHARING;
+
+/// The system's page size in bytes.
+pub(crate) fn page_size() -> usize {
+    // SAFETY: the call takes no pointer.
+    let size = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
+    usize::try_from(size).expect("Linux always reports its page size")
+}
 
 /// A mapping, for the handler of SIGBUS.
 struct Region {

@@ -13,7 +13,7 @@ use std::time::Duration;
 use rustix::fs::FallocateFlags;
 use thiserror::Error;
 
-use crate::memory::Mapping;
+use crate::memory::{Mapping, page_size};
 
 /// Bytes of a header file. Clients cut it to this length or to the four bytes less that they use.
 const HEADER: usize = 8252;
@@ -37,7 +37,8 @@ const CONSUMED: u32 = 0xD0D0_D0D0;
 
 /// Room that must be left besides a message, in bytes.
 const MARGIN: usize = 12;
-const PAGE: usize = 4096;
+/// The largest page size in use on servers (ppc64le, some aarch64 kernels).
+const LARGEST_PAGE: usize = 64 << 10;
 
 /// Why the other end is not to be spoken with any longer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -68,8 +69,14 @@ pub struct Ring {
 }
 
 /// Bytes of the data file for messages of at most `message` bytes; both ends work it out.
-fn data_length(message: usize) -> usize {
-    (message + MARGIN + 1).next_multiple_of(PAGE)
+fn data_length(message: usize, page: usize) -> usize {
+    (message + MARGIN + 1).next_multiple_of(page)
+}
+
+/// The smallest message size of at least `wanted` bytes whose data file has the same length with every page size.
+/// A client computes that length itself, and corrupts messages if it rounds to other pages than the server.
+pub(crate) fn portable_size(wanted: u32) -> u32 {
+    (data_length(wanted as usize, LARGEST_PAGE) - MARGIN - 1) as u32
 }
 
 fn names(name: &str) -> [String; 2] {
@@ -87,7 +94,7 @@ impl Ring {
         message: usize,
         own: impl Fn(&File) -> io::Result<()>,
     ) -> io::Result<Ring> {
-        let length = data_length(message);
+        let length = data_length(message, page_size());
         let paths = names(name);
         let create = |path: &str, length: usize| {
             let mut options = OpenOptions::new();
@@ -112,7 +119,7 @@ impl Ring {
     /// # Errors
     /// When it is not there or of another size.
     pub fn open(name: &str, message: usize) -> io::Result<Ring> {
-        let length = data_length(message);
+        let length = data_length(message, page_size());
         let map = |path: &str, length| {
             Mapping::new(&OpenOptions::new().read(true).write(true).open(path)?, length)
         };
@@ -295,5 +302,21 @@ mod tests {
         writer.data.word(0).store(u32::MAX, Ordering::Relaxed);
         writer.header.semaphore(UNREAD).post();
         assert_eq!(reader.read(), Err(RingError::Nonsense));
+    }
+
+    #[test]
+    fn both_ends_agree_on_the_length_whatever_their_page_size() {
+        for wanted in [12_328, 65_523, 65_524, 131_072, 1 << 20] {
+            let size = portable_size(wanted);
+            assert!((wanted..wanted + (64 << 10)).contains(&size));
+            let lengths =
+                [4 << 10, 16 << 10, 64 << 10].map(|page| data_length(size as usize, page));
+            assert_eq!(lengths, [size as usize + 13; 3]);
+        }
+        // What a client must expect of corosync, which agrees to 1 MiB.
+        assert_eq!(
+            [4 << 10, 64 << 10].map(|page| data_length(1 << 20, page)),
+            [1_052_672, 1_114_112]
+        );
     }
 }

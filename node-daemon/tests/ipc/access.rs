@@ -1,6 +1,7 @@
 //! Who may do what: members of the cluster's group as ACLs allow, others nothing. It needs root, to be
 //! other users.
 
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
@@ -8,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use nix::unistd::{Group, Uid, User};
 
-use super::{Cib, Endpoint, Node, PATIENCE};
+use super::{Cib, Client, Endpoint, Node, PATIENCE};
 
 /// A user of this machine while the test runs.
 struct Member(User);
@@ -109,5 +110,40 @@ fn members_of_the_group_do_what_acls_allow_and_others_nothing() {
         let line = ["-U", user, "-Q", "-o", "resources"];
         let root = User::from_name("root").unwrap().unwrap();
         assert_eq!(cibadmin(&node, &program, &root, &line).1, code, "{user}");
+    }
+}
+
+/// Does some work on a thread of its own that has these ids.
+fn as_user<R: Send>(uid: u32, gid: u32, work: impl FnOnce() -> R + Send) -> R {
+    use rustix::process::{Gid, Uid};
+    let thread = || {
+        rustix::thread::set_thread_gid(Gid::from_raw(gid)).unwrap();
+        rustix::thread::set_thread_uid(Uid::from_raw(uid)).unwrap();
+        work()
+    };
+    std::thread::scope(|scope| scope.spawn(thread).join().unwrap())
+}
+
+#[test]
+#[ignore = "needs root and the group haclient"]
+fn no_user_can_lock_root_out() {
+    const NAMELESS: u32 = 3_999_999_999;
+    let haclient = Group::from_name("haclient").unwrap().expect("the group haclient").gid.as_raw();
+    let node = Node::start("lockout");
+    let (socket, place) = (node.directory().join("cib_rw"), node.place());
+    for (gid, refusal) in [(NAMELESS, "13"), (haclient, "24")] {
+        let held = as_user(NAMELESS, gid, || {
+            // Admitted clients stay; idle connections would time out.
+            let admitted: Vec<Client> =
+                std::iter::from_fn(|| Client::connect(&place, Endpoint::CibWrite).ok()).collect();
+            assert_eq!(admitted.len(), if gid == haclient { 256 } else { 0 });
+            let idle: Vec<UnixStream> =
+                (0..4200).map(|_| UnixStream::connect(&socket).unwrap()).collect();
+            let error = Client::connect(&place, Endpoint::CibWrite).unwrap_err();
+            assert!(format!("{error:?}").contains(refusal), "{error:?}");
+            (admitted, idle)
+        });
+        assert_eq!(Cib::open(&node, Endpoint::CibWrite).call("cib_query", "nodes", "").0, "0");
+        drop(held);
     }
 }

@@ -34,9 +34,8 @@ impl Authority {
 
     /// What a client may do; nothing if it may not even connect.
     pub fn access(&self, client: Credentials) -> Option<Access> {
-        let uid = Uid::from_raw(client.uid);
-        let privileged = uid.is_root() || uid == self.own || Some(uid) == self.cluster_user;
-        let known = User::from_uid(uid).ok().flatten();
+        let privileged = self.is_privileged(client.uid);
+        let known = User::from_uid(Uid::from_raw(client.uid)).ok().flatten();
         let allowed = privileged || self.is_member(client, known.as_ref());
         let user = known.map_or_else(|| NAMELESS.to_owned(), |user| user.name);
         allowed.then_some(Access { pid: client.pid, user, privileged })
@@ -46,6 +45,17 @@ impl Authority {
     pub fn access_of_user(&self, uid: u32) -> Option<Access> {
         let gid = User::from_uid(Uid::from_raw(uid)).ok()??.gid.as_raw();
         self.access(Credentials { pid: 0, uid, gid })
+    }
+
+    /// Whether [`Authority::access`] would grant any. It looks up no name unless it has to.
+    #[doc(hidden)]
+    pub fn allows(&self, client: Credentials) -> bool {
+        self.is_privileged(client.uid) || self.access(client).is_some()
+    }
+
+    pub(super) fn is_privileged(&self, uid: u32) -> bool {
+        let uid = Uid::from_raw(uid);
+        uid.is_root() || uid == self.own || Some(uid) == self.cluster_user
     }
 
     fn is_member(&self, client: Credentials, user: Option<&User>) -> bool {

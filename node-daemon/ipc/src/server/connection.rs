@@ -9,9 +9,11 @@ use mio::unix::SourceFd;
 use mio::{Interest, Registry, Token};
 use rustix::net::sockopt;
 
+use super::admission::Class;
 use super::datagrams::Datagrams;
 use super::rings::Rings;
 use crate::handshake::{Answer, REQUEST_LENGTH, Request};
+use crate::ring::portable_size;
 use crate::{Channel, Credentials, Packet};
 
 /// Bytes of the smallest and the largest message that travel through shared memory.
@@ -23,7 +25,7 @@ enum State {
     /// It has not said all of its opening.
     Opening { said: Vec<u8>, deadline: Duration },
     /// It waits to be let in.
-    Asking { client: Credentials, request: Request },
+    Asking { request: Request },
     /// It has its sockets.
     Open(Box<Datagrams>),
     /// It has its rings.
@@ -56,16 +58,23 @@ pub(super) enum Sight {
 /// See the [module](self).
 pub(super) struct Connection {
     pub endpoint: usize,
+    pub class: Class,
+    client: Credentials,
     setup: UnixStream,
     registered: bool,
     state: State,
 }
 
 impl Connection {
-    pub fn new(endpoint: usize, setup: UnixStream, deadline: Duration) -> io::Result<Connection> {
-        setup.set_nonblocking(true)?;
+    /// `setup` must be non-blocking.
+    pub fn new(
+        endpoint: usize,
+        setup: UnixStream,
+        (client, class): (Credentials, Class),
+        deadline: Duration,
+    ) -> Connection {
         let state = State::Opening { said: Vec::new(), deadline };
-        Ok(Connection { endpoint, setup, registered: false, state })
+        Connection { endpoint, class, client, setup, registered: false, state }
     }
 
     /// When it must have introduced itself.
@@ -102,11 +111,8 @@ impl Connection {
                 }
                 buffer.copy_from_slice(said);
                 let request = Request::decode(&buffer).map_err(io::Error::other)?;
-                let peer = sockopt::socket_peercred(&self.setup)?;
-                let (uid, gid) = (peer.uid.as_raw(), peer.gid.as_raw());
-                let client = Credentials { pid: peer.pid.as_raw_nonzero().get(), uid, gid };
-                self.state = State::Asking { client, request };
-                Ok(Sight::Asks(client))
+                self.state = State::Asking { request };
+                Ok(Sight::Asks(self.client))
             }
             State::Asking { .. } => Ok(Sight::Nothing),
             State::Sharing(_) => read_notes(&mut self.setup),
@@ -129,12 +135,12 @@ impl Connection {
         registry: &Registry,
         token: Token,
     ) -> io::Result<usize> {
-        let State::Asking { client, request } = self.state else {
+        let State::Asking { request } = self.state else {
             return Err(io::Error::other("a client that does not wait to be let in"));
         };
-        let number = self.setup.as_raw_fd();
+        let (client, number) = (self.client, self.setup.as_raw_fd());
         if let Road::Memory { most } = road {
-            let size = request.message_size.clamp(SMALLEST, LARGEST);
+            let size = portable_size(request.message_size.clamp(SMALLEST, LARGEST));
             let rings = Rings::open(endpoint, (client, number), size, most)?;
             let answer = rings.answer().encode();
             self.state = State::Sharing(Box::new(rings));
@@ -231,6 +237,12 @@ pub(super) enum Told {
     More,
     /// It has read nothing since.
     Nothing,
+}
+
+pub(super) fn credentials(stream: &UnixStream) -> io::Result<Credentials> {
+    let peer = sockopt::socket_peercred(stream)?;
+    let (uid, gid) = (peer.uid.as_raw(), peer.gid.as_raw());
+    Ok(Credentials { pid: peer.pid.as_raw_nonzero().get(), uid, gid })
 }
 
 /// The tokens after that of the setup socket are those of the channels.

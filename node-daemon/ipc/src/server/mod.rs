@@ -6,6 +6,8 @@
 //! clients, so they cannot corrupt any. With [`Transport::sharing_memory`] they go through rings in memory that client
 //! and server share, as programs for corosync want it: what stands in it is checked, and copied before it is used.
 
+mod accept;
+mod admission;
 mod authority;
 mod connection;
 mod datagrams;
@@ -26,16 +28,15 @@ use mio::unix::SourceFd;
 use mio::{Interest, Registry, Token};
 use nix::unistd::Gid;
 
+use self::accept::{listen, raise_descriptor_limit};
+use self::admission::{Admission, Class};
 use self::connection::{Connection, Road, Sight, Told};
 use crate::endpoint::Place;
+use crate::memory::MAX_SHARING;
 use crate::{Channel, Credentials, Packet};
 
-/// Most connections at a time.
+/// Most connections at a time. Users other than root and the cluster's user get a small part of them.
 pub const MAX_CONNECTIONS: usize = 4_096;
-/// How long a client may take to introduce itself.
-const PATIENCE: Duration = Duration::from_secs(10);
-/// How long to wait when the system is out of descriptors.
-const EXHAUSTED: Duration = Duration::from_millis(100);
 /// Most bytes that wait for one client that shares memory: it may have to do something else for a while, and the others
 /// are not held up.
 const MAX_WAITING: usize = 256 << 20;
@@ -79,6 +80,9 @@ pub struct Transport {
     registry: Option<Registry>,
     listeners: Vec<(&'static str, UnixListener)>,
     connections: BTreeMap<ConnectionId, Connection>,
+    admission: Admission,
+    /// No refusal is logged before this time.
+    log_again: Duration,
     next: usize,
     /// To be looked at in the next turn.
     ready: BTreeSet<ConnectionId>,
@@ -107,7 +111,7 @@ impl Transport {
         endpoints: impl IntoIterator<Item = &'static str>,
         first_token: usize,
     ) -> io::Result<Transport> {
-        raise_descriptor_limit();
+        let capacity = raise_descriptor_limit();
         let listen = |endpoint| {
             let listener = listen(place, endpoint).map_err(|error| {
                 io::Error::new(error.kind(), format!("endpoint {endpoint}: {error}"))
@@ -119,6 +123,8 @@ impl Transport {
             registry: None,
             listeners: endpoints.into_iter().map(listen).collect::<io::Result<_>>()?,
             connections: BTreeMap::new(),
+            admission: Admission::new(Authority::of_system(), capacity),
+            log_again: Duration::ZERO,
             next: 0,
             ready: BTreeSet::new(),
             due: BTreeSet::new(),
@@ -136,7 +142,8 @@ impl Transport {
     /// The same, with messages that go through memory that is shared with clients. Its files belong to them.
     /// [`Transport::settle`] is to be called after messages were sent.
     #[must_use]
-    pub fn sharing_memory(self) -> Transport {
+    pub fn sharing_memory(mut self) -> Transport {
+        self.admission.limit(MAX_SHARING);
         directory::clear();
         Transport { road: Road::Memory { most: MAX_WAITING }, ..self }
     }
@@ -175,13 +182,19 @@ impl Transport {
 
     /// Accepts connections, and ends those whose clients do not say who they are.
     pub fn turn(&mut self, now: Duration) {
+        self.turn_for(now, &|_| true);
+    }
+
+    /// As [`Transport::turn`], but refuses the clients that `is_allowed` rejects as soon as they connect. They are
+    /// never reported as [`News::Asks`], and cannot use up the connections of other clients.
+    pub fn turn_for(&mut self, now: Duration, is_allowed: &dyn Fn(Credentials) -> bool) {
         self.now = now;
         let due = self.behind.iter().filter(|(_, (at, _))| *at <= now).map(|(id, _)| *id);
         self.untold.extend(due);
         self.settle();
         let again = self.accept_again.take_if(|at| *at <= now).is_some();
         if std::mem::take(&mut self.accept) || again {
-            self.accept(now);
+            self.accept(is_allowed);
         }
         let is_late =
             |connection: &Connection| connection.deadline().is_some_and(|deadline| deadline <= now);
@@ -205,7 +218,10 @@ impl Transport {
             let endpoint = self.listeners[connection.endpoint].0;
             match connection.look(registry, token) {
                 Ok(Sight::Nothing) => {}
-                Ok(Sight::Asks(client)) => return Some(News::Asks { id, endpoint, client }),
+                Ok(Sight::Asks(client)) => match connection.class {
+                    Class::Refused { errno } => self.refuse(id, errno),
+                    _ => return Some(News::Asks { id, endpoint, client }),
+                },
                 Ok(Sight::Speaks) => return Some(News::Speaks(id)),
                 Ok(Sight::Babbles) => {
                     self.ready.insert(id);
@@ -326,13 +342,16 @@ impl Transport {
     }
 
     /// Ends connections, first the one for which the most waits, until no more than this waits for all together.
+    /// Those of unprivileged users go before any other.
     pub fn relieve(&mut self, most: usize) {
-        let held = |id: &ConnectionId| self.connections.get(id).map_or(0, Connection::held);
-        let mut waiting: Vec<(usize, ConnectionId)> =
-            self.behind.keys().map(|id| (held(id), *id)).collect();
+        let rank = |id: &ConnectionId| {
+            let connection = self.connections.get(id)?;
+            Some((connection.class != Class::Privileged, connection.held(), *id))
+        };
+        let mut waiting: Vec<_> = self.behind.keys().filter_map(rank).collect();
         waiting.sort_unstable();
-        let mut total: usize = waiting.iter().map(|(held, _)| held).sum();
-        while let Some((held, id)) = waiting.pop().filter(|_| total > most) {
+        let mut total: usize = waiting.iter().map(|(_, held, _)| held).sum();
+        while let Some((_, held, id)) = waiting.pop().filter(|_| total > most) {
             total -= held;
             self.fail(id, &io::Error::other("too much waits for all clients together"));
         }
@@ -346,6 +365,7 @@ impl Transport {
     /// Ends a connection, of which no more will be said.
     pub fn close(&mut self, id: ConnectionId) {
         let Some(connection) = self.connections.remove(&id) else { return };
+        self.admission.leave(id, connection.class);
         self.ready.remove(&id);
         self.due.remove(&id);
         self.untold.remove(&id);
@@ -370,75 +390,5 @@ impl Transport {
             log::info!("ipc: {}: {error}", self.listeners[connection.endpoint].0);
         }
         self.lose(id);
-    }
-
-    fn accept(&mut self, now: Duration) {
-        let Transport { listeners, connections, next, ready, accept_again, .. } = self;
-        for (index, (endpoint, listener)) in listeners.iter().enumerate() {
-            loop {
-                match listener.accept() {
-                    Ok((stream, _)) if connections.len() < MAX_CONNECTIONS => {
-                        match Connection::new(index, stream, now + PATIENCE) {
-                            Ok(connection) => {
-                                let id = ConnectionId(*next);
-                                connections.insert(id, connection);
-                                ready.insert(id);
-                                *next += 1;
-                            }
-                            Err(error) => log::warn!("ipc: {endpoint}: {error}"),
-                        }
-                    }
-                    Ok(_) => log::warn!(
-                        "ipc: {endpoint}: {MAX_CONNECTIONS} clients are connected already"
-                    ),
-                    Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
-                    Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
-                    Err(error) => {
-                        log::warn!("ipc: {endpoint}: {error}");
-                        *accept_again = Some(now + EXHAUSTED);
-                        break;
-                    }
-                }
-            }
-        }
-    }
-}
-
-fn listen(place: &Place, endpoint: &str) -> io::Result<UnixListener> {
-    if let Place::Directory(directory) = place {
-        remove_stale(&directory.join(endpoint))?;
-    }
-    let listener = UnixListener::bind_addr(&place.named(endpoint)?)?;
-    listener.set_nonblocking(true)?;
-    if let Place::Directory(directory) = place {
-        // Everybody may connect; who may do what is decided by who it is.
-        let everybody = std::os::unix::fs::PermissionsExt::from_mode(0o777);
-        std::fs::set_permissions(directory.join(endpoint), everybody)?;
-    }
-    Ok(listener)
-}
-
-/// Removes a socket nobody listens at.
-fn remove_stale(path: &std::path::Path) -> io::Result<()> {
-    if std::os::unix::net::UnixStream::connect(path).is_ok() {
-        return Err(io::ErrorKind::AddrInUse.into());
-    }
-    match std::fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => Ok(()),
-    }
-}
-
-/// Three descriptors for each of many clients are more than the usual limit.
-fn raise_descriptor_limit() {
-    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-    let limit = getrlimit(Resource::Nofile);
-    let wanted = limit.maximum.unwrap_or(u64::MAX).min(4 * MAX_CONNECTIONS as u64);
-    if limit.current.is_some_and(|current| current < wanted) {
-        let raised = Rlimit { current: Some(wanted), maximum: limit.maximum };
-        if let Err(error) = setrlimit(Resource::Nofile, raised) {
-            log::warn!("ipc: descriptors cannot be raised to {wanted}: {error}");
-        }
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cluster_ipc::server::{ConnectionId, News};
 use cluster_ipc::{Place, Transport};
+use cluster_services::access::Refused;
 use cluster_services::quorum::{Members, Verdict};
 use cluster_services::{Client, Code, Order, Output, Service, Services};
 use cpg::group::ClientId;
@@ -98,7 +99,8 @@ impl Programs {
                 None => {}
             }
         }
-        self.transport.turn(now);
+        let services = &self.services;
+        self.transport.turn_for(now, &|client| services.admits(client) != Err(Refused::Access));
         while let Some(news) = self.transport.poll() {
             match news {
                 News::Asks { id, endpoint, client } => {

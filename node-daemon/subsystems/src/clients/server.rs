@@ -28,6 +28,7 @@ const EACCES: i32 = 13;
 struct Guest {
     session: SessionId,
     endpoint: Endpoint,
+    privileged: bool,
     assembly: Assembly,
     /// Bytes that are held for it, as they were counted last.
     held: usize,
@@ -92,13 +93,14 @@ impl Server {
     }
 
     /// Takes note of how much is held for a client. If it is too much for all together, the one for which the
-    /// most is held has to go.
+    /// most is held has to go; unprivileged clients go before any other.
     fn account(&mut self, id: ConnectionId) {
         let Some(guest) = self.guests.get_mut(&id) else { return };
         let now = guest.assembly.held() + self.transport.held(id);
         self.total = self.total + now - std::mem::replace(&mut guest.held, now);
         while self.total > self.most {
-            let largest = self.guests.iter().max_by_key(|(_, guest)| guest.held);
+            let holding = self.guests.iter().filter(|(_, guest)| guest.held > 0);
+            let largest = holding.max_by_key(|(_, guest)| (!guest.privileged, guest.held));
             let Some(largest) = largest.map(|(id, _)| *id) else { return };
             log::warn!(
                 "ipc: more than {} bytes wait; the client for which the most do loses its connection",
@@ -118,10 +120,11 @@ impl Server {
         let known = Endpoint::ALL.into_iter().find(|known| known.name() == endpoint);
         let Some(endpoint) = known else { return self.transport.close(id) };
         let Some(size) = self.transport.admit(id, self.authority.group()) else { return };
+        let privileged = access.privileged;
         let session = self.clients.connected(endpoint, access, size);
         self.sessions.insert(session, id);
         let assembly = Assembly::default();
-        self.guests.insert(id, Guest { session, endpoint, assembly, held: 0 });
+        self.guests.insert(id, Guest { session, endpoint, privileged, assembly, held: 0 });
     }
 
     /// Takes a part of what a client has sent.
@@ -198,7 +201,7 @@ impl Subsystem for Server {
     }
 
     fn handle_timeout(&mut self, now: Now, out: &mut Outputs) {
-        self.transport.turn(now.elapsed);
+        self.transport.turn_for(now.elapsed, &|client| self.authority.allows(client));
         while let Some(news) = self.transport.poll() {
             match news {
                 News::Asks { id, endpoint, client } => self.receive_client(id, endpoint, client),
