@@ -31,7 +31,7 @@ pub(crate) struct Replica {
     changes: Changes,
     cib: Cib,
     status: Status,
-    /// Patches are not filtered by ACLs, so they apply only to an unfiltered copy.
+    /// No ACL restricts this user. Otherwise the copy may lack its version, and is queried again.
     is_unfiltered: bool,
     /// Notifications that the last query already covers may still arrive.
     is_catching_up: bool,

@@ -3,6 +3,7 @@
 mod access;
 #[path = "../../subsystems/tests/clients_under_load/node.rs"]
 mod node;
+mod notifications;
 mod terminal;
 
 use std::collections::BTreeSet;

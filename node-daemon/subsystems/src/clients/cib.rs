@@ -1,7 +1,5 @@
 //! The CIB manager's endpoints.
 
-use std::collections::BTreeMap;
-
 use cib_model::operation::{CallOptions, SECTIONS};
 use cib_model::patch::Patch;
 use cib_model::{Document, Element};
@@ -9,12 +7,13 @@ use cluster_ipc::endpoint::Endpoint;
 use cluster_ipc::frame::Layout;
 use cluster_ipc::parts::Message;
 use cluster_mailbox::{
-    CibAnswer, CibChanged, CibError, CibOperation, CibPeer, CibRequest, CibUpdate, Interest, Now,
-    Outputs, Room, Scope, SharedDocument, SharedPatch, UpdateOrigin,
+    CibAnswer, CibError, CibOperation, CibPeer, CibRequest, CibUpdate, Now, Outputs, Room, Scope,
+    SharedDocument, SharedPatch, UpdateOrigin,
 };
 
 use super::legacy::for_old_clients;
 use super::session::{Session, SessionId};
+use super::subscriptions::Subscriber;
 use super::tag::Tag;
 use super::{Clients, Kind, replies};
 use crate::cib::concerns_one_node;
@@ -127,11 +126,10 @@ impl Clients {
         let on = root.attribute("cib_notify_activate").and_then(cib_model::scalar::parse_boolean);
         let (true, Some(on)) = (known, on) else { return self.acknowledge(id, message, 2) };
         if let Some(session) = self.sessions.get_mut(&id) {
-            session.changes = on;
+            session.subscriber = on.then(|| Subscriber { user: session.user(named_user(root)) });
         }
-        if on && !self.subscribed {
-            self.subscribed = true;
-            out.here(Room::Cib, request(0, CibOperation::Subscribe(Interest::All)));
+        if on {
+            self.subscriber_added(out);
         }
         self.acknowledge(id, message, 0);
     }
@@ -153,8 +151,7 @@ impl Clients {
             Ok(_) if modifies && session.endpoint == Endpoint::CibRead => Err(DENIED),
             other => other,
         };
-        let wanted = root.attribute("acl_target").or_else(|| root.attribute("cib_user"));
-        let (user, client) = (session.user(wanted), session.name());
+        let (user, client) = (session.user(named_user(root)), session.name());
         match asked {
             Ok(Asked::Nothing) => self.finish(id, &message, &call, 0, None),
             Ok(Asked::Operation(operation)) => {
@@ -256,46 +253,19 @@ impl Clients {
             | Kind::Supervisor(_) => {}
         }
     }
-
-    pub(super) fn cib_changed(&mut self, changed: &CibChanged) {
-        let listeners: Vec<SessionId> = self
-            .sessions
-            .iter()
-            .filter(|(_, session)| session.changes)
-            .map(|(id, _)| *id)
-            .collect();
-        if listeners.is_empty() {
-            return;
-        }
-        let patch = changed.patch.to_document();
-        let mut texts: BTreeMap<Layout, String> = BTreeMap::new();
-        for id in listeners {
-            let Some(layout) = self.sessions.get(&id).map(|session| session.layout) else {
-                continue;
-            };
-            let text = texts.entry(layout).or_insert_with(|| notification(layout, changed, &patch));
-            self.event(id, text);
-        }
-    }
 }
 
 /// A document as text for clients of a layout.
-fn text_for(layout: Layout, document: &Document) -> String {
+pub(super) fn text_for(layout: Layout, document: &Document) -> String {
     match layout {
         Layout::Old => for_old_clients(document).root().to_xml_compact(),
         Layout::New => document.root().to_xml_compact(),
     }
 }
 
-fn notification(layout: Layout, changed: &CibChanged, patch: &Document) -> String {
-    Tag::new("notify")
-        .attribute("t", "cib_notify")
-        .attribute("subt", "cib_diff_notify")
-        .attribute("cib_op", "cib_apply_diff")
-        .attribute("cib_clientname", &changed.origin.client)
-        .attribute("src", &changed.origin.node_name)
-        .attribute("cib_rc", "0")
-        .around(&Tag::new("cib_update_result").around(&text_for(layout, patch)))
+/// The user on whose behalf a privileged client makes a request.
+fn named_user(root: Element<'_>) -> Option<&str> {
+    root.attribute("acl_target").or_else(|| root.attribute("cib_user"))
 }
 
 /// A request of our own.

@@ -18,6 +18,7 @@ mod relay;
 mod replies;
 pub mod server;
 mod session;
+mod subscriptions;
 mod supervisor;
 mod tag;
 
@@ -35,9 +36,10 @@ use cluster_ipc::parts::{self, Message};
 use cluster_mailbox::{Body, Envelope, NodeId, Now, Outputs, RelayAnswer, RelayedClient, Room};
 
 use self::session::Session;
+use self::subscriptions::Subscriptions;
 use crate::cib::GroupsOf;
 
-/// Most requests under way for one client.
+/// Most pending requests of one client, and of all clients of one unprivileged user together.
 const MAX_PENDING: usize = 1_000;
 
 /// What is to be done with connections.
@@ -88,7 +90,7 @@ pub struct Clients {
     down: BTreeSet<Room>,
     next_token: u64,
     next_session: u64,
-    subscribed: bool,
+    subscriptions: Subscriptions,
     /// The disk may not take changes of the configuration: the CIB manager looks at them before they are ordered.
     disk_doubted: bool,
     /// Until when questions after the supervisor's state wait for the controller.
@@ -115,7 +117,7 @@ impl Clients {
             down: BTreeSet::new(),
             next_token: 1,
             next_session: 1,
-            subscribed: false,
+            subscriptions: Subscriptions::default(),
             disk_doubted: false,
             patience: VecDeque::new(),
             actions: VecDeque::new(),
@@ -197,8 +199,9 @@ impl Clients {
             log::info!("ipc: {endpoint}: {} sent what is no XML", session.name());
             return self.acknowledge(id, &message, 76);
         };
-        if session.pending >= MAX_PENDING {
-            log::warn!("ipc: {endpoint}: {} has {MAX_PENDING} requests under way", session.name());
+        let session = &self.sessions[&id];
+        if self.pending_of(session) >= MAX_PENDING {
+            log::warn!("ipc: {endpoint}: {} has {MAX_PENDING} pending requests", session.name());
             return self.close(id);
         }
         match endpoint {
@@ -213,12 +216,22 @@ impl Clients {
         }
     }
 
+    /// An unprivileged user must not flood a subsystem through many connections.
+    fn pending_of(&self, session: &Session) -> usize {
+        if session.access.privileged {
+            return session.pending;
+        }
+        let own = self.sessions.values().filter(|other| other.access.user == session.access.user);
+        own.map(|other| other.pending).sum()
+    }
+
     /// A subsystem has sent something.
     pub fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         match envelope.body {
             Body::CibAnswer(answer) if self.permission(now, &answer, out) => {}
+            Body::CibAnswer(answer) if self.subscription_answer(&answer) => {}
             Body::CibAnswer(answer) => self.cib_answer(answer),
-            Body::CibChanged(changed) => self.cib_changed(&changed),
+            Body::CibChanged(changed) => self.cib_changed(&changed, out),
             Body::AttributesAnswer(answer) => self.attributes_answer(answer),
             Body::ControllerAnswer(answer) => self.controller_answer(now, answer),
             Body::FenceAnswer(answer) => self.fence_answer(answer),

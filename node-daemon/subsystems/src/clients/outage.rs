@@ -3,11 +3,9 @@
 //! CIB clients get an error reply. Clients of the other protocols could take a reply for success or for an empty
 //! list, so their connections are closed, as when the Pacemaker daemon dies.
 
-use cluster_mailbox::{
-    CibAnswer, CibError, CibOperation, Extension, Interest, Now, Outputs, RelayAnswer, Room,
-};
+use cluster_mailbox::{CibAnswer, CibError, Extension, Now, Outputs, RelayAnswer, Room};
 
-use super::{Clients, Kind, cib};
+use super::{Clients, Kind};
 
 impl Kind {
     /// The subsystem whose answer is awaited.
@@ -28,9 +26,7 @@ impl Clients {
             Extension::SubsystemUp(room) if self.down.remove(&room) && room == Room::Cib => {
                 // The new process has neither the subscription nor the disk state of the old one.
                 self.disk_doubted = false;
-                if self.subscribed {
-                    out.here(Room::Cib, cib::request(0, CibOperation::Subscribe(Interest::All)));
-                }
+                self.resubscribe(out);
             }
             _ => {}
         }
@@ -71,7 +67,9 @@ impl Clients {
 mod tests {
     use cluster_ipc::endpoint::Endpoint;
     use cluster_ipc::frame::Layout;
-    use cluster_mailbox::{Address, Body, Envelope, HiddenText, NodeId, RelayedClient, Target};
+    use cluster_mailbox::{
+        Address, Body, CibOperation, Envelope, HiddenText, Interest, NodeId, RelayedClient, Target,
+    };
 
     use super::super::{Access, Action, Message};
     use super::*;

@@ -7,6 +7,7 @@ use cluster_ipc::endpoint::Endpoint;
 use cluster_ipc::frame::Layout;
 
 use super::fencer::News;
+use super::subscriptions::Subscriber;
 
 /// A connection, by a number that is never used again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -33,8 +34,8 @@ pub(super) struct Session {
     pub events: i32,
     /// Requests under way.
     pub pending: usize,
-    /// It wants to know of changes of the CIB.
-    pub changes: bool,
+    /// Its subscription to changes of the CIB.
+    pub subscriber: Option<Subscriber>,
     /// What it wants to know of fencing.
     pub fencing: BTreeSet<News>,
 }
@@ -53,7 +54,7 @@ impl Session {
             uuid,
             events: 0,
             pending: 0,
-            changes: false,
+            subscriber: None,
             fencing: BTreeSet::new(),
         }
     }
