@@ -1,9 +1,11 @@
 //! Who may ask.
 //!
 //! The page shows what its user may see of the cluster. On loopback, that user and root are let in, as the kernel says
-//! who is at the other end; so are users who may see as much anyway. Everybody else needs the token.
+//! who is at the other end; so are users who may see as much anyway. Everybody else needs the token, or
+//! for `/metrics` alone the metrics token.
 //! Beyond loopback there is no page without a token and TLS.
 
+use crate::credentials::{read_certificates, read_key};
 use crate::http::Request;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -18,6 +20,7 @@ pub const SHORTEST_TOKEN: usize = 20;
 #[derive(Clone, Default)]
 pub struct Access {
     token: Option<String>,
+    metrics_token: Option<String>,
     tls: Option<Identity>,
     readers: Option<Arc<dyn Fn(u32) -> bool + Send + Sync>>,
 }
@@ -54,6 +57,9 @@ pub enum AccessError {
         "{0} can be reached from other machines: the page needs {1} there, or listens on 127.0.0.1 only"
     )]
     Open(SocketAddr, &'static str),
+    /// The metrics token would open everything.
+    #[error("the metrics token must differ from the token")]
+    SameTokens,
 }
 
 /// Why a request is not answered.
@@ -73,6 +79,9 @@ pub enum Refusal {
         "this page answers the user who started it, root, and who has its token (--token-file)"
     )]
     Stranger,
+    /// It has the metrics token, and asks for something else.
+    #[error("this token is valid for /metrics only")]
+    MetricsOnly,
 }
 
 impl std::fmt::Debug for Access {
@@ -86,14 +95,19 @@ impl Access {
     /// Lets in who has this token.
     ///
     /// # Errors
-    /// When it is too short, or no text for a header.
+    /// When it is too short, no text for a header, or the same as the metrics token.
     pub fn with_token(self, token: &str) -> Result<Access, AccessError> {
-        let is_sendable = |c: char| c.is_ascii_alphanumeric() || "-._~+/=".contains(c);
-        match token.len() {
-            length if length < SHORTEST_TOKEN => Err(AccessError::ShortToken(length)),
-            _ if !token.chars().all(is_sendable) => Err(AccessError::Token),
-            _ => Ok(Access { token: Some(token.to_owned()), ..self }),
-        }
+        let token = Some(checked(token, self.metrics_token.as_deref())?);
+        Ok(Access { token, ..self })
+    }
+
+    /// Admits requests for `/metrics`, and no others, that have this token.
+    ///
+    /// # Errors
+    /// When it is too short, no text for a header, or the same as the other token.
+    pub fn with_metrics_token(self, token: &str) -> Result<Access, AccessError> {
+        let metrics_token = Some(checked(token, self.token.as_deref())?);
+        Ok(Access { metrics_token, ..self })
     }
 
     /// On loopback, lets in the users who may read all that the page shows. It is asked at each request, by user id.
@@ -105,17 +119,20 @@ impl Access {
     /// Speaks TLS, with a chain of certificates and a key from PEM files.
     ///
     /// # Errors
-    /// When a file cannot be read, or they do not fit.
+    /// When a file cannot be read, is no regular file or larger than 1 MiB, others can read the key, or they do not fit.
     pub fn with_tls(self, certificates: &Path, key: &Path) -> Result<Access, AccessError> {
         let wrong =
             |path: &Path, reason: String| AccessError::Pem { path: path.to_owned(), reason };
-        let chain: Vec<CertificateDer<'static>> = CertificateDer::pem_file_iter(certificates)
-            .and_then(Iterator::collect)
+        let pem = read_certificates(certificates)
+            .map_err(|error| wrong(certificates, error.to_string()))?;
+        let chain = CertificateDer::pem_slice_iter(&pem)
+            .collect::<Result<Vec<_>, _>>()
             .map_err(|error| wrong(certificates, error.to_string()))?;
         let no_certificate = || wrong(certificates, "there is no certificate in it".to_owned());
         let certificate = chain.first().cloned().ok_or_else(no_certificate)?;
+        let pem = read_key(key).map_err(|error| wrong(key, error.to_string()))?;
         let secret =
-            PrivateKeyDer::from_pem_file(key).map_err(|error| wrong(key, error.to_string()))?;
+            PrivateKeyDer::from_pem_slice(&pem).map_err(|error| wrong(key, error.to_string()))?;
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = rustls::ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
@@ -134,11 +151,11 @@ impl Access {
     /// # Errors
     /// Beyond loopback without token or TLS.
     pub fn suffices(&self, address: SocketAddr) -> Result<(), AccessError> {
-        let missing = match (&self.token, &self.tls) {
+        let missing = match (self.token.as_ref().or(self.metrics_token.as_ref()), &self.tls) {
             _ if is_loopback(address.ip()) => return Ok(()),
             (Some(_), Some(_)) => return Ok(()),
             (None, None) => "a token and TLS (--token-file, --certificate, --key)",
-            (None, _) => "a token (--token-file)",
+            (None, _) => "a token (--token-file or --metrics-token-file)",
             (_, None) => "TLS (--certificate, --key)",
         };
         Err(AccessError::Open(address, missing))
@@ -167,16 +184,29 @@ impl Access {
         if from_elsewhere || cross_site {
             return Err(Refusal::Origin);
         }
-        if let (Some(token), Some(given)) = (&self.token, given_token(request, here.port()))
-            && is_same(token, given)
-        {
+        let given = given_tokens(request, here.port());
+        let has = |token: &Option<String>| {
+            token.as_ref().is_some_and(|token| given.iter().any(|given| is_same(token, given)))
+        };
+        let has_metrics_token = has(&self.metrics_token);
+        if has(&self.token) || has_metrics_token && request.path == "/metrics" {
             return Ok(());
         }
         let me = rustix::process::getuid().as_raw();
         let may_read = |user| self.readers.as_ref().is_some_and(|may_read| may_read(user));
         let is_known = is_loopback(here.ip())
             && owner().is_some_and(|user| user == 0 || user == me || may_read(user));
-        if is_known { Ok(()) } else { Err(Refusal::Stranger) }
+        match () {
+            () if is_known => Ok(()),
+            () if has_metrics_token => Err(Refusal::MetricsOnly),
+            () => Err(Refusal::Stranger),
+        }
+    }
+
+    /// The token, if the request's URL has it.
+    pub(crate) fn token_in_url(&self, request: &Request) -> Option<&str> {
+        let given = url_token(request)?;
+        self.token.as_deref().filter(|token| is_same(token, &given))
     }
 
     /// Is this a name or address of the server?
@@ -191,6 +221,16 @@ impl Access {
         address.is_some_and(|address| address.to_canonical() == here.to_canonical())
             || (is_loopback(here) && name.eq_ignore_ascii_case("localhost"))
             || self.tls.as_ref().is_some_and(in_certificate)
+    }
+}
+
+fn checked(token: &str, other: Option<&str>) -> Result<String, AccessError> {
+    let is_sendable = |c: char| c.is_ascii_alphanumeric() || "-._~+/=".contains(c);
+    match token.len() {
+        length if length < SHORTEST_TOKEN => Err(AccessError::ShortToken(length)),
+        _ if !token.chars().all(is_sendable) => Err(AccessError::Token),
+        _ if other == Some(token) => Err(AccessError::SameTokens),
+        _ => Ok(token.to_owned()),
     }
 }
 
@@ -211,12 +251,20 @@ pub fn cookie(port: u16) -> String {
     format!("cluster-page-{port}")
 }
 
-fn given_token(request: &Request, port: u16) -> Option<&str> {
-    let bearer = request.header("authorization").and_then(|value| value.strip_prefix("Bearer "));
+/// A `+` that is pasted into a URL arrives as a space, which no token has.
+fn url_token(request: &Request) -> Option<String> {
+    request.parameter("token").map(|token| token.replace(' ', "+"))
+}
+
+fn given_tokens(request: &Request, port: u16) -> Vec<String> {
+    let authorization = request.header("authorization").and_then(|value| value.split_once(' '));
+    let bearer = authorization.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
     let cookie = cookie(port);
-    let mut cookies = request.header("cookie").into_iter().flat_map(|cookies| cookies.split("; "));
-    let cookie = cookies.find_map(|pair| pair.split_once('=').filter(|(name, _)| *name == cookie));
-    bearer.or(request.parameter("token")).or(cookie.map(|(_, value)| value))
+    let mut cookies = request.header("cookie").into_iter().flat_map(|cookies| cookies.split(';'));
+    let cookie =
+        cookies.find_map(|pair| pair.split_once('=').filter(|(name, _)| name.trim() == cookie));
+    let in_headers = bearer.into_iter().chain(cookie).map(|(_, token)| token.trim().to_owned());
+    in_headers.chain(url_token(request)).collect()
 }
 
 /// Compares in a time that does not tell how much is right.

@@ -10,7 +10,7 @@
 //! | `POST /api/why` | the same after changes: `{"id": ID, "changes": [...]}` |
 //! | `POST /api/what-if` | what would come of changes: `{"changes": [...]}` |
 //! | `POST /api/survey` | what would come of every failure of a node, and of every two, after changes |
-//! | `POST /api/export` | the CIB with the changes |
+//! | `POST /api/export` | the CIB with the changes; secrets are masked |
 //! | `/metrics` | the state as OpenMetrics |
 //! | `/api/transitions` | the inputs of an incident; `?transition=N` on the paths above chooses one, from 1 |
 
@@ -18,7 +18,9 @@ use crate::board::{Board, Seen};
 use crate::change::Change;
 use crate::http::{Request, Response};
 use crate::incident::{Incident, Step};
+use crate::secrets::mask;
 use crate::{metrics, whatif, why};
+use cib_model::Document;
 use policy_engine::explain::advice::advise;
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -79,8 +81,7 @@ impl Answers {
                 json(&self.board.incident().map(Incident::inputs).unwrap_or_default())
             }
             "/metrics" if !is_post => {
-                let (glance, ring) = (self.board.glance(), self.board.ring());
-                Response::new(metrics::MEDIA_TYPE, metrics::text(&glance, ring.as_ref()))
+                Response::new(metrics::MEDIA_TYPE, metrics::scrape(&self.board))
             }
             "/api/advice" | "/api/why" | "/api/what-if" | "/api/survey" | "/api/export" => {
                 self.question(request).unwrap_or_else(|refusal| refusal)
@@ -142,7 +143,10 @@ impl Answers {
             "/api/advice" => {
                 let advised =
                     |agent: &str, operation: &str| self.board.advised_timeout(agent, operation);
-                Ok(json(&advise(&seen.cib, seen.now, &advised)))
+                // Advice quotes values.
+                let cib = Document::parse(&mask(&seen.cib.to_xml()));
+                let cib = cib.map_err(|error| unreadable(error.to_string()))?;
+                Ok(json(&advise(&cib, seen.now, &advised)))
             }
             _ if request.method != "POST" => Err(Response::error(405, "this is for POST")),
             "/api/what-if" => whatif::what_if(&seen, &question.changes)
@@ -166,7 +170,7 @@ fn chosen(incident: &Incident, request: &Request) -> Result<usize, Response> {
 }
 
 fn unreadable(reason: String) -> Response {
-    Response::error(422, &reason)
+    Response::error(422, &mask(&reason))
 }
 
 /// The question in a body. Pages of others can send a body only as another type without asking first.
@@ -187,7 +191,7 @@ fn json(answer: &impl Serialize) -> Response {
 
 fn export(seen: &Seen, changes: &[Change]) -> Result<Response, whatif::WhatIfError> {
     let (cib, _) = whatif::changed(&seen.cib, changes)?;
-    let mut response = Response::new("application/xml", cib.to_xml());
+    let mut response = Response::new("application/xml", mask(&cib.to_xml()));
     response.headers.push(("Content-Disposition", "attachment; filename=\"cib.xml\"".to_owned()));
     Ok(response)
 }

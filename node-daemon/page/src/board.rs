@@ -3,6 +3,7 @@
 use crate::incident::Incident;
 use crate::metrics::Ring;
 use crate::picture::{Picture, is_masked};
+use crate::secrets::mask;
 use cib_model::{DateTime, Document};
 use policy_engine::{Options, Plan, plan};
 use serde::Serialize;
@@ -143,6 +144,10 @@ impl Board {
         self.ring.as_ref()?()
     }
 
+    pub(crate) fn has_ring(&self) -> bool {
+        self.ring.is_some()
+    }
+
     /// Shows a CIB of the current schema, as it is at this time.
     pub fn show(&self, cib: Document, now: DateTime) {
         let number = self.lock().number + 1;
@@ -156,7 +161,7 @@ impl Board {
 
     /// Tells that the cluster does not answer any more. What was shown stays.
     pub fn lose(&self, reason: &str) {
-        let lost = Contact::Lost { reason: reason.to_owned() };
+        let lost = Contact::Lost { reason: mask(reason) };
         if self.lock().contact != lost {
             self.change(|state| state.contact = lost);
         }

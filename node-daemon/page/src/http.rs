@@ -170,8 +170,8 @@ fn decoded(text: &str) -> String {
     let mut at = 0;
     while let Some(byte) = bytes.get(at) {
         let code = bytes.get(at + 1..at + 3).and_then(|digits| std::str::from_utf8(digits).ok());
-        let code =
-            code.filter(|_| *byte == b'%').and_then(|digits| u8::from_str_radix(digits, 16).ok());
+        let code = code.filter(|digits| *byte == b'%' && !digits.starts_with('+'));
+        let code = code.and_then(|digits| u8::from_str_radix(digits, 16).ok());
         match (byte, code) {
             (_, Some(code)) => {
                 out.push(code);
@@ -227,7 +227,8 @@ impl Response {
             head += &format!("Content-Length: {length}\r\n");
         }
         for (name, value) in &self.headers {
-            head += &format!("{name}: {value}\r\n");
+            // A line break would start another header.
+            head += &format!("{name}: {}\r\n", value.replace(char::is_control, " "));
         }
         head += "\r\n";
         stream.write_all(head.as_bytes())
@@ -280,7 +281,17 @@ mod tests {
         .unwrap();
         assert_eq!((request.path.as_str(), request.parameter("id")), ("/api/why", Some("a b c")));
         assert_eq!((request.header("host"), &request.body[..]), (Some("h"), &b"abc"[..]));
-        assert_eq!(decoded("%zz%4"), "%zz%4");
+        assert_eq!(decoded("%zz%+1%4"), "%zz% 1%4");
+    }
+
+    #[test]
+    fn a_value_stays_in_its_header() {
+        let headers = vec![("X", "a\r\nY: b".to_owned())];
+        let mut head = Vec::new();
+        Response { headers, ..Response::new("text/plain", "") }
+            .write_head(&mut head, None)
+            .unwrap();
+        assert!(head.ends_with(b"\r\nX: a  Y: b\r\n\r\n"));
     }
 
     #[test]

@@ -38,11 +38,19 @@ pub mod incident;
 
 pub mod metrics;
 
+#[doc(hidden)]
+pub mod secrets;
+
+#[doc(hidden)]
+pub mod credentials;
+
 pub mod access;
 
 pub mod http;
 
 pub mod answers;
+
+mod slots;
 
 pub mod server;
 

@@ -1,14 +1,15 @@
 //! The state for monitoring, as [OpenMetrics](https://prometheus.io/docs/specs/om/open_metrics_spec/), with the names and
 //! labels of `ha_cluster_exporter`, so that dashboards and alerts made for that one go on working.
 
-use crate::board::{Contact, Glance};
+use crate::board::{Board, Contact, Glance};
+use crate::secrets::mask_value;
 use cib_model::{DateTime, Document, Score};
 use policy_engine::report::monitor::{Details, Facts, monitor};
 use policy_engine::report::snapshot::{NodeStatus, PrimitiveStatus, ResourceStatus};
 use policy_engine::report::status::Display;
 use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Media type of the text.
 pub const MEDIA_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -91,6 +92,19 @@ fn score(score: Score) -> f64 {
 
 /// All metrics. Those of a cluster that does not answer are left out: old values would pass for present ones.
 pub fn text(glance: &Glance, ring: Option<&Ring>) -> String {
+    render(glance, ring.map(|ring| (Some(ring), Duration::ZERO)))
+}
+
+/// The metrics of a board. One that should have a ring reports a failed scrape while the ring does not answer.
+pub(crate) fn scrape(board: &Board) -> String {
+    let started = Instant::now();
+    let ring = board.ring();
+    let corosync = board.has_ring().then(|| (ring.as_ref(), started.elapsed()));
+    render(&board.glance(), corosync)
+}
+
+/// `corosync` is the result and the duration of that collector, if there is one.
+fn render(glance: &Glance, corosync: Option<(Option<&Ring>, Duration)>) -> String {
     let mut out = String::new();
     let mut success = Family::new("ha_cluster_scrape_success", "Whether a collector succeeded");
     let mut duration =
@@ -103,9 +117,10 @@ pub fn text(glance: &Glance, ring: Option<&Ring>) -> String {
     let pacemaker = [("collector", "pacemaker")];
     success.add(&pacemaker, flag(seen.is_some()));
     duration.add(&pacemaker, started.elapsed().as_secs_f64());
-    if let Some(ring) = ring {
-        of_corosync(ring).iter().for_each(|family| family.write(&mut out));
-        success.add(&[("collector", "corosync")], 1.0);
+    if let Some((ring, took)) = corosync {
+        ring.into_iter().flat_map(of_corosync).for_each(|family| family.write(&mut out));
+        success.add(&[("collector", "corosync")], flag(ring.is_some()));
+        duration.add(&[("collector", "corosync")], took.as_secs_f64());
     }
     duration.write(&mut out);
     success.write(&mut out);
@@ -120,6 +135,7 @@ fn of_pacemaker(cib: &Document, now: DateTime) -> Vec<Family> {
         resources(&seen.snapshot.resources),
         locations(cib),
         stonith(&seen.facts),
+        maintenance(&seen.facts),
     ];
     out.extend(histories(&seen.details));
     let written = cib.root().attribute("cib-last-written").and_then(|text| last_written(text, now));
@@ -228,7 +244,8 @@ fn locations(cib: &Document) -> Family {
     let constraints = cib.root().child("configuration").and_then(|c| c.child("constraints"));
     for location in constraints.into_iter().flat_map(|c| c.children_named("rsc_location")) {
         let value = |name| location.attribute(name).unwrap_or_default();
-        let Ok(value_of_score) = Score::parse(value("score")) else { continue };
+        // A constraint with a rule has neither node nor score; `ha_cluster_exporter` reports 0.
+        let weight = Score::parse(value("score")).map_or(0.0, score);
         let role = value("role").to_lowercase();
         let labels = [
             ("constraint", value("id")),
@@ -236,7 +253,7 @@ fn locations(cib: &Document) -> Family {
             ("resource", value("rsc")),
             ("role", &role),
         ];
-        out.add(&labels, score(value_of_score));
+        out.add(&labels, weight);
     }
     out
 }
@@ -244,6 +261,11 @@ fn locations(cib: &Document) -> Family {
 fn stonith(facts: &Facts) -> Family {
     let help = "Whether or not fencing is enabled";
     Family::one("ha_cluster_pacemaker_stonith_enabled", help, flag(facts.fencing_enabled))
+}
+
+fn maintenance(facts: &Facts) -> Family {
+    let help = "Whether or not the whole cluster is in maintenance mode";
+    Family::one("ha_cluster_pacemaker_maintenance_mode_enabled", help, flag(facts.maintenance_mode))
 }
 
 fn histories(details: &Details) -> [Family; 3] {
@@ -270,7 +292,8 @@ fn histories(details: &Details) -> [Family; 3] {
     );
     for (node, pairs) in &details.node_attributes {
         for pair in pairs {
-            attributes.add(&[("name", &pair.name), ("node", node), ("value", &pair.value)], 1.0);
+            let value = mask_value(&pair.name, &pair.value);
+            attributes.add(&[("name", &pair.name), ("node", node), ("value", &value)], 1.0);
         }
     }
     [counts, thresholds, attributes]

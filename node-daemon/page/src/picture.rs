@@ -1,5 +1,6 @@
 //! What people see of a cluster: nodes as columns, resources as rows.
 
+use crate::secrets::{MASK, mask, mask_value};
 use cib_model::{DateTime, Document, Element};
 use policy_engine::report::monitor::{Failure, Monitored, TicketStatus, monitor};
 use policy_engine::report::snapshot::{NodeStatus, PrimitiveStatus, ResourceFacts, ResourceStatus};
@@ -157,7 +158,7 @@ impl Picture {
                 .collect(),
             nodes: snapshot.nodes.iter().map(Column::of).collect(),
             resources: snapshot.resources.iter().map(Row::of).collect(),
-            failures: details.failures,
+            failures: details.failures.into_iter().map(with_masked_reason).collect(),
             tickets: details.tickets,
             constraints: section("constraints")
                 .into_iter()
@@ -186,7 +187,7 @@ impl Picture {
 pub(crate) fn is_masked(cib: &Document) -> bool {
     let mut configured =
         cib.root().children_named("configuration").flat_map(|all| all.descendants());
-    configured.any(|pair| pair.attribute("value") == Some("****"))
+    configured.any(|pair| pair.attribute("value") == Some(MASK))
 }
 
 fn version(cib: &Document) -> String {
@@ -200,7 +201,12 @@ fn options(section: Element<'_>) -> Vec<Setting> {
 }
 
 fn setting(name: &str, value: &str) -> Option<Setting> {
-    Some(Setting { name: name.to_owned(), value: value.to_owned() })
+    Some(Setting { name: name.to_owned(), value: mask_value(name, value) })
+}
+
+fn with_masked_reason(mut failure: Failure) -> Failure {
+    failure.exit_reason = failure.exit_reason.as_deref().map(mask);
+    failure
 }
 
 impl Column {

@@ -4,6 +4,7 @@ use crate::access::{self, Access, AccessError};
 use crate::answers::Answers;
 use crate::board::{Board, Glance};
 use crate::http::{Request, RequestError, Response};
+use crate::slots::{Slot, Slots};
 use std::fs;
 use std::io::{self, Read, Write};
 use std::net::{IpAddr, Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -50,7 +51,7 @@ pub struct Server {
 struct Shared {
     access: Access,
     answers: Answers,
-    connections: Arc<AtomicUsize>,
+    connections: Arc<Slots>,
     watchers: Arc<AtomicUsize>,
 }
 
@@ -85,7 +86,7 @@ impl Server {
         let refused = |reason| ServeError::Listen { address, reason };
         let listener = TcpListener::bind(address).map_err(refused)?;
         let address = listener.local_addr().map_err(refused)?;
-        let (connections, watchers) = (Arc::default(), Arc::default());
+        let (connections, watchers) = (Slots::new(MOST_CONNECTIONS), Arc::default());
         let shared = Shared { access, answers: Answers::new(board), connections, watchers };
         Ok(Server { listener, address, shared: Arc::new(shared) })
     }
@@ -98,8 +99,13 @@ impl Server {
     /// Serves for ever.
     pub fn run(self) {
         loop {
-            let stream = match self.listener.accept() {
-                Ok((stream, _)) => stream,
+            let accepted = self
+                .listener
+                .accept()
+                .and_then(|(stream, _)| Ok((self.shared.connections.take(&stream)?, stream)));
+            let (slot, stream) = match accepted {
+                Ok((Some(slot), stream)) => (slot, stream),
+                Ok((None, _)) => continue,
                 Err(error) => {
                     // Such as too many open files: others have to end first.
                     log::warn!("no connection: {error}");
@@ -107,16 +113,11 @@ impl Server {
                     continue;
                 }
             };
-            // In the order in which they come: the last one is refused, and none that is served.
-            let Some(place) = Place::take(&self.shared.connections, MOST_CONNECTIONS) else {
-                continue;
-            };
             let shared = Arc::clone(&self.shared);
             let started = thread::Builder::new().name("page".to_owned()).spawn(move || {
-                if let Err(error) = shared.serve(stream) {
+                if let Err(error) = shared.serve(stream, &slot) {
                     log::debug!("a connection ended: {error}");
                 }
-                drop(place);
             });
             if let Err(error) = started {
                 log::warn!("no thread for a connection: {error}");
@@ -191,15 +192,15 @@ impl Channel for rustls::StreamOwned<rustls::ServerConnection, Timed> {
 }
 
 impl Shared {
-    fn serve(&self, stream: TcpStream) -> io::Result<()> {
+    fn serve(&self, stream: TcpStream, slot: &Slot) -> io::Result<()> {
         let (peer, here) = (stream.peer_addr()?, stream.local_addr()?);
         stream.set_nodelay(true)?;
         let timed = Timed { stream, until: Instant::now() + PATIENCE };
         match self.access.tls() {
-            None => self.converse(timed, peer, here),
+            None => self.converse(timed, slot, peer, here),
             Some(config) => {
                 let connection = rustls::ServerConnection::new(config).map_err(io::Error::other)?;
-                self.converse(rustls::StreamOwned::new(connection, timed), peer, here)
+                self.converse(rustls::StreamOwned::new(connection, timed), slot, peer, here)
             }
         }
     }
@@ -207,6 +208,7 @@ impl Shared {
     fn converse(
         &self,
         mut channel: impl Channel,
+        slot: &Slot,
         peer: SocketAddr,
         here: SocketAddr,
     ) -> io::Result<()> {
@@ -215,13 +217,16 @@ impl Shared {
             Err(error) => return refuse(channel, &error),
         };
         let admitted = self.access.admit(&request, here, || user_of(peer, here));
+        if admitted.is_ok() {
+            slot.keep();
+        }
         // Answers may take their time; only their reader may not.
         let with_body = request.method != "HEAD";
         let response = match admitted {
             Err(refusal) => Response::error(403, &refusal.to_string()),
             Ok(()) if request.path == "/api/events" => return self.watch(channel),
             Ok(()) => match request.parameter("token").filter(|_| request.path == "/") {
-                Some(token) => self.remember(token, here.port()),
+                Some(_) => self.remember(&request, here.port()),
                 None => self.answers.answer(&request),
             },
         };
@@ -230,12 +235,17 @@ impl Shared {
         channel.finish()
     }
 
-    /// Has the browser keep the token, and take it out of the address.
-    fn remember(&self, token: &str, port: u16) -> Response {
+    /// Has the browser keep the token, and take it out of the address. A wrong token is not kept.
+    fn remember(&self, request: &Request, port: u16) -> Response {
         let secure = if self.access.tls().is_some() { "; Secure" } else { "" };
-        let cookie =
-            format!("{}={token}; HttpOnly; SameSite=Strict; Path=/{secure}", access::cookie(port));
-        let headers = vec![("Location", "/".to_owned()), ("Set-Cookie", cookie)];
+        let mut headers = vec![("Location", "/".to_owned())];
+        if let Some(token) = self.access.token_in_url(request) {
+            let name = access::cookie(port);
+            headers.push((
+                "Set-Cookie",
+                format!("{name}={token}; HttpOnly; SameSite=Strict; Path=/{secure}"),
+            ));
+        }
         Response { status: 303, headers, ..Response::new("text/plain", "") }
     }
 

@@ -240,28 +240,14 @@ fn requests_from_other_pages_and_under_other_names_are_refused() {
 }
 
 #[test]
-fn there_is_a_bound_on_connections() {
+fn idle_connections_give_way_to_new_ones() {
     let address = serve(board(), Access::default());
-    let silent: Vec<TcpStream> =
+    let mut idle: Vec<TcpStream> =
         (0..MOST_CONNECTIONS).map(|_| TcpStream::connect(address).expect("it listens")).collect();
-    let is_refused = || {
-        let mut one_more = TcpStream::connect(address).expect("the system takes it");
-        one_more.set_read_timeout(Some(Duration::from_millis(500))).expect("a timeout");
-        matches!(one_more.read(&mut [0; 1]), Ok(0))
-    };
-    let refused_in_time = (0..10).any(|_| is_refused());
-    assert!(refused_in_time, "it takes more than {MOST_CONNECTIONS} connections");
-    drop(silent);
-    let served_again = (0..100).any(|_| {
-        std::thread::sleep(Duration::from_millis(20));
-        let Ok(mut stream) = TcpStream::connect(address) else { return false };
-        let asked = write!(stream, "GET /api/state HTTP/1.1\r\nHost: {address}\r\n\r\n");
-        let mut answer = String::new();
-        asked.is_ok()
-            && stream.read_to_string(&mut answer).is_ok()
-            && answer.starts_with("HTTP/1.1 200")
-    });
-    assert!(served_again);
+    assert_eq!(get(address, "/metrics").0, 200);
+    let mut answer = String::new();
+    idle[0].read_to_string(&mut answer).expect("the oldest is closed");
+    assert!(answer.is_empty() || answer.starts_with("HTTP/1.1 408"), "{answer}");
 }
 
 #[test]
@@ -309,4 +295,127 @@ fn strangers_need_the_token() {
         );
     }
     assert_eq!(admit(&access, &format!("/?token={token}"), "X: y", stranger), Ok(()));
+}
+
+const TOKEN: &str = "0123456789+bcdefghij=";
+
+fn admit_stranger(access: &Access, target: &str, header: &str) -> Result<(), Refusal> {
+    let text = format!("GET {target} HTTP/1.1\r\nHost: 127.0.0.1:7680\r\n{header}\r\n\r\n");
+    let request = Request::read(&mut text.as_bytes()).expect("a request");
+    access.admit(&request, "127.0.0.1:7680".parse().expect("an address"), || None)
+}
+
+#[test]
+fn a_token_is_accepted_as_clients_send_it() {
+    let access = Access::default().with_token(TOKEN).expect("a token");
+    for scheme in ["Bearer", "bearer", "BEARER "] {
+        assert_eq!(
+            admit_stranger(&access, "/", &format!("authorization: {scheme} {TOKEN}")),
+            Ok(())
+        );
+    }
+    for written in [TOKEN, &TOKEN.replace('+', "%2B")] {
+        assert_eq!(admit_stranger(&access, &format!("/?token={written}"), "X: y"), Ok(()));
+    }
+    let cookie =
+        format!("Authorization: Bearer of-a-proxy\r\nCookie: a=b;cluster-page-7680={TOKEN}");
+    assert_eq!(admit_stranger(&access, "/", &cookie), Ok(()));
+}
+
+#[test]
+fn the_metrics_token_opens_the_metrics_alone() {
+    let access = Access::default().with_metrics_token(TOKEN).expect("a token");
+    let header = format!("Authorization: Bearer {TOKEN}");
+    assert_eq!(admit_stranger(&access, "/metrics", &header), Ok(()));
+    assert_eq!(admit_stranger(&access, "/metrics", "X: y"), Err(Refusal::Stranger));
+    for path in ["/", "/api/export", "/api/state", "/api/events", "/metrics/../api/state"] {
+        assert_eq!(admit_stranger(&access, path, &header), Err(Refusal::MetricsOnly), "{path}");
+    }
+    assert!(matches!(access.with_token(TOKEN), Err(AccessError::SameTokens)));
+}
+
+#[test]
+fn only_the_right_token_becomes_a_cookie() {
+    let address = serve(board(), Access::default().with_token(TOKEN).expect("a token"));
+    let head = |token: &str| {
+        let mut stream = TcpStream::connect(address).expect("it listens");
+        write!(stream, "GET /?token={token} HTTP/1.1\r\nHost: {address}\r\n\r\n")
+            .expect("it reads");
+        std::io::read_to_string(stream).expect("an answer")
+    };
+    assert!(head(TOKEN).contains(&format!("={TOKEN}; HttpOnly")));
+    for wrong in ["x%0d%0aX-Mine:%201", "x;%20Domain=example.org"] {
+        let head = head(wrong);
+        assert!(
+            head.starts_with("HTTP/1.1 303") && !head.contains("Cookie") && !head.contains("Mine"),
+            "{head}"
+        );
+    }
+}
+
+/// The shop, with text inserted after markers.
+fn shop_and(found: u8, insertions: &[(&str, &str)]) -> Arc<Board> {
+    let mut text = shop_with(found).root().to_xml_compact().replace('"', "'");
+    for (marker, more) in insertions {
+        assert!(text.contains(marker), "{marker}");
+        text = text.replacen(marker, &format!("{marker}{more}"), 1);
+    }
+    let board = Board::new("shop.xml").with_ring(|| None);
+    board.show(cib_model::Document::parse(&text).expect("XML"), now());
+    Arc::new(board)
+}
+
+#[test]
+fn no_answer_has_a_secret() {
+    let set = |id: &str| {
+        format!(
+            "<instance_attributes id='{id}'><nvpair value='xyzzy' id='{id}1' name='passwd'/>\
+             <nvpair id='{id}2' name='options' value='user=me,password=xyzzy'/></instance_attributes>"
+        )
+    };
+    let attributes = format!("<transient_attributes id='1'>{}</transient_attributes>", set("t"));
+    let board = shop_and(
+        7,
+        &[
+            ("type='fence_dummy'>", &set("f")),
+            ("expected='member'>", &attributes),
+            ("<cluster_property_set id='o'>", "<nvpair id='o2' name='api-token' value='xyzzy'/>"),
+            ("no process", " at db://me:xyzzy@anna"),
+        ],
+    );
+    let address = serve(board, Access::default());
+    let changes = json!({"changes": [{"change": "node-fails", "node": "bert"}]});
+    let masked = [
+        ask_for_text(address, &changes),
+        get(address, "/api/state").1,
+        get(address, "/api/why?id=web").1,
+        get(address, "/metrics").1,
+        ask(address, "/api/what-if", &changes).1.to_string(),
+    ];
+    let others =
+        [get(address, "/api/advice").1, ask(address, "/api/survey", &changes).1.to_string()];
+    for answer in &masked {
+        assert!(answer.contains("****"), "{answer}");
+    }
+    for answer in masked.iter().chain(&others) {
+        assert!(!answer.contains("xyzzy") && !answer.starts_with("{\"error"), "{answer}");
+    }
+}
+
+#[test]
+fn metrics_report_maintenance_rules_and_a_ring_that_does_not_answer() {
+    let rule = "<rsc_location id='ruled' rsc='db'><rule id='r' score='50'>\
+                <expression id='e' attribute='site' operation='defined'/></rule></rsc_location>";
+    let option = "<nvpair id='o2' name='maintenance-mode' value='true'/>";
+    let live = shop_and(0, &[("<constraints>", rule), ("<cluster_property_set id='o'>", option)]);
+    let (_, text) = get(serve(live, Access::default()), "/metrics");
+    for line in [
+        "ha_cluster_pacemaker_maintenance_mode_enabled 1",
+        "ha_cluster_pacemaker_location_constraints{constraint=\"ruled\",node=\"\",resource=\"db\",role=\"\"} 0",
+        "ha_cluster_scrape_success{collector=\"corosync\"} 0",
+    ] {
+        assert!(text.lines().any(|known| known == line), "{line}\n{text}");
+    }
+    let (_, of_a_file) = get(serve(board(), Access::default()), "/metrics");
+    assert!(!of_a_file.contains("corosync") && of_a_file.contains("maintenance_mode_enabled 0"));
 }

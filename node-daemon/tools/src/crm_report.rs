@@ -1,12 +1,12 @@
 //! `crm_report`: all that somebody needs who is asked what went wrong, in one archive.
 //!
-//! Each node gets a directory. Values of parameters that look like passwords are masked in all that is XML or
-//! configuration; who passes an archive on should look into it nevertheless.
+//! Each node gets a directory. Values whose names suggest a secret are masked in every file. Others may be missed, so
+//! only the owner can read the result.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io::{self, Write};
-use std::os::unix::fs::DirBuilderExt;
+use std::io::{self, Read, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{self, Stdio};
 use std::time::{Duration, SystemTime};
@@ -16,6 +16,7 @@ use cib_model::{DateTime, Document};
 use clap::{Arg, ArgMatches, Command};
 use cluster_client::controller::Request;
 use cluster_configuration::settings::default_state;
+use cluster_page::secrets::mask_with;
 use regex::bytes::Regex;
 
 use super::commands::{self, flag, given, long_value, text, tool, value};
@@ -24,8 +25,8 @@ use super::{exit, source};
 
 /// Most of a log that is taken, from its end.
 const MAX_LOG: u64 = 64 << 20;
-/// What is masked if nothing else is said.
-const MASKED: &str = "passw.*";
+/// Always masked: the default of Pacemaker's tool, and the ring's key in corosync.conf.
+const MASKED: &str = "passw.*|key";
 
 pub fn command() -> Command {
     tool("crm_report", "Collect what is needed to find out what went wrong in a cluster")
@@ -34,7 +35,11 @@ pub fn command() -> Command {
         .arg(value("nodes", 'n', "Nodes to collect from, instead of all of the cluster"))
         .arg(flag("single-node", 'S', "Collect from this node alone"))
         .arg(value("logfile", 'l', "A log, besides those in corosync.conf"))
-        .arg(value("pattern", 'p', "Names of parameters whose values are masked, besides passw.*"))
+        .arg(value(
+            "pattern",
+            'p',
+            "Names of parameters whose values are masked, besides those of usual secrets",
+        ))
         .arg(value("rsh", 'e', "Command by which other nodes are reached, instead of ssh -T"))
         .arg(value("user", 'u', "User on the other nodes, instead of root"))
         .arg(flag("as-directory", 'd', "Leave a directory instead of an archive"))
@@ -81,6 +86,7 @@ fn collect(matches: &ArgMatches) -> Result<PathBuf, Failed> {
     let from = moment(matches, "from")?
         .ok_or_else(|| (exit::USAGE, "--from is needed: when was all well yet?".to_owned()))?;
     let span = (from, moment(matches, "to")?.unwrap_or_else(SystemTime::now));
+    let secret_names = secret_names(matches)?;
     let (own, others) = nodes(matches);
     let stamp = jiff::Zoned::now().strftime("%a-%d-%b-%Y-%H%M%S");
     let name = matches.get_one::<String>("name").map(String::as_str).or(text(matches, "dest"));
@@ -90,8 +96,7 @@ fn collect(matches: &ArgMatches) -> Result<PathBuf, Failed> {
     builder.mode(0o700).create(&root).map_err(at(&root))?;
     let here = root.join(&own);
     builder.create(&here).map_err(at(&here))?;
-    let mask = mask(matches)?;
-    Collector { matches, directory: here, span, mask }.all().map_err(at(&root))?;
+    Collector { matches, directory: here, span, secret_names }.all().map_err(at(&root))?;
     for other in others {
         if let Err(error) = fetch(matches, &other, &root) {
             eprintln!("crm_report: {other}: {error}; its part is missing");
@@ -101,7 +106,8 @@ fn collect(matches: &ArgMatches) -> Result<PathBuf, Failed> {
         return Ok(root);
     }
     let archive = PathBuf::from(format!("{name}.tar.bz2"));
-    let file = File::create_new(&archive).map_err(at(&archive))?;
+    let file = File::options().write(true).create_new(true).mode(0o600).open(&archive);
+    let file = file.map_err(at(&archive))?;
     let packed = pack(&root, file).map_err(at(&archive));
     packed.and_then(|()| fs::remove_dir_all(&root).map_err(at(&root)))?;
     Ok(archive)
@@ -187,24 +193,12 @@ fn fetch(matches: &ArgMatches, node: &str, root: &Path) -> io::Result<()> {
     tar.wait().map(drop)
 }
 
-/// Values that follow names like these.
-struct Mask {
-    xml: Regex,
-    plain: Regex,
-}
-
-fn mask(matches: &ArgMatches) -> Result<Mask, Failed> {
+/// Matches the names whose values are masked besides the usual ones.
+fn secret_names(matches: &ArgMatches) -> Result<Regex, Failed> {
     let more = matches.get_many::<String>("pattern").into_iter().flatten().map(String::as_str);
     let names: Vec<&str> = std::iter::once(MASKED).chain(more).collect();
-    // A name ends where its quotes do, however greedy the pattern is.
-    let names = names.join("|").replace(".*", "[^\"'=\\s]*");
-    let build = |text: String| {
-        Regex::new(&text).map_err(|error| (exit::USAGE, format!("--pattern: {error}")))
-    };
-    Ok(Mask {
-        xml: build(format!(r#"(?i-u)(\bname="(?:{names})"[^<>]*?\bvalue=")[^"]*"#))?,
-        plain: build(format!(r"(?im-u)^(\s*(?:{names}|key)\s*[:=]\s*)\S.*$"))?,
-    })
+    Regex::new(&format!("(?i-u)^(?:{})$", names.join("|")))
+        .map_err(|error| (exit::USAGE, format!("--pattern: {error}")))
 }
 
 /// Collects on this node.
@@ -212,14 +206,16 @@ struct Collector<'a> {
     matches: &'a ArgMatches,
     directory: PathBuf,
     span: (SystemTime, SystemTime),
-    mask: Mask,
+    secret_names: Regex,
 }
 
 impl Collector<'_> {
-    fn put(&self, name: &str, text: &str) -> io::Result<()> {
-        let text = self.mask.xml.replace_all(text.as_bytes(), b"${1}****");
-        let text = self.mask.plain.replace_all(&text, b"${1}****");
-        fs::write(self.directory.join(name), text)
+    fn masked(&self, text: &str) -> String {
+        mask_with(text, &|name| self.secret_names.is_match(name.as_bytes()))
+    }
+
+    fn put(&self, name: impl AsRef<Path>, text: &str) -> io::Result<()> {
+        fs::write(self.directory.join(name), self.masked(text))
     }
 
     /// What a program prints, with what it complains about.
@@ -290,10 +286,10 @@ impl Collector<'_> {
                 continue;
             }
             let Ok(bytes) = source::read(&path) else { continue };
-            let text = self.mask.xml.replace_all(&bytes, b"${1}****");
+            let text = self.masked(&String::from_utf8_lossy(&bytes));
             let file = File::create(to.join(name))?;
             let mut encoder = bzip2::write::BzEncoder::new(file, bzip2::Compression::best());
-            encoder.write_all(&text)?;
+            encoder.write_all(text.as_bytes())?;
             encoder.finish()?;
         }
         Ok(())
@@ -309,7 +305,9 @@ impl Collector<'_> {
             let Ok(mut log) = File::open(path) else { continue };
             let length = log.metadata()?.len();
             io::Seek::seek(&mut log, io::SeekFrom::Start(length.saturating_sub(MAX_LOG)))?;
-            io::copy(&mut log, &mut File::create(self.directory.join(name))?)?;
+            let mut bytes = Vec::new();
+            log.take(MAX_LOG).read_to_end(&mut bytes)?;
+            self.put(name, &String::from_utf8_lossy(&bytes))?;
         }
         Ok(())
     }

@@ -15,6 +15,8 @@ use clap::Args;
 use cluster_client::{Event, Status, Watch};
 use cluster_configuration::settings;
 use cluster_ipc::server::Authority;
+use cluster_page::access::AccessError;
+use cluster_page::credentials::read_token;
 use cluster_page::{Access, Board, Contact, Server};
 
 use crate::crm_verify::advised_timeouts;
@@ -42,13 +44,16 @@ pub struct Arguments {
     /// Address and port; beyond this machine only with a token, a certificate and a key
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:7680")]
     listen: SocketAddr,
-    /// A file with a token of 20 characters or more, which lets others than you and root in
+    /// A file with a token of 20 characters or more, which admits users other than you and root; mode 0600 or 0640
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
+    /// A file with another such token, which is valid for /metrics only
+    #[arg(long, value_name = "FILE")]
+    metrics_token_file: Option<PathBuf>,
     /// A file with the server's certificate, and those between it and its authority (PEM)
     #[arg(long, value_name = "FILE", requires = "key")]
     certificate: Option<PathBuf>,
-    /// A file with the key of the certificate (PEM)
+    /// A file with the key of the certificate (PEM); mode 0600 or 0640
     #[arg(long, value_name = "FILE", requires = "certificate")]
     key: Option<PathBuf>,
     /// State directory of the node, for the metrics of its ring
@@ -110,14 +115,23 @@ fn open(path: &Path) -> Result<Arc<Board>, String> {
 fn access(arguments: &Arguments) -> Result<Access, String> {
     let mut access = Access::default();
     if let Some(path) = &arguments.token_file {
-        let read = std::fs::read_to_string(path);
-        let token = read.map_err(|error| format!("{}: {error}", path.display()))?;
-        access = access.with_token(token.trim()).map_err(|error| error.to_string())?;
+        access = with_token_of(path, |token| access.with_token(token))?;
+    }
+    if let Some(path) = &arguments.metrics_token_file {
+        access = with_token_of(path, |token| access.with_metrics_token(token))?;
     }
     if let (Some(certificate), Some(key)) = (&arguments.certificate, &arguments.key) {
         access = access.with_tls(certificate, key).map_err(|error| error.to_string())?;
     }
     Ok(access)
+}
+
+fn with_token_of(
+    path: &Path,
+    add: impl FnOnce(&str) -> Result<Access, AccessError>,
+) -> Result<Access, String> {
+    let token = read_token(path).map_err(|error| format!("{}: {error}", path.display()))?;
+    add(&token).map_err(|error| format!("{}: {error}", path.display()))
 }
 
 /// Who could read the whole CIB with `cibadmin`: the cluster's user, and its group while access control is off.

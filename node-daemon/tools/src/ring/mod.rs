@@ -168,19 +168,25 @@ fn groups(report: &RingReport, out: &mut String) -> std::fmt::Result {
 
 /// The ring of a node as the metrics have it; none if it does not run.
 pub(crate) fn metrics(state: &Path) -> Option<Ring> {
-    let report = report_socket::look(state).ok()?;
+    report_socket::look(state).ok().map(|report| metrics_of(&report))
+}
+
+fn metrics_of(report: &RingReport) -> Ring {
     let name = |id: u32| {
         let node = report.nodes.iter().find(|node| node.node == id);
         node.map_or_else(|| id.to_string(), |node| node.name.clone())
     };
     let own = report.nodes.iter().find(|node| node.node == report.node);
     let links = own.into_iter().flat_map(|own| &own.addresses).map(|(number, address)| {
-        let mut others = report.links.iter().filter(|link| link.link == *number);
+        // A link to a node that is down is not faulty.
+        let is_member = |node| report.ring.as_ref().is_some_and(|ring| ring.members.contains(node));
+        let mut others =
+            report.links.iter().filter(|link| link.link == *number && is_member(&link.node));
         (*number, address.clone(), others.all(|link| link.connected))
     });
     let votes = report.quorum.as_ref();
     let members = votes.into_iter().flat_map(|votes| &votes.nodes);
-    Some(Ring {
+    Ring {
         node: report.node,
         quorate: report.quorate,
         expected: votes.map_or(0, |votes| votes.expected),
@@ -194,5 +200,32 @@ pub(crate) fn metrics(state: &Path) -> Option<Ring> {
             format!("{:x}.{:x}", ring.representative, ring.sequence)
         }),
         links: links.collect(),
-    })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_link_is_faulty_only_if_a_member_does_not_answer_on_it() {
+        let link = |link: u8, connected: bool| {
+            serde_json::json!({
+                "node": 2, "link": link, "address": "b", "connected": connected, "round_trip_us": 0, "mtu": 0
+            })
+        };
+        let healthy = |members: &[u32]| -> Vec<bool> {
+            let mut report =
+                serde_json::to_value(RingReport { node: 1, ..RingReport::default() }).unwrap();
+            report["nodes"] =
+                serde_json::json!([{"node": 1, "name": "a", "addresses": [[0, "a"], [1, "a"]]}]);
+            report["links"] = serde_json::json!([link(0, true), link(1, false)]);
+            report["ring"] =
+                serde_json::json!({"representative": 1, "sequence": 1, "members": members});
+            let ring = metrics_of(&serde_json::from_value(report).unwrap());
+            ring.links.iter().map(|(.., healthy)| *healthy).collect()
+        };
+        assert_eq!(healthy(&[1, 2]), [true, false]);
+        assert_eq!(healthy(&[1]), [true, true]);
+    }
 }
