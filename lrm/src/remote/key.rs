@@ -4,9 +4,10 @@ use std::ffi::CString;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Read};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+use rustix::fs::OFlags;
 use thiserror::Error;
 
 /// Where the key is unless configured otherwise.
@@ -57,11 +58,18 @@ impl PresharedKey {
     /// and group can read.
     ///
     /// # Errors
-    /// When the file cannot be read, is open to others, or holds no key.
+    /// When the file cannot be read, is no regular file, is open to others, or holds no key.
     pub fn read(path: &Path) -> Result<Self, KeyError> {
         let failed = |error| KeyError::File(path.into(), error);
-        let mut file = File::open(path).map_err(failed)?;
-        let mode = file.metadata().map_err(failed)?.mode() & 0o7777;
+        // Opening a FIFO would block.
+        let flags = OFlags::NONBLOCK.bits().cast_signed();
+        let mut file = File::options().read(true).custom_flags(flags).open(path).map_err(failed)?;
+        let metadata = file.metadata().map_err(failed)?;
+        if !metadata.is_file() {
+            let reason = format!("expected a regular file of 1 to {MAX_KEY} bytes");
+            return Err(failed(io::Error::new(io::ErrorKind::InvalidInput, reason)));
+        }
+        let mode = metadata.mode() & 0o7777;
         if mode & 0o027 != 0 {
             return Err(KeyError::Exposed(path.into(), mode));
         }
@@ -123,5 +131,16 @@ mod tests {
         fs::write(&path, b"").unwrap();
         assert!(matches!(with_mode(0o600), Err(KeyError::Size(0))));
         assert!(matches!(PresharedKey::new(vec![1; 65_536]), Err(KeyError::Size(65_536))));
+    }
+
+    #[test]
+    fn a_device_a_fifo_or_a_directory_is_refused() {
+        let directory = tempfile::tempdir().unwrap();
+        let fifo = directory.path().join("fifo");
+        rustix::fs::mkfifoat(rustix::fs::CWD, &fifo, 0o600.into()).unwrap();
+        for path in [Path::new("/dev/zero"), &fifo, directory.path()] {
+            let error = PresharedKey::read(path).unwrap_err().to_string();
+            assert!(error.ends_with("expected a regular file of 1 to 65535 bytes"), "{error}");
+        }
     }
 }

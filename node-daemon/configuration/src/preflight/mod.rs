@@ -5,7 +5,9 @@
 mod cib;
 mod environment;
 mod files;
+mod limits;
 mod quorum;
+mod remote_key;
 pub mod variables;
 
 pub use self::quorum::quorum_warnings;
@@ -71,6 +73,8 @@ pub fn check(node: &NodeSettings, environment: &Environment) -> Findings {
     quorum::check(node, &mut findings);
     variables::check(environment, variables::Daemon::Cluster, &mut findings);
     files::check(node, &mut findings);
+    limits::check(node.cluster().nodes.len(), &mut findings);
+    remote_key::check(environment, &mut findings);
     cib::check(node, environment, &mut findings);
     findings
 }

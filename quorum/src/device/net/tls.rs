@@ -192,6 +192,11 @@ impl Credentials {
 /// Reads a file that only its owner can access.
 fn read_private(path: &Path) -> Result<Vec<u8>, TlsError> {
     let unreadable = |source| TlsError::Read { path: path.to_owned(), source };
+    // Checked first, because opening a FIFO would block.
+    if path.metadata().is_ok_and(|found| !found.is_file() || found.len() > MAX_FILE) {
+        let reason = format!("expected a regular file of at most {MAX_FILE} bytes");
+        return Err(unreadable(io::Error::other(reason)));
+    }
     let file = File::open(path).map_err(unreadable)?;
     let metadata = file.metadata().map_err(unreadable)?;
     let mode = metadata.permissions().mode() & 0o7777;
@@ -305,6 +310,12 @@ impl ServerCertVerifier for Authority {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_device_is_refused_with_the_limit() {
+        let error = read_private(Path::new("/dev/zero")).unwrap_err().to_string();
+        assert!(error.contains("a regular file of at most 1048576 bytes"), "{error}");
+    }
 
     #[test]
     fn the_common_name_is_found_and_nothing_upsets_the_reader() {
