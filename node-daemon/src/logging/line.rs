@@ -9,12 +9,16 @@ use super::routes::{Destination, subsystem};
 
 /// The name in front of lines that the configuration sends somewhere; filters of operators look for it.
 const PROGRAM: &str = "corosync";
+/// The same on a remote node.
+pub(super) const REMOTE_PROGRAM: &str = "pacemaker-remoted";
 
 /// What is the same in all lines of a process.
 #[derive(Debug, Clone)]
 pub(super) struct Style {
     /// Written as the reference does.
     pub reference: bool,
+    /// The process is the daemon of a remote node.
+    pub is_remote: bool,
     pub timestamp: Timestamp,
     pub fileline: bool,
     pub function_name: bool,
@@ -51,6 +55,16 @@ fn reference_level(level: Level, subsystem: &str) -> (&'static str, u8) {
 impl Style {
     /// The line for a destination, with its end where it needs one.
     pub fn line(&self, record: &Record<'_>, to: &Destination, now: &Zoned) -> String {
+        if let (true, Destination::System(facility)) = (self.is_remote, to) {
+            let (level, severity) = reference_level(record.level(), "");
+            let (priority, time) =
+                (facility.number() * 8 + severity, now.strftime("%b %e %H:%M:%S"));
+            return format!(
+                "<{priority}>{time} {REMOTE_PROGRAM}[{}]: {level}: {}",
+                self.pid,
+                record.args()
+            );
+        }
         if !self.reference {
             let (time, level) = (now.timestamp(), word(record.level()));
             return format!(
@@ -124,6 +138,7 @@ mod tests {
         let now: Zoned = "2026-12-01T05:24:36.833[UTC]".parse().unwrap();
         let style = Style {
             reference: true,
+            is_remote: false,
             timestamp: Timestamp::Milliseconds,
             fileline: false,
             function_name: false,
@@ -148,7 +163,14 @@ mod tests {
         let timeless = Style { timestamp: Timestamp::Off, function_name: true, ..style.clone() };
         let both = Style { timestamp: Timestamp::Off, function_name: true, ..seconds.clone() };
         let own = Style { reference: false, ..style.clone() };
+        let remote = Style { is_remote: true, ..own.clone() };
         for (style, record, to, expected) in [
+            (
+                &remote,
+                &main,
+                &system,
+                "<28>Dec  1 05:24:36 pacemaker-remoted[2526]: warning: what happened",
+            ),
             (
                 &style,
                 &totem,

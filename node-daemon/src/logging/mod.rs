@@ -12,7 +12,7 @@ mod writer;
 pub use routes::Given;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 use std::thread;
 
@@ -24,7 +24,7 @@ use log::{LevelFilter, Log, Metadata, Record};
 use signal_hook::consts::SIGHUP;
 use signal_hook::iterator::Signals;
 
-use self::line::Style;
+use self::line::{REMOTE_PROGRAM, Style};
 use self::routes::{Destination, Route, routes, subsystem};
 use self::writer::{Sink, Writer};
 
@@ -89,6 +89,14 @@ impl Plan {
         self.own.get(subsystem(target)).unwrap_or(&self.others)
     }
 
+    /// The name under which a line goes into Pacemaker's log file, if it does.
+    fn detail_daemon(&self, record: &Record<'_>) -> Option<&'static str> {
+        if self.style.is_remote {
+            return Some(REMOTE_PROGRAM);
+        }
+        detail::daemon(subsystem(record.target())).filter(|_| record.level() <= LevelFilter::Info)
+    }
+
     fn level(&self) -> LevelFilter {
         let all = self.own.values().flatten().chain(&self.others);
         let detail = self.detail.as_ref().map(|_| LevelFilter::Info);
@@ -126,9 +134,8 @@ impl Log for Logger {
                 self.writer.write(sink, plan.style.line(record, &route.to, &now));
             }
         }
-        if let Some((sink, node)) =
-            plan.detail.as_ref().filter(|_| record.level() <= LevelFilter::Info)
-            && let Some(daemon) = detail::daemon(subsystem(record.target()))
+        if let Some((sink, node)) = &plan.detail
+            && let Some(daemon) = plan.detail_daemon(record)
         {
             self.writer.write(sink, plan.style.detail_line(record, node, daemon, &now));
         }
@@ -147,6 +154,7 @@ impl Log for Logger {
 pub fn start(given: Given, node: &str, room: Option<&str>) -> std::io::Result<()> {
     let style = Style {
         reference: false,
+        is_remote: false,
         timestamp: Default::default(),
         fileline: false,
         function_name: false,
@@ -186,6 +194,23 @@ pub fn configure(logging: &Logging) -> Result<(), LogFileError> {
         function_name: logging.function_name,
         ..logger.plan().style.clone()
     };
+    replace_plan(logger, logging, style)
+}
+
+/// A remote node has no `corosync.conf`. It logs where a cluster node does by default, unless the command line names
+/// the only file. Files are reopened.
+///
+/// # Errors
+/// When a file cannot be opened; nothing changes then.
+pub(crate) fn configure_remote(state: &Path, to_syslog: bool) -> Result<(), LogFileError> {
+    let Some(logger) = LOGGER.get() else { return Ok(()) };
+    add_detail_of(state, &rustix::system::uname().nodename().to_string_lossy());
+    let global = LogTarget { to_syslog: Some(to_syslog), ..LogTarget::default() };
+    let style = Style { is_remote: true, ..logger.plan().style.clone() };
+    replace_plan(logger, &Logging { global, ..Logging::default() }, style)
+}
+
+fn replace_plan(logger: &Logger, logging: &Logging, style: Style) -> Result<(), LogFileError> {
     let journal = std::env::var_os("JOURNAL_STREAM").is_some();
     let mut plan = Plan::open(logging, &logger.given, journal, style)?;
     if let Some((path, node)) = logger.detail.get() {
@@ -207,10 +232,14 @@ pub(crate) fn check(logging: &Logging) -> Result<(), LogFileError> {
 
 /// From the next [`configure`] on Pacemaker's log file is written too, unless the command line names the only one.
 pub(crate) fn add_detail(node: &NodeSettings) {
+    add_detail_of(&node.state, &node.name);
+}
+
+fn add_detail_of(state: &Path, node: &str) {
     if let Some(logger) = LOGGER.get().filter(|logger| logger.given.file.is_none())
-        && let Some(path) = detail::path(&node.state)
+        && let Some(path) = detail::path(state)
     {
-        logger.detail.get_or_init(|| (path, node.name.clone()));
+        logger.detail.get_or_init(|| (path, node.to_owned()));
     }
 }
 

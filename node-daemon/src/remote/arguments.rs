@@ -43,14 +43,8 @@ pub struct RemoteArguments {
     /// How much to log: error, warn, info, debug or trace
     #[arg(long, value_name = "LEVEL")]
     pub log_level: Option<log::LevelFilter>,
-    /// Where to log, instead of standard error
-    #[arg(
-        short = 'l',
-        long = "logfile",
-        alias = "log-file",
-        value_name = "FILE",
-        env = "PCMK_logfile"
-    )]
+    /// Where to log, instead of syslog, standard error and PCMK_logfile
+    #[arg(short = 'l', long = "logfile", alias = "log-file", value_name = "FILE")]
     pub log_file: Option<PathBuf>,
     /// Log more; once more for all there is
     #[arg(short = 'V', long, action = clap::ArgAction::Count)]
@@ -82,7 +76,8 @@ impl RemoteArguments {
 
     /// Variables for every agent.
     pub(super) fn environment(&self) -> Vec<(String, Option<OsString>)> {
-        let file = self.log_file().and_then(Path::to_str);
+        let inherited = std::env::var("PCMK_logfile").ok();
+        let file = self.log_file().and_then(Path::to_str).or(inherited.as_deref());
         let debug = self.level().is_some_and(|level| level >= log::LevelFilter::Debug);
         let facility = std::env::var("PCMK_logfacility").ok();
         let mut variables = log_environment(facility.as_deref(), file, debug);

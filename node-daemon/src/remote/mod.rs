@@ -17,6 +17,8 @@ use std::io;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser};
+use cluster_configuration::preflight::{Environment, Findings, variables};
+use cpg::configuration::Facility;
 
 use crate::logging::{self, Given};
 use crate::wiring::memory::{self, Hold};
@@ -53,17 +55,16 @@ pub fn run(arguments: &RemoteArguments) -> ExitCode {
             ExitCode::from(71)
         });
     }
-    let given = Given {
-        level: arguments.level(),
-        file: arguments.log_file().map(Into::into),
-        facility: None,
-    };
+    let environment = Environment::of_process();
     let held = memory::hold(Hold::Program);
-    if let Err(error) = logging::start(given, "remote", None) {
+    if let Err(error) = start_log(arguments, &environment) {
         eprintln!("pacemaker-remoted: {error}");
         return ExitCode::from(74);
     }
     memory::tell(held, true);
+    let mut findings = Findings::default();
+    variables::check(&environment, variables::Daemon::Remote, &mut findings);
+    findings.warnings().iter().for_each(|warning| log::warn!("{warning}"));
     let ended = daemon::Daemon::new(arguments).and_then(daemon::Daemon::run);
     let code = match ended {
         Ok(()) => ExitCode::SUCCESS,
@@ -75,4 +76,21 @@ pub fn run(arguments: &RemoteArguments) -> ExitCode {
     };
     logging::flush();
     code
+}
+
+fn start_log(arguments: &RemoteArguments, environment: &Environment) -> io::Result<()> {
+    let facility = environment.get("PCMK_logfacility");
+    let given = Given {
+        level: arguments.level(),
+        file: arguments.log_file().map(Into::into),
+        facility: facility.and_then(Facility::from_name),
+    };
+    logging::start(given, "remote", None)?;
+    let (state, to_syslog) = (arguments.state.clone(), facility != Some("none"));
+    logging::configure_remote(&state, to_syslog).map_err(io::Error::other)?;
+    logging::on_hangup(move || {
+        if let Err(error) = logging::configure_remote(&state, to_syslog) {
+            log::error!("failed to reopen the log: {error}");
+        }
+    })
 }

@@ -40,6 +40,8 @@ impl Daemon {
             .args(["--key".as_ref(), key.as_os_str(), "--ocf-root".as_ref(), agents.as_os_str()])
             .args(["--state".as_ref(), directory.path().as_os_str()])
             .args(["--ipc-directory".as_ref(), directory.path().as_os_str()])
+            .env("PCMK_logfile", directory.path().join("detail.log"))
+            .env("PCMK_logfacility", "none")
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();
@@ -148,6 +150,24 @@ fn a_cluster_runs_resources_on_it_and_stops_them_before_it_ends() {
     assert!(daemon.process.try_wait().unwrap().is_none(), "it did not wait");
     drop(cluster);
     assert!(daemon.process.wait().unwrap().success());
+}
+
+#[test]
+fn it_logs_to_pacemakers_file_and_reopens_it_on_sighup() {
+    let daemon = Daemon::start();
+    let file = daemon.directory.path().join("detail.log");
+    let wait_for = |text: &str| {
+        let end = Instant::now() + PATIENCE;
+        while !fs::read_to_string(&file).is_ok_and(|log| log.contains(text)) {
+            assert!(Instant::now() < end, "the log lacks `{text}`");
+            drop(Cluster::connect(&daemon));
+        }
+    };
+    wait_for(&format!(" pacemaker-remoted[{}] notice: remote: ", daemon.process.id()));
+    fs::remove_file(&file).unwrap();
+    let pid = rustix::process::Pid::from_child(&daemon.process);
+    rustix::process::kill_process(pid, rustix::process::Signal::HUP).unwrap();
+    wait_for("connected with the cluster by n1");
 }
 
 #[test]

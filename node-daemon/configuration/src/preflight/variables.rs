@@ -31,6 +31,10 @@ fn support(name: &str, daemon: Daemon) -> Option<Support> {
     let is_remote = daemon == Daemon::Remote;
     Some(match name {
         "logfile" | "authkey_location" | "tls_priorities" => ANY,
+        "logfacility" if is_remote => Works(
+            |value| value == "none" || Facility::from_name(value).is_some(),
+            "daemon, user, local0 to local7, or none",
+        ),
         "logfacility" => Works(
             |value| Facility::from_name(value).is_some(),
             "daemon, user or local0 to local7; `to_syslog: no` in corosync.conf turns syslog off",
