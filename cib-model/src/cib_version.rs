@@ -20,8 +20,8 @@ impl CibVersion {
     /// The names of the three attributes, most significant first.
     pub const ATTRIBUTES: [&'static str; 3] = ["admin_epoch", "epoch", "num_updates"];
 
-    /// Reads the attributes of a `cib`, `source` or `target` element. `missing` replaces those that
-    /// are absent or not a number.
+    /// Reads the version from a `cib`, `source` or `target` element. An attribute that is absent or not a number gets
+    /// the value `missing`.
     pub fn of(element: Element<'_>, missing: i64) -> CibVersion {
         let [admin_epoch, epoch, num_updates] = Self::ATTRIBUTES
             .map(|name| element.attribute(name).and_then(parse_integer).unwrap_or(missing));

@@ -1,20 +1,17 @@
 //! The cluster information base (CIB): the XML document that holds a cluster's configuration and status.
 //!
-//! The modules follow the way of the data. [`document`] holds any CIB text as a lossless, mutable
-//! arena. [`scalar`] and [`date`] read what stands in its attributes: scores, intervals, dates;
-//! [`elements`] says which attribute holds which. On them
-//! rest [`rule`]s, and on rules the choice among blocks of options ([`nvpair`]). [`digest`] gives
-//! documents and operation parameters a fingerprint, [`xpath`] names parts of a document. [`validate`]
-//! tells what is wrong with a document and [`schema`] brings an old one up to date; [`model`] is the
-//! whole CIB as types, and [`configuration`] an owned form of its configuration that people write, with builders
-//! and as TOML. [`status`] records what becomes of nodes and resources.
+//! - Parsing: [`document`] stores CIB XML in a lossless, mutable arena. [`scalar`] and [`date`] parse attribute values
+//!   such as scores, intervals and dates, and [`elements`] gives each attribute its type.
+//! - Evaluation: [`rule`] evaluates rules, [`nvpair`] resolves sets of name/value pairs, [`xpath`] selects parts of a
+//!   document, and [`digest`] hashes documents and operation parameters.
+//! - Schemas: [`validate`] reports schema violations, and [`schema`] upgrades old documents.
+//! - Typed access: [`model`] is a read-only view of the whole CIB. [`configuration`] is an owned, editable
+//!   configuration with builders and a TOML format. [`status`] records node state and resource history.
+//! - Changes: an [`operation`] modifies a CIB, subject to [`acl`] checks, and produces a [`patch`].
+//! - Replication: [`manager`] replicates the CIB across nodes, and [`attribute_table`] replicates transient node
+//!   attributes. Both are state machines without I/O.
 //!
-//! A CIB that lives changes by [`operation`]s, which [`acl`] permits or not and which leave a [`patch`]
-//! behind. [`manager`] keeps the copies on all nodes equal, and [`attribute_table`] the transient node
-//! attributes that one of them writes into it. Both are state machines: inputs and the time in, outputs
-//! out.
-//!
-//! Nothing here reads a clock, a file or a socket: the current time is an argument.
+//! This crate never reads a clock, a file or a socket: the current time is always an argument.
 //!
 //! ```
 //! use cib_model::date::DateTime;
@@ -95,7 +92,7 @@ pub mod operation;
 
 pub mod manager;
 
-#[deprecated(since = "0.2.0", note = "use `cib_model::manager`, which is what a node runs")]
+#[deprecated(since = "0.2.0", note = "use `cib_model::manager`, which the daemon runs")]
 pub mod replica;
 
 pub mod attribute_table;

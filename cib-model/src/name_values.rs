@@ -2,7 +2,7 @@
 
 use foldhash::HashMap;
 
-/// Names and their values, borrowed from a document, in the order in which they were set.
+/// A map of names to values, borrowed from a document, in insertion order.
 #[derive(Debug, Clone, Default)]
 pub struct NameValues<'d> {
     pairs: Vec<(&'d str, &'d str)>,
@@ -36,7 +36,7 @@ impl<'d> NameValues<'d> {
         self.place(name).map(|at| self.pairs[at].1)
     }
 
-    /// Sets a value, replacing an earlier one in its place.
+    /// Sets a value. An existing name keeps its position in the order.
     pub fn insert(&mut self, name: &'d str, value: &'d str) {
         match self.place(name) {
             Some(at) => self.pairs[at].1 = value,
@@ -51,7 +51,7 @@ impl<'d> NameValues<'d> {
         }
     }
 
-    /// Removes a name; the last one takes its place in the order.
+    /// Removes a name and returns its value. The last entry moves into the freed position.
     pub fn remove(&mut self, name: &str) -> Option<&'d str> {
         let at = self.place(name)?;
         let (_, value) = self.pairs.swap_remove(at);
@@ -63,7 +63,7 @@ impl<'d> NameValues<'d> {
         Some(value)
     }
 
-    /// All names and values in order of setting.
+    /// All names and values in insertion order.
     pub fn iter(&self) -> impl Iterator<Item = (&'d str, &'d str)> + '_ {
         self.pairs.iter().copied()
     }
@@ -80,7 +80,7 @@ impl<'d> NameValues<'d> {
         self.pairs.len()
     }
 
-    /// Whether there are none.
+    /// Whether the map is empty.
     pub fn is_empty(&self) -> bool {
         self.pairs.is_empty()
     }

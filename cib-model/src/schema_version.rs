@@ -1,12 +1,11 @@
-//! The schema versions a document can claim in `validate-with`, and sets of them.
+//! The schema versions that `validate-with` can name, and sets of them.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// A configuration schema. The order is from the oldest to the newest.
+/// A CIB schema version, ordered from oldest to newest.
 ///
-/// The order is the upgrade order. [`Schema::None`] switches validation off and sorts after every
-/// real schema.
+/// [`Schema::None`] disables validation and sorts after every real schema.
 #[derive(Copy, Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 #[allow(missing_docs, reason = "each variant is the version its name spells")]
@@ -109,7 +108,7 @@ impl Schema {
     /// The newest schema this crate knows.
     pub const NEWEST: Schema = Schema::V4_0;
 
-    /// The first schema of the newest major series: the oldest a scheduler accepts unconverted.
+    /// The oldest schema that the scheduler accepts without an upgrade: the first of the newest major version.
     pub const OLDEST_ACCEPTED: Schema = Schema::V4_0;
 
     /// The name used in `validate-with`.

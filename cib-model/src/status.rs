@@ -1,6 +1,6 @@
-//! What a controller records in the status section: which nodes are there, and what came of operations on resources.
+//! Records node membership and operation results in the CIB's status section, as the controller does.
 //!
-//! A planner reads it there. One call records one fact:
+//! The scheduler reads this status. Each function records one event:
 //!
 //! ```
 //! use cib_model::{Document, status};
@@ -19,35 +19,36 @@
 use crate::Score;
 use crate::document::{Document, Element, ElementId};
 
-/// A resource as its history names it.
+/// A resource's id and agent, as recorded in its `lrm_resource` history element.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Recorded<'a> {
-    /// Its id, without an instance number for anonymous clones.
+    /// The resource id, without an instance number for anonymous clones.
     pub id: &'a str,
-    /// The standard of its agent, such as `ocf`.
+    /// The resource agent's standard, such as `ocf`.
     pub class: &'a str,
-    /// The provider of its agent, if the standard has them.
+    /// The resource agent's provider, if the standard has providers.
     pub provider: Option<&'a str>,
-    /// The name of its agent.
+    /// The resource agent's name.
     pub agent: &'a str,
 }
 
-/// A node is a member of the cluster, since this time in seconds since 1970.
+/// Records that a node has been a cluster member since `since`, in seconds since the epoch.
 pub fn node_is_up(cib: &mut Document, id: &str, name: &str, since: i64) {
     stand(cib, id, name, since, ["member", "member"]);
 }
 
-/// A node is gone, and nobody knows what it still runs: it has to be fenced.
+/// Records that a node was lost unexpectedly. The node is unclean and must be fenced.
+#[doc(alias = "unclean")]
 pub fn node_is_gone(cib: &mut Document, id: &str, name: &str) {
     stand(cib, id, name, 0, ["down", "member"]);
 }
 
-/// A node has left after it had stopped what it ran.
+/// Records that a node left after a clean shutdown.
 pub fn node_has_left(cib: &mut Document, id: &str, name: &str) {
     stand(cib, id, name, 0, ["down", "down"]);
 }
 
-/// A node is off: it runs nothing, and its transient attributes are gone.
+/// Records that a node was fenced: marks it as down and removes its resource history and transient attributes.
 pub fn node_was_fenced(cib: &mut Document, id: &str, name: &str) {
     let state = stand(cib, id, name, 0, ["down", "down"]);
     cib.remove_children(state);
@@ -70,8 +71,8 @@ fn stand(
     state
 }
 
-/// An operation on a resource has begun or ended so. `entry` has the attributes of its `lrm_rsc_op`, and takes the place
-/// of one with the same `id`; `lrm::history` makes it of what an agent did.
+/// Records a pending or completed resource operation. `entry` holds the attributes of the `lrm_rsc_op` element, which
+/// replaces any entry with the same `id`. `lrm::history` builds these attributes from an agent's result.
 pub fn operation<'e>(
     cib: &mut Document,
     node: &str,
@@ -101,18 +102,18 @@ pub fn operation<'e>(
     }
 }
 
-/// A failed operation, as fail counts name it.
+/// A failed operation to add to a resource's fail count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Failure<'a> {
     /// Id of the resource in the history.
     pub resource: &'a str,
-    /// Such as `monitor`.
+    /// The operation name, such as `monitor`.
     pub operation: &'a str,
-    /// Its interval in milliseconds; 0 for a single run.
+    /// The operation's interval in milliseconds; 0 if it is not recurring.
     pub interval: u32,
-    /// Seconds since 1970.
+    /// The time of the failure, in seconds since the epoch.
     pub at: i64,
-    /// What is added to the count: 1, or INFINITY to ban the resource from the node.
+    /// The amount to add to the fail count: 1, or INFINITY to ban the resource from the node.
     pub weight: Score,
 }
 
@@ -135,7 +136,7 @@ pub fn count_failure(cib: &mut Document, node: &str, name: &str, failure: &Failu
 
 const FAILURE_PREFIXES: [&str; 2] = ["fail-count-", "last-failure-"];
 
-/// Forgets the fail counts and the last failure of a resource on a node.
+/// Clears the fail counts and the last failure of a resource on a node.
 pub fn clear_failures(cib: &mut Document, node: &str, resource: &str) {
     let prefixes = FAILURE_PREFIXES.map(|prefix| format!("{prefix}{resource}#"));
     forget(cib, node, "nvpair", |pair| {
@@ -145,12 +146,12 @@ pub fn clear_failures(cib: &mut Document, node: &str, resource: &str) {
     forget_operation(cib, node, &format!("{resource}_last_failure_0"));
 }
 
-/// Forgets the history entry with this id, such as `web_monitor_10000` when that monitor is cancelled.
+/// Removes the history entry with this id, such as `web_monitor_10000` when that monitor is cancelled.
 pub fn forget_operation(cib: &mut Document, node: &str, entry: &str) {
     forget(cib, node, "lrm_rsc_op", |operation| operation.xml_id() == Some(entry));
 }
 
-/// Forgets the history of a resource on a node, so that it is probed there again.
+/// Removes the history of a resource on a node, so that the resource is probed there again.
 pub fn forget_resource(cib: &mut Document, node: &str, resource: &str) {
     forget(cib, node, "lrm_resource", |history| history.xml_id() == Some(resource));
 }

@@ -7,7 +7,7 @@ use crate::document::{Document, Element, Node, NodeId};
 use crate::model::Access;
 use crate::patch::{path_of, touched};
 
-/// A change that is not permitted. The whole operation fails with it.
+/// Error for a change that the user's ACLs deny. The whole CIB operation fails.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("not permitted to {action} {path}")]
 pub struct Refusal {
@@ -18,14 +18,14 @@ pub struct Refusal {
 }
 
 impl Permissions {
-    /// Whether the user may turn `old` into `new`.
+    /// Checks that the user's ACLs allow changing `old` into `new`.
     ///
-    /// Changed, moved and deleted elements need write access as of the old document. New elements need
-    /// it as of the new one, so that permissions reach them; an element with nothing but an `id`
-    /// outside `acls` needs none, as it only leads to others.
+    /// Modified, moved and deleted elements need write access in the old document. New elements need write access in
+    /// the new document, where permissions can select them. A new element outside `acls` with no attribute but `id`
+    /// needs no access, because it is only a container for other elements.
     ///
     /// # Errors
-    /// With the first change that is not permitted.
+    /// Returns the first change that is denied.
     pub fn check(&self, old: &Document, new: &Document) -> Result<(), Refusal> {
         let touched = touched(old, new);
         let marks = self.marks(old);

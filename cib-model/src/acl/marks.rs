@@ -1,4 +1,4 @@
-//! The elements that permissions mark, and the decision for an element.
+//! Maps ACL permissions to the elements that they select, and decides access to an element.
 
 use super::permissions::Permissions;
 use crate::document::{Document, Element, ElementId};
@@ -9,7 +9,7 @@ const READ: u8 = 1;
 const WRITE: u8 = 2;
 const DENY: u8 = 4;
 
-/// What is said of each element of one document.
+/// The ACL permissions that select each element of one document.
 #[derive(Clone, Debug)]
 pub struct Marks {
     /// By index of the element.
@@ -19,14 +19,16 @@ pub struct Marks {
 }
 
 impl Permissions {
-    /// Marks the elements of a document.
+    /// Evaluates the permissions against a document, marking each selected element with its access level.
     pub fn marks(&self, document: &Document) -> Marks {
         let mut marks = Marks { bits: vec![0; document.id_bound()], denied: Vec::new() };
         for (access, selector) in &self.rules {
             let matches = match selector.select(document) {
                 Ok(matches) => matches,
                 Err(error) => {
-                    log::warn!("permission for a selector that cannot be evaluated: {error}");
+                    log::warn!(
+                        "ignoring an ACL permission whose XPath cannot be evaluated: {error}"
+                    );
                     continue;
                 }
             };
@@ -55,8 +57,8 @@ impl Permissions {
 }
 
 impl Marks {
-    /// Whether the marked elements let the user read or write `element`: the nearest mark on the way
-    /// to the root decides. [`Access::Deny`] is never granted.
+    /// Whether the user may read or write `element`. The nearest marked element among `element` and its ancestors
+    /// decides. [`Access::Deny`] is never granted.
     pub fn grant(&self, element: Element<'_>, access: Access) -> bool {
         for above in element.ancestors() {
             let bits = self.bits[above.id().index()];
@@ -72,7 +74,7 @@ impl Marks {
         false
     }
 
-    /// What the element's own marks say, if it has any.
+    /// The access level set directly on `element`, ignoring its ancestors.
     pub fn own(&self, element: Element<'_>) -> Option<Access> {
         let bits = self.bits[element.id().index()];
         [(DENY, Access::Deny), (WRITE, Access::Write), (READ, Access::Read)]

@@ -1,8 +1,8 @@
-//! Access control lists: which parts of a CIB a user may see and change.
+//! Access control lists (ACLs): which parts of a CIB a user may read and write.
 //!
-//! Permissions are collected for a user from the `acls` section and mark elements. For an element the
-//! nearest marked one among itself and its ancestors decides; on one element deny comes before write
-//! before read. Everything is judged by the access rules in force *before* a change.
+//! A user's permissions come from the `acls` section, and each permission selects elements. Access to an element is
+//! decided by the nearest selected element among itself and its ancestors. On the same element, deny overrides write,
+//! and write overrides read. A change is checked against the ACLs in force *before* the change.
 //!
 //! ```
 //! use cib_model::Document;

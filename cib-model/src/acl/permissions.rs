@@ -1,4 +1,4 @@
-//! Collecting what a user is permitted.
+//! Collects a user's permissions from the `acls` section.
 
 use std::collections::BTreeMap;
 
@@ -19,14 +19,13 @@ pub struct User<'u> {
     pub groups: &'u [&'u str],
 }
 
-/// What a user is permitted, in the order in which it is said.
+/// A user's ACL permissions, in configuration order.
 #[derive(Clone, Debug, Default)]
 pub struct Permissions {
     pub(super) rules: Vec<(Access, XPath)>,
 }
 
-/// Whether access control never applies to a user: the superuser, the cluster's own, and requests
-/// without a user.
+/// Whether a user bypasses ACLs: root, the cluster's service account, and requests without a user.
 pub fn is_exempt(user: &str) -> bool {
     matches!(user, "" | "root" | "hacluster")
 }
@@ -45,8 +44,8 @@ pub fn is_enabled(document: &Document, now: DateTime) -> bool {
 }
 
 impl Permissions {
-    /// The permissions of a user. None at all when the CIB does not have exactly one `acls` section,
-    /// or says nothing of the user.
+    /// Collects a user's permissions. The result is empty unless the CIB has exactly one `acls` section and that
+    /// section has entries for the user.
     pub fn of(document: &Document, user: &User<'_>) -> Permissions {
         let mut sections = document
             .root()
@@ -72,7 +71,7 @@ impl Permissions {
         permissions
     }
 
-    /// Whether nothing is said of the user: everything is refused then.
+    /// Whether the user has no permissions, in which case all access is denied.
     pub fn is_empty(&self) -> bool {
         self.rules.is_empty()
     }
@@ -88,7 +87,10 @@ impl Permissions {
                     }
                 }
                 "acl_permission" => {
-                    log::warn!("line {}: permissions belong in a role", child.line());
+                    log::warn!(
+                        "line {}: acl_permission should be inside an acl_role",
+                        child.line()
+                    );
                     self.add(AclPermission(child));
                 }
                 _ => {}
@@ -101,13 +103,15 @@ impl Permissions {
         let line = permission.line();
         let access = permission.kind().get();
         let (Some(access), Some(selector)) = (access, selector(permission)) else {
-            log::warn!("line {line}: a permission needs a kind and a selector: ignored");
+            log::warn!("line {line}: ignoring ACL permission without a valid kind or selector");
             return;
         };
         match XPath::parse(&selector) {
             Ok(selector) => self.rules.push((access, selector)),
             Err(error) => {
-                log::warn!("line {line}: permission for {selector:?}, {error}: matches nothing");
+                log::warn!(
+                    "line {line}: ignoring ACL permission with invalid XPath {selector:?}: {error}"
+                );
             }
         }
     }

@@ -5,8 +5,8 @@ use super::permissions::Permissions;
 use crate::document::{Document, ElementId, NodeId};
 
 impl Permissions {
-    /// The part of a document the user may read: readable subtrees, in bare elements that lead to
-    /// them. Nothing when there is no such part.
+    /// Filters a document down to the subtrees that the user may read, with their ancestors as bare elements. Returns
+    /// `None` if nothing is readable.
     pub fn visible(&self, document: &Document) -> Option<Document> {
         if self.is_empty() {
             return None;

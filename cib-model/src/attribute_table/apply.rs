@@ -29,12 +29,14 @@ impl AttributeManager {
         local_wins: bool,
     ) {
         let Some(name) = update.name.as_deref().filter(|name| !name.is_empty()) else {
-            log::warn!("{from} sent an update without the name of an attribute");
+            log::warn!("ignoring attribute update from {from}: no attribute name");
             return;
         };
         if !self.attributes.contains_key(name) {
             if task == Some(Task::UpdateDelay) {
-                log::warn!("{from} wants to delay {name}, which does not exist");
+                log::warn!(
+                    "ignoring dampening update from {from}: attribute {name} does not exist"
+                );
                 return;
             }
             if !self.create(name, update) {
@@ -69,7 +71,10 @@ impl AttributeManager {
     /// privacy.
     fn create(&mut self, name: &str, update: &Update) -> bool {
         if self.attributes.len() >= self.settings.max_attributes {
-            log::warn!("{name} is refused: there are {} attributes", self.attributes.len());
+            log::warn!(
+                "rejected new node attribute {name}: the limit of {} attributes is reached",
+                self.attributes.len()
+            );
             return false;
         }
         let set_type = match update.set_type.as_deref() {
@@ -77,7 +82,9 @@ impl AttributeManager {
             Some(text) => SetType::parse(text),
         };
         if set_type.is_none() && !update.is_private {
-            log::warn!("{name} is refused: expected instance_attributes or utilization as its set");
+            log::warn!(
+                "rejected node attribute {name}: set type must be instance_attributes or utilization"
+            );
             return false;
         }
         let attribute = Attribute {
@@ -96,7 +103,7 @@ impl AttributeManager {
     /// Returns false if the update has no valid dampening; it is ignored then.
     fn change_dampening(&mut self, from: &str, name: &str, update: &Update) -> bool {
         let Some(dampening) = update.dampening.as_deref().and_then(read_dampening) else {
-            log::warn!("{from} did not specify a delay for {name}");
+            log::warn!("ignoring update of attribute {name} from {from}: no valid dampening");
             return false;
         };
         let attribute = self.attributes.get_mut(name);
@@ -119,7 +126,7 @@ impl AttributeManager {
         let Some(attribute) = self.attributes.get_mut(name) else { return };
         if attribute.values.len() >= self.settings.max_nodes && !attribute.values.contains_key(&key)
         {
-            log::warn!("{name} has values for too many nodes: that of {host} is refused");
+            log::warn!("rejected attribute {name} for {host}: it has values for too many nodes");
             return;
         }
         let value = attribute.values.entry(key).or_insert_with(|| Value {
@@ -138,7 +145,7 @@ impl AttributeManager {
             _ => true,
         };
         if differs && local_wins && is_local {
-            log::info!("the local value of {name} takes priority");
+            log::info!("keeping the local value of attribute {name} instead of a peer's copy");
             let ours = Update {
                 name: Some(name.to_owned()),
                 value: value.current.clone(),
@@ -177,7 +184,9 @@ impl AttributeManager {
         let expression = match Regex::new(&pattern) {
             Ok(expression) => expression,
             Err(error) => {
-                log::warn!("{from} wants failures cleared for {pattern:?}: {error}");
+                log::warn!(
+                    "ignoring request from {from} to clear failures: invalid pattern {pattern:?}: {error}"
+                );
                 return;
             }
         };
@@ -227,7 +236,7 @@ impl Attribute {
 fn read_dampening(text: &str) -> Option<Duration> {
     let dampening = parse_interval_ms(text).ok().map(Duration::from_millis);
     if dampening.is_none() {
-        log::warn!("{text:?} is no delay: expected a length of time such as 5s");
+        log::warn!("invalid attribute dampening {text:?}: expected a duration such as 5s");
     }
     dampening
 }

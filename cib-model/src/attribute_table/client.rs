@@ -16,7 +16,7 @@ pub struct Token(pub u64);
 /// An answer to a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// The request was carried out or sent to the other nodes.
+    /// The request was applied locally or sent to the other nodes.
     Accepted,
     /// The sync point was not reached in time.
     TimedOut,
@@ -25,7 +25,7 @@ pub enum Answer {
 }
 
 impl Answer {
-    /// The status in the acknowledgement. None for values, which are sent as a reply.
+    /// The status code for the IPC acknowledgement. `None` for query results, which are sent as a reply instead.
     pub fn status(&self) -> Option<u32> {
         match self {
             Answer::Accepted => Some(112),
@@ -35,12 +35,12 @@ impl Answer {
     }
 }
 
-/// The values of one attribute on the nodes that were asked for.
+/// The result of a query: the values of one attribute on the requested nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QueryAnswer {
     /// Name of the attribute; none if there is no attribute of that name.
     pub name: Option<String>,
-    /// Nodes with their values.
+    /// Pairs of node name and value.
     pub values: Vec<(String, Option<String>)>,
 }
 
@@ -48,7 +48,7 @@ pub struct QueryAnswer {
 #[derive(Debug)]
 pub(super) struct Waiting {
     pub token: Token,
-    /// Nodes that have not confirmed yet; none if it waits for this node only.
+    /// Nodes that have not confirmed the update yet; `None` if the client waits only for the local node.
     pub expected: Option<BTreeSet<String>>,
     pub deadline: Option<Duration>,
 }
@@ -73,7 +73,9 @@ impl AttributeManager {
                 self.write_all(true);
             }
             Task::SyncResponse | Task::Confirm => {
-                log::warn!("a client sent a message that only peers may send");
+                log::warn!(
+                    "ignoring a client's attribute request of a type that only peers may send"
+                );
                 self.accept(token); // so that the client does not wait for an answer
             }
         }
@@ -87,7 +89,7 @@ impl AttributeManager {
         let together = self.minimum_protocol.is_some_and(|version| version >= 4);
         let several = message.parts.len() > 1 || message.update.regex.is_some();
         if several && !together && message.sync_point.take().is_some() {
-            log::warn!("a sync point for several updates is not understood by all nodes: ignored");
+            log::warn!("ignoring sync point of a multi-attribute update: not all nodes support it");
         }
         if message.sync_point.is_none() {
             self.accept(token);
@@ -96,7 +98,7 @@ impl AttributeManager {
         for update in message.updates() {
             match self.expand_names(update) {
                 Ok(expanded) => updates.extend(expanded),
-                Err(error) => log::error!("an update is refused: {error}"),
+                Err(error) => log::error!("rejected attribute update: {error}"),
             }
         }
         let updates: Vec<Update> = updates
@@ -125,7 +127,7 @@ impl AttributeManager {
     fn expand_names(&self, update: Update) -> Result<Vec<Update>, String> {
         match (&update.name, &update.regex) {
             (Some(_), _) => Ok(vec![Update { regex: None, ..update }]),
-            (None, None) => Err("neither name nor regular expression".to_owned()),
+            (None, None) => Err("no attribute name or regular expression given".to_owned()),
             (None, Some(pattern)) => {
                 let expression = Regex::new(pattern).map_err(|error| error.to_string())?;
                 let names = self.attributes.keys().filter(|name| expression.is_match(name));
@@ -139,7 +141,7 @@ impl AttributeManager {
     fn is_applicable(&self, task: Task, update: &Update) -> bool {
         let known = update.name.as_ref().is_some_and(|name| self.attributes.contains_key(name));
         if task == Task::UpdateDelay && !known {
-            log::warn!("no such attribute to delay: {:?}", update.name);
+            log::warn!("cannot set dampening: attribute {:?} does not exist", update.name);
         }
         task != Task::UpdateDelay || known
     }
@@ -165,7 +167,9 @@ impl AttributeManager {
     fn broadcast_request(&mut self, token: Token, mut message: Message) {
         let Some(point) = message.sync_point else { return self.broadcast(message) };
         if self.waiting.len() >= self.settings.max_waiting {
-            log::warn!("too many clients wait for a sync point: not waiting");
+            log::warn!(
+                "too many clients are waiting for an attribute sync point; answering without waiting"
+            );
             self.accept(token);
             message.sync_point = None;
             return self.broadcast(message);
@@ -206,7 +210,7 @@ impl AttributeManager {
                     self.broadcast(Message { update, ..Message::new(Task::Update) });
                 }
             }
-            Err(error) => log::error!("clearing failures is refused: {error}"),
+            Err(error) => log::error!("rejected request to clear failures: {error}"),
         }
         if message.sync_point.is_some() {
             self.accept(token);

@@ -1,4 +1,4 @@
-//! The state machine: what comes in, what goes out, and the dispatch between.
+//! The attribute manager's state machine: inputs, outputs and dispatch.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -8,23 +8,23 @@ use super::message::{Message, PROTOCOL_VERSION, Task, Update};
 use super::table::{Attribute, NodeKey, Value};
 use super::write::{AttributeAlert, CibWrite, WriteFailure};
 
-/// How an attribute manager is set up.
+/// Configuration of an [`AttributeManager`].
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The name of the local node.
     pub local: String,
-    /// Whether there is no CIB to write to.
+    /// Whether to run stand-alone, without writing to a CIB.
     pub stand_alone: bool,
-    /// How many attributes there may be.
+    /// Maximum number of attributes.
     pub max_attributes: usize,
-    /// How many nodes an attribute may have values for.
+    /// Maximum number of nodes with a value for one attribute.
     pub max_nodes: usize,
-    /// How many clients may wait for a sync point.
+    /// Maximum number of clients waiting for a sync point.
     pub max_waiting: usize,
 }
 
 impl Settings {
-    /// The usual set-up for a node.
+    /// Default settings for the node named `local`.
     pub fn new(local: &str) -> Settings {
         let local = local.to_owned();
         Settings {
@@ -37,16 +37,16 @@ impl Settings {
     }
 }
 
-/// Where the election of the writer stands on this node.
+/// This node's state in the election of the attribute writer, the node that writes attributes to the CIB.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum ElectionState {
-    /// None was held yet.
+    /// No election has been held yet.
     Start,
-    /// One is being held.
+    /// An election is in progress.
     InProgress,
-    /// Another node won.
+    /// Another node won the election.
     Lost,
-    /// This node won.
+    /// This node won the election and is the writer.
     Won,
 }
 
@@ -61,33 +61,33 @@ impl ElectionState {
     }
 }
 
-/// What the caller tells the manager.
+/// An event passed to [`AttributeManager::handle`].
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// The CIB and the process group are connected.
+    /// The connections to the CIB and to the process group (CPG) are established.
     Start,
-    /// A message from the process group was delivered, perhaps our own.
+    /// The process group delivered a message, possibly one that this node sent.
     Peer {
-        /// The name of the node that sent it.
+        /// The name of the sending node.
         from: String,
-        /// The message as it was read from the wire.
+        /// The decoded message.
         message: Message,
     },
-    /// A client asks for something. Its user is already in the message where it counts.
+    /// A request from a local client. Where ACLs apply, the caller has already set the client's user in the message.
     Client {
-        /// What the answer goes by; unique among those waiting.
+        /// Identifies the request in the answer. Must be unique among pending requests.
         token: Token,
-        /// What the client asks for.
+        /// The request.
         message: Message,
     },
-    /// A client is gone: nothing more is answered to these.
+    /// A client disconnected. Its pending requests are dropped without an answer.
     ClientsGone {
-        /// The tokens of its requests that are still waiting.
+        /// The tokens of the client's pending requests.
         tokens: Vec<Token>,
     },
-    /// Nodes are in the process group. What came at once is to be told at once.
+    /// Nodes joined the process group. Report all nodes of one membership change in a single input.
     Joined {
-        /// Their names and ids.
+        /// The name of each node, and its id if known.
         nodes: Vec<(String, Option<String>)>,
     },
     /// A node left the process group.
@@ -95,29 +95,30 @@ pub enum Input {
         /// The name of the node.
         node: String,
     },
-    /// The election of the writer came to another state.
+    /// The state of the writer election changed.
     Election {
-        /// Where it stands.
+        /// The new election state.
         state: ElectionState,
-        /// Whose message changed it.
+        /// The node whose message caused the change, if any.
         from: Option<String>,
     },
-    /// A write is complete.
+    /// A CIB write requested by [`Output::Write`] completed.
     Written {
-        /// The number that `CibWrite::call` had.
+        /// The [`CibWrite::call`] number of the completed write.
         call: u64,
-        /// Whether the CIB was changed, and if not, why.
+        /// Success, or the reason why the write failed.
         result: Result<(), WriteFailure>,
     },
-    /// A client that is not known to be careful changed the status or the nodes in the CIB.
+    /// A client that is not known to preserve node attributes changed the CIB's `status` or `nodes` section. The writer
+    /// writes all attributes again.
     UnsafeChange,
-    /// The time of `AttributeManager::poll_timeout` has come.
+    /// The deadline returned by [`AttributeManager::poll_timeout`] has passed.
     Timeout,
-    /// The manager is asked to stop.
+    /// Shut the attribute manager down.
     Shutdown,
 }
 
-/// What is to be done.
+/// An action for the caller to perform, returned by [`AttributeManager::poll_output`].
 #[derive(Clone, Debug)]
 pub enum Output {
     /// Send to all nodes, this one included, in total order.
@@ -126,14 +127,14 @@ pub enum Output {
     Send {
         /// The name of the node.
         to: String,
-        /// The message to put on the wire.
+        /// The message to send.
         message: Message,
     },
     /// Answer the request of a client.
     Answer {
         /// The token that came with the request.
         token: Token,
-        /// What to answer.
+        /// The answer to send.
         answer: Answer,
     },
     /// Write to the CIB in one transaction.
@@ -143,21 +144,22 @@ pub enum Output {
         /// The name of the node.
         node: String,
     },
-    /// Hold an election. With `clear_dampening` a recent loss does not count, as the writer is gone.
+    /// Start an election of the writer. `clear_dampening` is set when the previous writer has left.
     Elect {
-        /// Whether to forget a recent loss.
+        /// Whether to take part even if this node recently lost an election.
         clear_dampening: bool,
     },
-    /// Let the other subsystems forget a node that was removed.
+    /// Purge a removed node from the caches of the other subsystems.
     Reap {
         /// The name of the node.
         node: String,
     },
-    /// Tell alert agents.
+    /// Run the alert agents for these attribute changes.
     Alert(Vec<AttributeAlert>),
 }
 
-/// The attribute manager of one node. See the [module documentation](super).
+/// The attribute manager of one node, the equivalent of `pacemaker-attrd`. See the [module documentation](super).
+#[doc(alias = "attrd")]
 #[derive(Debug)]
 pub struct AttributeManager {
     pub(super) settings: Settings,
@@ -199,7 +201,7 @@ const LATE_TABLE: Duration = Duration::from_secs(2);
 pub(super) const PROTOCOL_ATTRIBUTE: &str = "#attrd-protocol";
 
 impl AttributeManager {
-    /// A manager that knows nothing yet.
+    /// Creates a manager with an empty attribute table.
     pub fn new(settings: Settings) -> AttributeManager {
         AttributeManager {
             settings,
@@ -228,14 +230,15 @@ impl AttributeManager {
         }
     }
 
-    /// Among more than so many nodes, a new writer waits two seconds before it sends a table that all should have.
-    /// Reading it would delay the recovery from the loss of the last writer.
+    /// In clusters of more than `nodes` nodes, makes a newly elected writer wait two seconds before it broadcasts its
+    /// attribute table. Peers should already have the table, and processing it would delay recovery from the loss of
+    /// the previous writer.
     #[must_use]
     pub fn with_late_table_above(self, nodes: usize) -> AttributeManager {
         AttributeManager { late_table_above: nodes, ..self }
     }
 
-    /// Takes in what happened at `now`, counted from any fixed instant.
+    /// Processes one input. `now` is monotonic time since any fixed instant.
     pub fn handle(&mut self, now: Duration, input: Input) {
         self.now = self.now.max(now);
         match input {
@@ -267,30 +270,30 @@ impl AttributeManager {
         self.expire();
     }
 
-    /// The next thing to be done.
+    /// Returns the next action for the caller to perform, if any.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
 
-    /// When to call [`AttributeManager::handle`] again at the latest.
+    /// The deadline for the next call of [`AttributeManager::handle`], if a timer is running.
     pub fn poll_timeout(&self) -> Option<Duration> {
         let timer = self.timers.first().map(|&(deadline, _)| deadline);
         let waiting = self.waiting.values().filter_map(|waiting| waiting.deadline).min();
         timer.into_iter().chain(waiting).chain(self.table_due).min()
     }
 
-    /// The attribute of this name, private or not; nothing if the table has none.
+    /// Looks up an attribute by name, including private attributes.
     pub fn attribute(&self, name: &str) -> Option<&Attribute> {
         self.attributes.get(name)
     }
 
-    /// All attributes, by name.
+    /// All attributes with their names.
     pub fn attributes(&self) -> impl Iterator<Item = (&str, &Attribute)> {
         self.attributes.iter().map(|(name, attribute)| (name.as_str(), attribute))
     }
 
-    /// Values that changed at `since` or later and are written without delay, each with the name of its attribute.
-    /// Until the writer is done, the CIB does not have them.
+    /// Returns the values without dampening that changed at or after `since`, each with its attribute's name. The CIB
+    /// lacks these values until the writer has written them.
     pub fn changed_since(&self, since: Duration) -> impl Iterator<Item = (&str, &Value)> {
         let written = self.attributes.iter().filter(|(_, attribute)| !attribute.is_private);
         let values = written.flat_map(|(name, attribute)| {
@@ -299,7 +302,7 @@ impl AttributeManager {
         values.filter(move |(_, value)| value.changed_at.is_some_and(|at| at >= since))
     }
 
-    /// The node that writes to the CIB, if it is known.
+    /// The node elected to write attributes to the CIB, if known.
     pub fn writer(&self) -> Option<&str> {
         self.writer.as_deref()
     }
@@ -378,7 +381,7 @@ impl AttributeManager {
                 return;
             }
             Task::Query | Task::Refresh => {
-                log::warn!("{from} sent a request that only clients may make");
+                log::warn!("ignoring attribute request from peer {from}: only clients may send it");
                 return;
             }
         }

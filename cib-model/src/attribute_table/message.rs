@@ -4,25 +4,25 @@ use thiserror::Error;
 
 use crate::document::{Document, Element, ElementId};
 
-/// The version of the protocol spoken here.
+/// The version of the attribute manager protocol that this crate implements.
 pub const PROTOCOL_VERSION: u32 = 7;
 
-/// The kind of a message.
+/// The type of an attribute manager message.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum Task {
-    /// Set values.
+    /// Set attribute values.
     Update,
-    /// Set the dampening.
+    /// Set an attribute's dampening (write delay).
     UpdateDelay,
     /// Set values and dampening.
     UpdateBoth,
-    /// Take over the values of the sender's table.
+    /// Merge the sender's attribute table into the local one.
     SyncResponse,
-    /// Delete the attributes that record failures of resources.
+    /// Delete the `fail-count-*` and `last-failure-*` attributes of resources.
     ClearFailure,
-    /// Forget a node.
+    /// Remove a node's attribute values.
     PeerRemove,
-    /// Tells that the message with this call id was applied.
+    /// Confirms that the message with this call id was applied.
     Confirm,
     /// Return values; only from clients.
     Query,
@@ -42,10 +42,10 @@ const TASKS: [(Task, &str); 9] = [
     (Task::Refresh, "refresh"),
 ];
 
-/// What must have happened before a client gets its answer.
+/// The point that an update must reach before the client is answered, as in `attrd_updater --wait`.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum SyncPoint {
-    /// The update is applied on the node that the client asked.
+    /// The update has been applied on the node that the client is connected to.
     Local,
     /// The update is applied on all nodes.
     Cluster,
@@ -56,13 +56,13 @@ pub enum SyncPoint {
 pub struct Update {
     /// Name of the attribute.
     pub name: Option<String>,
-    /// Attributes whose name matches this regular expression; from clients only.
+    /// A regular expression that selects attributes by name. Only clients may send it.
     pub regex: Option<String>,
     /// The value; none deletes it.
     pub value: Option<String>,
-    /// Name of the element in which it is written, such as `instance_attributes`.
+    /// The XML element that holds the attribute in the CIB, such as `instance_attributes`.
     pub set_type: Option<String>,
-    /// Id of that element.
+    /// The id of the attribute set that holds the attribute in the CIB.
     pub set: Option<String>,
     /// User who requested the update, for access control.
     pub user: Option<String>,
@@ -87,39 +87,39 @@ pub struct ClearFailure {
     pub resource: Option<String>,
     /// Name of the operation; none for all.
     pub operation: Option<String>,
-    /// Interval of the operation, as written.
+    /// Interval of the operation, as unparsed text.
     pub interval: Option<String>,
 }
 
 /// A message of the attribute protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
-    /// What the receiver has to do.
+    /// The message type.
     pub task: Task,
     /// Protocol version of the sender.
     pub version: Option<u32>,
-    /// The state of the sender in the election, as a number; 3 means that it is the writer.
+    /// The sender's state in the writer election, as a number; 3 means that the sender is the writer.
     pub writer_state: Option<u8>,
     /// The sender wants a confirmation.
     pub confirm: bool,
     /// Number by which the sender identifies the request.
     pub call_id: Option<i64>,
-    /// When the client gets its answer.
+    /// The sync point to reach before the client is answered.
     pub sync_point: Option<SyncPoint>,
-    /// The update. Its properties also apply to `parts` that do not have them.
+    /// The update. Its fields are also the defaults for `parts`.
     pub update: Update,
     /// Several updates in one message, or the values of a whole table.
     pub parts: Vec<Update>,
     /// Which failures to clear.
     pub clear: ClearFailure,
-    /// Remove all knowledge of a node that has left, not only its values.
+    /// Also purge the departed node from the node caches, in addition to removing its values.
     pub reap: bool,
 }
 
 /// The element is not a valid message.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum MessageError {
-    /// The task is not known.
+    /// The message's `task` is not a known message type.
     #[error(
         "unknown task {0:?}: expected update, update-delay, update-both, sync-response, \
              clear-failure, peer-remove, confirm, query or refresh"
@@ -128,7 +128,7 @@ pub enum MessageError {
 }
 
 impl Message {
-    /// A message with only a task.
+    /// Creates a message of the given type with all other fields unset.
     pub fn new(task: Task) -> Message {
         Message {
             task,
@@ -144,10 +144,10 @@ impl Message {
         }
     }
 
-    /// Reads a message. The name of the element is ignored.
+    /// Decodes a message from XML. The element's name is ignored.
     ///
     /// # Errors
-    /// When its task is not known.
+    /// Fails if the `task` is unknown.
     pub fn read(element: Element<'_>) -> Result<Message, MessageError> {
         let text = |name: &str| element.attribute(name).map(str::to_owned);
         let named = element.attribute("task").unwrap_or_default();
@@ -179,7 +179,7 @@ impl Message {
         })
     }
 
-    /// The message as an element, from `sender`.
+    /// Encodes the message as XML, with `sender` as the source node.
     pub fn to_document(&self, sender: &str) -> Document {
         let mut document = Document::new("attrd");
         let root = document.root_id();

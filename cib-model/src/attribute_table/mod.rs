@@ -1,17 +1,17 @@
-//! Transient node attributes. All nodes have the same table, and one of them, the writer, copies it
-//! to the status section.
+//! Transient node attributes, as managed by `pacemaker-attrd`. Every node holds the same table, and one elected node,
+//! the writer, writes it to the CIB's status section.
 //!
-//! [`AttributeManager`] is a state machine without I/O. The driver feeds it [`Input`]s with the current
-//! time, drains [`Output`]s with [`AttributeManager::poll_output`] until there is none, and calls again
-//! at [`AttributeManager::poll_timeout`]; spurious calls are harmless. An update takes effect on every
-//! node when its ordered broadcast is delivered, on the node it came from, too.
+//! [`AttributeManager`] is a state machine without I/O. The caller passes it [`Input`]s with the current time, drains
+//! [`Output`]s with [`AttributeManager::poll_output`], and calls it again at [`AttributeManager::poll_timeout`];
+//! spurious calls are harmless. An update takes effect on every node, including its origin, when its totally ordered
+//! broadcast is delivered.
 //!
-//! Which node writes is settled by an election outside: the manager asks for one with
-//! [`Output::Elect`] and learns the state with [`Input::Election`].
+//! The caller runs the writer election: the manager requests one with [`Output::Elect`] and receives the result as
+//! [`Input::Election`].
 //!
-//! Bounds: at most [`Settings::max_attributes`] attributes with values for [`Settings::max_nodes`] nodes,
-//! beyond which updates of new ones are refused, and [`Settings::max_waiting`] clients that wait for a sync point, beyond which they are answered at
-//! once. Outputs of one input number at most as many as the table has values.
+//! Limits: updates that would exceed [`Settings::max_attributes`] attributes or [`Settings::max_nodes`] nodes per
+//! attribute are rejected. Beyond [`Settings::max_waiting`] clients waiting for a sync point, further clients are
+//! answered immediately. One input produces at most as many outputs as the table has values.
 //!
 //! ```
 //! use std::time::Duration;

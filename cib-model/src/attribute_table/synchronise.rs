@@ -71,7 +71,7 @@ impl AttributeManager {
     /// After a partition has ended, two nodes may both be the writer.
     fn check_writer(&mut self, from: &str) {
         if self.election == ElectionState::Won && !self.is_local(from) {
-            log::info!("{from} writes attributes, too: a new election is needed");
+            log::info!("{from} also claims to be the attribute writer; starting a new election");
             self.writer = None;
             self.elect(false);
         } else if self.writer.as_deref() != Some(from) {

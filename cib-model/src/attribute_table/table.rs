@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Which kind of set an attribute is written to.
+/// The type of attribute set that holds an attribute in the CIB.
 #[derive(Copy, Clone, Debug, Default, PartialEq, Eq)]
 pub enum SetType {
     /// `instance_attributes`, which rules and agents read.
@@ -14,7 +14,7 @@ pub enum SetType {
 }
 
 impl SetType {
-    /// The name of the element.
+    /// The XML element name of this set type.
     pub fn as_str(self) -> &'static str {
         match self {
             SetType::InstanceAttributes => "instance_attributes",
@@ -22,7 +22,7 @@ impl SetType {
         }
     }
 
-    /// Reads the name of the element.
+    /// Parses an XML element name; `None` if it is not a set type.
     pub fn parse(text: &str) -> Option<SetType> {
         [SetType::InstanceAttributes, SetType::Utilization]
             .into_iter()
@@ -33,15 +33,15 @@ impl SetType {
 /// One attribute with its value on each node.
 #[derive(Clone, Debug, Default)]
 pub struct Attribute {
-    /// The kind of set it is written to.
+    /// The type of attribute set that the attribute is written to.
     pub set_type: SetType,
-    /// The id of that set, when it is not the usual one.
+    /// The id of the attribute set; `None` for the default id.
     pub set_id: Option<String>,
-    /// The user on whose behalf it is written.
+    /// The user whose ACLs apply when the attribute is written to the CIB.
     pub user: Option<String>,
-    /// Whether it is never written.
+    /// Whether the attribute is private, that is, never written to the CIB.
     pub is_private: bool,
-    /// How long values must be quiet before they are written.
+    /// Dampening: how long changes are held back before they are written to the CIB.
     pub dampening: Duration,
     pub(super) changed: bool,
     pub(super) unknown_id: bool,
@@ -58,9 +58,9 @@ pub struct Attribute {
 pub struct Value {
     /// The name of the node.
     pub node: String,
-    /// The value; nothing when it was unset.
+    /// The current value; `None` if it was deleted.
     pub current: Option<String>,
-    /// Whether the node is a remote one.
+    /// Whether the node is a Pacemaker Remote node.
     pub is_remote: bool,
     /// The value in the unfinished write.
     pub(super) requested: Option<String>,
@@ -71,7 +71,7 @@ pub struct Value {
 }
 
 impl Attribute {
-    /// The values, by name of the node.
+    /// The attribute's value on each node.
     pub fn values(&self) -> impl Iterator<Item = &Value> {
         self.values.values()
     }

@@ -17,9 +17,9 @@ const STREAM: Duration = Duration::from_millis(10);
 /// All values of one attribute, written in one transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CibWrite {
-    /// Number of the write, for [`Input::Written`](super::Input::Written).
+    /// Identifies the write. Pass it back in [`Input::Written`](super::Input::Written).
     pub call: u64,
-    /// User who requested it; none for the daemon itself.
+    /// The user whose ACLs apply to the write; `None` for the daemon itself.
     pub user: Option<String>,
     /// Changes of the status section.
     pub changes: Vec<CibChange>,
@@ -30,7 +30,7 @@ pub struct CibWrite {
 pub struct CibChange {
     /// The id of the node in the CIB, such as `1`.
     pub node_id: String,
-    /// The kind of set.
+    /// The type of attribute set that holds the value.
     pub set_type: SetType,
     /// Id of the element in which the value is written.
     pub set_id: String,
@@ -42,7 +42,7 @@ pub struct CibChange {
     pub value: Option<String>,
 }
 
-/// A value that was written, as alert agents are told.
+/// An attribute change to report to alert agents.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AttributeAlert {
     /// The name of the node.
@@ -58,9 +58,9 @@ pub struct AttributeAlert {
 /// Why a write failed.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum WriteFailure {
-    /// A later attempt may succeed: something was missing, did not match, or took too long.
+    /// A retry may succeed: the write failed on a missing element, a mismatch or a timeout.
     Transient,
-    /// Writing it again would not help.
+    /// Any other failure; a retry would not help.
     Other,
 }
 
@@ -152,7 +152,10 @@ impl AttributeManager {
                 false => self.node_ids.get(key).cloned(),
             };
             let Some(node_id) = known else {
-                log::info!("cannot write {name} for {}: its id is unknown, retrying", value.node);
+                log::info!(
+                    "cannot write attribute {name} for {} to the CIB: node id unknown; will retry",
+                    value.node
+                );
                 attribute.unknown_id = true;
                 continue;
             };
@@ -198,11 +201,11 @@ impl AttributeManager {
         match result {
             Ok(()) => self.last_completed = self.last_completed.max(call),
             Err(WriteFailure::Transient) => {
-                log::warn!("writing {name} failed, retrying");
+                log::warn!("failed to write attribute {name} to the CIB; retrying");
                 attribute.changed = true;
             }
             Err(WriteFailure::Other) => {
-                log::error!("writing {name} failed");
+                log::error!("failed to write attribute {name} to the CIB");
                 attribute.changed = true;
             }
         }

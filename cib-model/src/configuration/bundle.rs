@@ -13,17 +13,17 @@ record! {
     /// The containers of a bundle.
     Bundle {
         values {
-            /// What runs them; `podman` by default.
+            /// The container runtime; `podman` by default.
             runtime: Runtime,
             /// The container image.
             image: String = "image",
-            /// The primitive that runs inside.
+            /// The id of the primitive that runs inside the containers.
             resource: String,
             /// The number of containers.
             replicas: i64 = "replicas",
-            /// How many of them a node may run.
+            /// The maximum number of containers on one node.
             replicas_per_host: i64 = "replicas-per-host",
-            /// How many of them may be promoted.
+            /// The maximum number of promoted instances.
             promoted_max: i64 = "promoted-max",
             /// The name of `promoted-max` before schema 3.0.
             masters: i64 = "masters",
@@ -33,11 +33,11 @@ record! {
             container_network: String = "network",
             /// Further options for the runtime.
             options: String = "options",
-            /// Addresses and ports.
+            /// The IP addresses and port mappings of the containers.
             network: BundleNetwork,
         }
         lists {
-            /// Directories of the host that are mounted.
+            /// Host directories to mount in the containers.
             storage: StorageMapping,
         }
     }
@@ -53,7 +53,7 @@ record! {
             control_port: i64 = "control-port",
             /// The host's interface for the addresses.
             host_interface: String = "host-interface",
-            /// Their prefix length.
+            /// The prefix length of the containers' IP addresses.
             host_netmask: i64 = "host-netmask",
             /// Whether the containers get each other's names in `/etc/hosts`.
             add_host: bool = "add-host",
@@ -69,7 +69,7 @@ record! {
     /// A `port` or a `range` of ports that is forwarded to a container.
     PortMapping {
         values {
-            /// Needed only to refer to the mapping.
+            /// Optional XML id of the mapping, needed only if something refers to it.
             id: String,
             /// The host's port.
             port: i64 = "port",
@@ -85,11 +85,11 @@ record! {
     /// A directory of the host that is mounted in a container.
     StorageMapping {
         values {
-            /// Needed only to refer to the mapping.
+            /// Optional XML id of the mapping, needed only if something refers to it.
             id: String,
-            /// The directory, shared by all containers.
+            /// The host directory to mount, shared by all containers.
             source_dir: String = "source-dir",
-            /// The parent of one directory for each container.
+            /// A host directory under which each container gets its own subdirectory to mount.
             source_dir_root: String = "source-dir-root",
             /// The mount point.
             target_dir: String = "target-dir",

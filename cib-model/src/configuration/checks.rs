@@ -1,4 +1,4 @@
-//! The parts of a configuration that say how to check it.
+//! The parts of a configuration that control its checks: expectations, lint suppressions and assumed status.
 
 use indexmap::IndexMap;
 
@@ -6,52 +6,54 @@ use super::write::exactly_one;
 use super::{Error, KeyPath, OneOrMany, ScoreValue, Text};
 
 record! {
-    /// A condition that must hold. It has one of `survives`, `together`, `apart`, `runs-on` and `restarts-only`.
+    /// An assertion that the configuration must satisfy, checked by simulation. Set exactly one of `survives`,
+    /// `together`, `apart`, `runs-on` and `restarts-only`.
     Expectation {
         values {
-            /// Resources that must still run after the failures.
+            /// Resources that must still be running after the simulated node failures.
             survives: OneOrMany<String>,
             /// Two resources that must run on the same node.
             together: Vec<String>,
             /// Two resources that must never run on the same node.
             apart: Vec<String>,
-            /// With `runs-on`, the resource.
+            /// The resource that `runs-on` applies to.
             resource: String,
             /// The only nodes on which `resource` may run.
             runs_on: OneOrMany<String>,
             /// The only resources that applying the configuration may stop, restart, move or demote.
             restarts_only: Vec<String>,
-            /// Up to how many nodes fail at once: 1 by default, and 0 for `runs-on`.
+            /// The maximum number of simultaneous node failures to simulate: 1 by default, and 0 for `runs-on`.
             node_failures: u8,
-            /// In place of `node-failures`, a node attribute: all nodes with one value of it fail at once.
+            /// A node attribute that defines failure domains: all nodes with the same value fail together. Replaces
+            /// `node-failures`.
             domain: String,
         }
     }
 }
 
 record! {
-    /// A lint finding that is accepted.
+    /// Suppresses a lint finding that the administrator has accepted.
     Suppression {
         values {
             /// The code of the finding.
             code: String,
-            /// The resource, constraint, node or option that it is about.
+            /// The resource, constraint, node or option that the finding is about.
             subject: String,
-            /// Why it is accepted.
+            /// The reason for suppressing the finding.
             reason: String,
         }
     }
 }
 
 record! {
-    /// Status to assume where none is recorded. In place of a node's name, `*` means every node.
+    /// Cluster status to assume in simulations when the CIB records none. The node name `*` means every node.
     Assumptions {
         lists {
-            /// Tickets that are granted.
+            /// Tickets to treat as granted.
             tickets: String,
         }
         maps {
-            /// For each node, the attributes that agents would set.
+            /// For each node, the node attributes that resource agents would set at run time.
             attributes: IndexMap<String, Text>,
             /// For each promotable resource, its promotion score on each node.
             promotion: IndexMap<String, ScoreValue>,

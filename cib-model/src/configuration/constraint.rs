@@ -12,10 +12,11 @@ use super::{
 use crate::{Element, ElementId, Score};
 
 record! {
-    /// A preference of `resource`, `pattern` or `sets` for a `node`, or for the nodes on which a `rule` holds.
+    /// A location constraint: gives `resource`, `pattern` or `sets` a score on one `node`, or on the nodes that match a
+    /// `rule`.
     Location {
         values {
-            /// The name by which explanations refer to the constraint.
+            /// The id of the constraint, which explanations refer to.
             id: String = "id",
             /// A resource, a template or a tag.
             resource: String = "rsc",
@@ -23,9 +24,9 @@ record! {
             pattern: String = "rsc-pattern",
             /// The role to which the constraint is limited.
             role: Role = "role",
-            /// The node.
+            /// The name of the node that gets the score.
             node: String = "node",
-            /// The condition that selects nodes.
+            /// The rule that selects the nodes that get the score.
             rule: Rule,
             /// The strength of the preference; `-INFINITY` is a ban.
             score: ScoreValue = "score",
@@ -35,57 +36,58 @@ record! {
             resource_discovery: Discovery = "resource-discovery",
         }
         lists {
-            /// Sets of resources.
+            /// The resource sets that the constraint applies to.
             sets: ResourceSet,
         }
     }
 }
 
 record! {
-    /// Places `resource` relative to `with`, or the resources in `sets` relative to each other.
+    /// A colocation constraint: places `resource` relative to `with`, or the resources in `sets` relative to each
+    /// other.
     Colocation {
         values {
-            /// The name by which explanations refer to the constraint.
+            /// The id of the constraint, which explanations refer to.
             id: String = "id",
             /// The dependent resource.
             resource: String = "rsc",
-            /// Its role.
+            /// The role of `resource` that the constraint is limited to.
             role: Role = "rsc-role",
             /// The primary resource.
             with: String = "with-rsc",
-            /// Its role.
+            /// The role of the primary resource that the constraint refers to.
             with_role: Role = "with-rsc-role",
-            /// `INFINITY` by default; a negative score keeps them apart.
+            /// The colocation score, `INFINITY` by default. A negative score keeps the resources apart.
             score: ScoreValue = "score",
-            /// The node attribute that must be equal, in place of the node's name.
+            /// The node attribute whose value must match on both resources' nodes; by default the node name.
             node_attribute: String = "node-attribute",
-            /// Whether the primary moves for the sake of the dependent.
+            /// Whether the dependent's location preferences influence the placement of the primary.
             influence: Text = "influence",
         }
         lists {
-            /// Sets of resources.
+            /// The resource sets that the constraint applies to.
             sets: ResourceSet,
         }
     }
 }
 
 record! {
-    /// Orders `first` before `then`, or the resources in `sets`.
+    /// An ordering constraint: orders `first` before `then`, or orders the resources in `sets`.
     Order {
         values {
-            /// The name by which explanations refer to the constraint.
+            /// The id of the constraint, which explanations refer to.
             id: String = "id",
-            /// The resource that acts first.
+            /// The resource whose action comes first.
             first: String = "first",
-            /// Its action; `start` by default.
+            /// The action of `first`; `start` by default.
             first_action: Action = "first-action",
-            /// The resource that waits.
+            /// The resource whose action waits for `first`.
             then: String = "then",
-            /// Its action; `first-action` by default.
+            /// The action of `then`; the same as `first-action` by default.
             then_action: Action = "then-action",
-            /// `Mandatory` by default.
+            /// How strictly the ordering is enforced; `Mandatory` by default.
             kind: OrderKind = "kind",
-            /// The older way to give `kind`.
+            /// Deprecated alternative to `kind`.
             score: ScoreValue = "score",
             /// Whether the opposite actions run in the opposite order.
             symmetrical: bool = "symmetrical",
@@ -93,55 +95,55 @@ record! {
             require_all: bool = "require-all",
         }
         lists {
-            /// Sets of resources.
+            /// The resource sets that the constraint applies to.
             sets: ResourceSet,
         }
     }
 }
 
 record! {
-    /// Lets `resource`, or the resources in `sets`, run only while a ticket is granted.
+    /// A ticket constraint: lets `resource`, or the resources in `sets`, run only while a ticket is granted.
     Ticket {
         values {
-            /// The name by which explanations refer to the constraint.
+            /// The id of the constraint, which explanations refer to.
             id: String = "id",
-            /// The ticket.
+            /// The id of the ticket.
             ticket: String = "ticket",
-            /// The resource.
+            /// The resource that depends on the ticket.
             resource: String = "rsc",
-            /// Its role.
+            /// The role of `resource` that the constraint is limited to.
             role: Role = "rsc-role",
             /// What happens when the ticket is revoked.
             loss_policy: LossPolicy = "loss-policy",
         }
         lists {
-            /// Sets of resources.
+            /// The resource sets that the constraint applies to.
             sets: ResourceSet,
         }
     }
 }
 
-/// Resources that a constraint treats together.
+/// A resource set in a constraint.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged)]
 #[non_exhaustive]
 pub enum ResourceSet {
-    /// Their ids.
+    /// Short form: only the ids of the resources.
     List(Vec<String>),
-    /// The general form.
+    /// Full form: a table with the set's options.
     Table(Box<ResourceSetTable>),
 }
 
 record! {
-    /// A set of resources in its general form.
+    /// A resource set with its options.
     ResourceSetTable {
         lists {
             /// The ids of the resources.
             resources: String,
         }
         values {
-            /// Needed only to refer to the set.
+            /// Optional XML id of the set, needed only if something refers to it.
             id: String,
             /// Id of another set, which is used in place of this one.
             #[serde(rename = "ref")]
@@ -152,9 +154,9 @@ record! {
             require_all: bool = "require-all",
             /// The direction of colocation among the members.
             ordering: SetOrdering = "ordering",
-            /// The action that is ordered.
+            /// The action of the members that an ordering constraint applies to.
             action: Action = "action",
-            /// The members' role.
+            /// The role of the members that the constraint applies to.
             role: Role = "role",
             /// The score within the set.
             score: ScoreValue = "score",

@@ -13,13 +13,13 @@ pub(super) enum Step {
 }
 
 impl KeyPath {
-    /// The path of an entry of the table at this path.
+    /// Returns this path extended by a table key.
     #[must_use]
     pub fn key(&self, key: &str) -> KeyPath {
         self.then(Step::Key(key.to_owned()))
     }
 
-    /// The path of an item of the list at this path, counted from 0.
+    /// Returns this path extended by a zero-based list index.
     #[must_use]
     pub fn index(&self, index: usize) -> KeyPath {
         self.then(Step::Index(index))
@@ -33,7 +33,7 @@ impl KeyPath {
         KeyPath(self.0.iter().cloned().chain([step]).collect())
     }
 
-    /// An error in the value at this path.
+    /// Creates an error for the value at this path.
     pub fn error(&self, message: impl Into<String>) -> Error {
         Error { message: message.into(), path: self.clone(), position: None }
     }
@@ -52,12 +52,12 @@ impl fmt::Display for KeyPath {
     }
 }
 
-/// A place in a text.
+/// A line and column in a source file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
 pub struct Position {
-    /// Counted from 1.
+    /// The line number, starting at 1.
     pub line: usize,
-    /// In characters, counted from 1.
+    /// The column in characters, starting at 1.
     pub column: usize,
 }
 
@@ -67,9 +67,9 @@ pub struct Position {
 pub struct Error {
     /// The cause, with the nearest valid name if one is misspelt.
     pub message: String,
-    /// The value at fault; empty if unknown.
+    /// The key path of the invalid value; empty if unknown.
     pub path: KeyPath,
-    /// Where it is, if the configuration was read from a text.
+    /// The line and column of the error, if the configuration was parsed from text.
     pub position: Option<Position>,
 }
 

@@ -1,5 +1,5 @@
-//! Ids for the elements that a configuration gives none: those of the current CIB where possible, so that a change
-//! touches little, and otherwise readable new ones.
+//! Generates ids for elements that the configuration leaves without one. Ids from the current CIB are reused where
+//! possible, to keep the diff small.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Settings that take one of a few words.
+//! Enumerated settings.
 
 use super::record::Attribute;
 
@@ -10,12 +10,12 @@ macro_rules! keywords {
         #[non_exhaustive]
         pub enum $name {
             $(#[doc = concat!("`", $word, "`")] $variant,)*
-            /// Any other word, which only a CIB without validation accepts.
+            /// An unrecognised keyword, which is accepted only when schema validation is disabled.
             Other(String),
         }
 
         impl $name {
-            /// The word as the CIB spells it.
+            /// The keyword as written in the CIB.
             pub fn as_str(&self) -> &str {
                 match self {
                     $($name::$variant => $word,)*
@@ -88,14 +88,14 @@ keywords! {
     }
     /// The kind of a node.
     NodeType { Member = "member", Remote = "remote", Ping = "ping" }
-    /// What runs the containers of a bundle.
+    /// The container runtime of a bundle.
     Runtime { Podman = "podman", Docker = "docker", Rkt = "rkt" }
-    /// How a node attribute is tested.
+    /// The comparison operator of a node attribute expression.
     Operator {
         Equal = "eq", NotEqual = "ne", Less = "lt", LessOrEqual = "lte", Greater = "gt", GreaterOrEqual = "gte",
         Defined = "defined", NotDefined = "not_defined"
     }
-    /// The type as which two values are compared.
+    /// The data type used to compare two values in a rule.
     CompareAs { String = "string", Integer = "integer", Number = "number", Version = "version" }
     /// Whether the value of a comparison is literal, or names a parameter or meta-attribute of the resource.
     CompareWith { Literal = "literal", Param = "param", Meta = "meta" }

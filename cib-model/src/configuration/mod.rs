@@ -1,7 +1,9 @@
-//! An owned configuration that people and programs write, and its conversion to and from the CIB.
+//! An owned, editable cluster configuration, and its conversion to and from the CIB.
 //!
-//! A [`Configuration`] has the shape of its TOML form (feature `toml`): ids are optional, and common cases have short
-//! forms. Each field has a builder method of the same name. The types work with any self-describing serde format.
+//! A [`Configuration`] mirrors the TOML format (feature `toml`): ids are optional, and common cases have short forms.
+//! Each field has a builder method of the same name. The types work with any self-describing serde format.
+//! [`Configuration::render`] applies a configuration to the CIB of a running cluster and preserves run-time state such
+//! as standby and target roles.
 //!
 //! ```
 //! use cib_model::configuration::{Configuration, Location, Resource};
@@ -74,16 +76,17 @@ record! {
         lists {
             /// Names of nodes that have no settings.
             nodes: String,
-            /// Further run-time state that is left alone: names of options, node attributes, meta-attributes and
-            /// parameters, and ids of constraints and option sets. `*` matches any text.
+            /// Additional run-time state to preserve when the configuration is applied: names of options, node
+            /// attributes, meta-attributes and parameters, and ids of constraints and option sets. `*` matches any
+            /// text.
             keep: String,
         }
         settings {
             /// Cluster options.
             options = "cluster_property_set",
-            /// Meta-attributes of every resource.
+            /// Default meta-attributes for all resources (`rsc_defaults`).
             resource_defaults = "meta_attributes",
-            /// Meta-attributes of every operation.
+            /// Default meta-attributes for all operations (`op_defaults`).
             op_defaults = "meta_attributes",
         }
         maps {
@@ -93,7 +96,7 @@ record! {
             template: Resource,
             /// Resources by id. Their order breaks ties in placement.
             resource: Resource,
-            /// Lists of ids that a constraint can refer to by one name.
+            /// Tags: named lists of ids that constraints can refer to.
             tags: Vec<String>,
             /// Alert agents by id.
             alert: Alert,
@@ -109,15 +112,15 @@ record! {
             ticket: Ticket,
             /// The fencing topology.
             fencing_level: FencingLevel,
-            /// Conditions that must hold. They are not stored in the CIB.
+            /// Assertions that the configuration must satisfy in simulation. They are not stored in the CIB.
             expect: Expectation,
-            /// Lint findings that are accepted. They are not stored in the CIB.
+            /// Lint findings to suppress. They are not stored in the CIB.
             suppress: Suppression,
         }
         values {
             /// Access control lists.
             acl: Acl,
-            /// Status to assume where none is recorded. It is not stored in the CIB.
+            /// Cluster status to assume in simulations when the CIB records none. It is not stored in the CIB.
             assume: Assumptions,
         }
     }

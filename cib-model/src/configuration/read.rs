@@ -1,4 +1,4 @@
-//! From a CIB to a configuration.
+//! Converts a CIB to a configuration.
 
 use std::collections::BTreeSet;
 
@@ -12,13 +12,13 @@ use crate::schema::{Schema, SchemaSet, claimed, upgrade, upgrade_to};
 use crate::validate::{Problem, conforming, validate};
 use crate::{Document, Element};
 
-/// What to leave out of a configuration that is read from a CIB. By default nothing is.
+/// Options for [`Configuration::export`]. By default nothing is omitted or hidden.
 #[derive(Debug, Clone, Copy, Default)]
 #[non_exhaustive]
 pub struct ExportOptions {
     /// Replace [passwords](is_secret_name) with references to environment variables.
     pub hide_secrets: bool,
-    /// Leave out standby, maintenance, target roles and the constraints of moves and bans.
+    /// Omit run-time state: standby, maintenance, target roles, and the constraints created by move and ban commands.
     pub omit_run_time_state: bool,
 }
 
@@ -28,16 +28,17 @@ pub struct ExportOptions {
 pub struct Export {
     /// The configuration.
     pub configuration: Configuration,
-    /// What the conversion of an old schema dropped or changed, as the scheduler does.
+    /// Notes on settings that were dropped or changed while upgrading an old schema. The scheduler performs the same
+    /// upgrade.
     pub notes: Vec<String>,
 }
 
 impl Configuration {
-    /// The configuration of a CIB. Ids that nothing refers to, comments, and the cluster's own bookkeeping such as
-    /// `dc-version` are left out.
+    /// Extracts the configuration from a CIB. Omits unreferenced ids, comments, and options that the cluster maintains
+    /// itself, such as `dc-version`.
     ///
     /// # Errors
-    /// When the CIB is invalid.
+    /// Fails if the CIB is invalid.
     pub fn from_cib(cib: &Document) -> Result<Configuration, Error> {
         Ok(Configuration::export(cib, ExportOptions::default())?.configuration)
     }

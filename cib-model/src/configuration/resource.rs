@@ -16,7 +16,7 @@ record! {
         values {
             /// The agent of a primitive: `ocf:PROVIDER:NAME`, `systemd:UNIT`, `stonith:NAME`, `lsb:NAME`, `service:NAME`.
             agent: String,
-            /// The template of a primitive.
+            /// The id of the resource template that the primitive inherits from.
             template: String = "template",
             /// The primitive or group that this resource clones.
             #[serde(rename = "clone")]
@@ -49,19 +49,19 @@ record! {
             op: OneOrMany<Operation>,
         }
         values {
-            /// Needed only to share the operations with another primitive.
+            /// The id of the `operations` element, needed only to share the operations with another primitive.
             ops_id: String,
             /// The `ops-id` of the primitive whose operations are used.
             ops_ref: String,
-            /// Short for mandatory colocation with these resources.
+            /// Shorthand for mandatory colocation with these resources.
             with: OneOrMany<String>,
-            /// Short for mandatory ordering after these resources.
+            /// Shorthand for mandatory ordering after these resources.
             after: OneOrMany<String>,
-            /// Short for location constraints that ban the resource from these nodes.
+            /// Shorthand for location constraints that ban the resource from these nodes.
             avoids: OneOrMany<String>,
         }
         maps {
-            /// Short for location constraints: a score for each node.
+            /// Shorthand for location constraints: a score for each node.
             prefers: ScoreValue,
         }
     }
@@ -71,23 +71,23 @@ record! {
     /// The settings of an operation.
     Operation {
         values {
-            /// Needed only to refer to the operation.
+            /// Optional XML id of the operation, needed only if something refers to it.
             id: String,
-            /// How often it recurs. Required for `monitor`; otherwise 0 by default.
+            /// How often the operation recurs. Required for `monitor`; otherwise 0 by default.
             interval: TimeSpan = "interval",
-            /// How long it may take.
+            /// How long the operation may run before it counts as failed.
             timeout: TimeSpan = "timeout",
-            /// The role in which it runs.
+            /// The resource role in which the operation runs.
             role: Role = "role",
-            /// The reaction to its failure.
+            /// The action to take if the operation fails.
             on_fail: OnFail = "on-fail",
             /// `false` suspends a recurring operation.
             enabled: bool = "enabled",
-            /// Whether it is recorded as pending while it runs.
+            /// Whether the operation is recorded in the CIB as pending while it runs.
             record_pending: bool = "record-pending",
-            /// Delay before it runs.
+            /// The delay before the operation first runs.
             start_delay: TimeSpan = "start-delay",
-            /// The date to which its interval is aligned.
+            /// The date and time to which the recurring interval is aligned.
             interval_origin: String = "interval-origin",
             /// A comment that is stored in the CIB.
             description: String = "description",
@@ -107,9 +107,9 @@ record! {
 #[serde(untagged)]
 #[non_exhaustive]
 pub enum Monitor {
-    /// Its interval.
+    /// Short form: only the monitor interval.
     Interval(TimeSpan),
-    /// The general form.
+    /// Full form: a table with all operation settings.
     Table(Box<Operation>),
 }
 

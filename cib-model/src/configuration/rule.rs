@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{Element, ElementId};
 
-/// A condition.
+/// A rule, in text or table form.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged)]
@@ -18,25 +18,25 @@ use crate::{Element, ElementId};
 pub enum Rule {
     /// Tests of node attributes, joined by either `and` or `or`: `not defined pingd or pingd < 1`.
     Text(String),
-    /// The general form.
+    /// Full form: a table that can express any rule.
     Table(Box<RuleTable>),
 }
 
 record! {
-    /// A condition in its general form. It has one of `all`, `any`, `attribute`, `date`, `calendar`, `agent`,
-    /// `operation` and `ref`.
+    /// A rule in table form. Set exactly one of `all`, `any`, `attribute`, `date`, `calendar`, `agent`, `operation` and
+    /// `ref`.
     RuleTable {
         values {
-            /// Needed only to refer to the rule.
+            /// Optional XML id of the rule, needed only if something refers to it.
             id: String,
             /// Id of another rule, which is used in place of this one.
             #[serde(rename = "ref")]
             reference: String = "id-ref",
             /// The score of the location constraints that use the rule.
             score: ScoreValue = "score",
-            /// The node attribute that holds that score.
+            /// The node attribute whose value is used as the score, instead of `score`.
             score_attribute: String = "score-attribute",
-            /// The role to which those constraints are limited.
+            /// The role to which location constraints that use the rule are limited.
             role: Role = "role",
             /// A test of a node attribute.
             attribute: AttributeTest,
@@ -44,7 +44,7 @@ record! {
             date: DateTest,
             /// A test of the resource's agent.
             agent: AgentTest,
-            /// A test of the operation.
+            /// A test of the operation's name and interval.
             operation: OperationTest,
         }
         maps {
@@ -54,7 +54,7 @@ record! {
         lists {
             /// Conditions that must all hold.
             all: Rule,
-            /// Conditions of which one must hold.
+            /// Conditions of which at least one must hold.
             any: Rule,
         }
     }
@@ -66,14 +66,14 @@ record! {
         values {
             /// Name of the attribute.
             name: String = "attribute",
-            /// The comparison.
+            /// The comparison operator.
             is: Operator = "operation",
-            /// What the attribute is compared with.
+            /// The value to compare the attribute with.
             value: Text = "value",
-            /// The type as which the two are compared.
+            /// The data type used for the comparison.
             #[serde(rename = "as")]
             compare_as: CompareAs = "type",
-            /// What `value` means.
+            /// Whether `value` is a literal, or the name of a resource parameter or meta-attribute.
             value_source: CompareWith = "value-source",
         }
     }
@@ -83,9 +83,9 @@ record! {
     /// A period of time: `after`, `before`, or a range that includes its ends. Dates are in ISO 8601.
     DateTest {
         values {
-            /// Holds after this moment.
+            /// The test passes after this date and time.
             after: String,
-            /// Holds before this moment.
+            /// The test passes before this date and time.
             before: String,
             /// Start of the range.
             start: String = "start",
@@ -120,7 +120,7 @@ record! {
         values {
             /// The action, such as `monitor`.
             name: String = "name",
-            /// Its interval.
+            /// The interval of the operation.
             interval: TimeSpan = "interval",
         }
     }

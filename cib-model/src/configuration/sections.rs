@@ -11,11 +11,11 @@ record! {
     /// The settings of a node.
     Node {
         values {
-            /// Its `nodeid` in `corosync.conf`. Needed only to add a node that the cluster does not know yet.
+            /// The node's `nodeid` in `corosync.conf`. Needed only to add a node that the cluster does not know yet.
             id: Text = "id",
-            /// Its name, if that is not the key of this table.
+            /// The node's name, if it differs from the key of this table.
             name: String = "uname",
-            /// `member` by default.
+            /// The node type; `member` by default.
             #[serde(rename = "type")]
             kind: NodeType = "type",
             /// A score that every resource gets on this node.
@@ -26,27 +26,27 @@ record! {
         settings {
             /// Permanent node attributes.
             attributes = "instance_attributes",
-            /// Its capacity.
+            /// The node's capacity, for utilization-based placement.
             utilization = "utilization",
         }
     }
 }
 
 record! {
-    /// One attempt to fence the nodes selected by `target`, `target-pattern` or `target-attribute`.
+    /// A fencing topology level for the nodes selected by `target`, `target-pattern` or `target-attribute`.
     FencingLevel {
         values {
-            /// Needed only to refer to the level.
+            /// Optional XML id of the level, needed only if something refers to it.
             id: String,
-            /// The name of a node.
+            /// The name of the node that the level applies to.
             target: String = "target",
             /// A regular expression for the names of nodes.
             target_pattern: String = "target-pattern",
-            /// A node attribute that has `target-value`.
+            /// Selects the nodes on which this node attribute equals `target-value`.
             target_attribute: String = "target-attribute",
             /// The value of `target-attribute`.
             target_value: Text = "target-value",
-            /// Levels are tried from 1 to 9.
+            /// The level number. Levels are tried in ascending order, from 1 to 9.
             index: i64 = "index",
         }
         lists {
@@ -57,10 +57,10 @@ record! {
 }
 
 record! {
-    /// A program that is called on cluster events.
+    /// An alert agent, which is run on cluster events.
     Alert {
         values {
-            /// The program.
+            /// The path of the alert agent's executable.
             path: String = "path",
             /// A comment that is stored in the CIB.
             description: String = "description",
@@ -68,13 +68,13 @@ record! {
             select: AlertFilter,
         }
         settings {
-            /// Its environment variables.
+            /// Environment variables passed to the alert agent.
             params = "instance_attributes",
             /// Meta-attributes.
             meta = "meta_attributes",
         }
         lists {
-            /// It is called once for each.
+            /// The recipients. The alert agent runs once for each.
             recipients: Recipient,
         }
     }
@@ -84,11 +84,11 @@ record! {
     /// The events that an alert reports.
     AlertFilter {
         values {
-            /// Nodes joining and leaving.
+            /// Report nodes joining and leaving.
             nodes: bool,
-            /// Fencing.
+            /// Report fencing events.
             fencing: bool,
-            /// Resource operations.
+            /// Report the results of resource operations.
             resources: bool,
             /// Changes of these node attributes, or of all if the list is empty.
             attributes: Vec<String>,
@@ -100,7 +100,7 @@ record! {
     /// A recipient of an alert.
     Recipient {
         values {
-            /// Needed only to refer to the recipient.
+            /// Optional XML id of the recipient, needed only if something refers to it.
             id: String,
             /// The address, in the form that the alert agent takes.
             value: String = "value",
@@ -145,18 +145,18 @@ record! {
 }
 
 record! {
-    /// Access to the elements selected by `xpath`, `reference` or `object-type`.
+    /// An ACL permission for the elements selected by `xpath`, `reference` or `object-type`.
     Permission {
         values {
-            /// Needed only to refer to the permission.
+            /// Optional XML id of the permission, needed only if something refers to it.
             id: String,
-            /// The access.
+            /// The access level: `read`, `write` or `deny`.
             kind: Access = "kind",
-            /// An XPath expression.
+            /// Selects the elements that match this XPath expression.
             xpath: String = "xpath",
-            /// The id of an element.
+            /// Selects the element with this id.
             reference: String = "reference",
-            /// The name of elements.
+            /// Selects the elements with this tag name, such as `primitive`.
             object_type: String = "object-type",
             /// With `object-type`, an attribute that the elements must have.
             attribute: String = "attribute",
@@ -170,11 +170,11 @@ record! {
     /// A user or a group of the operating system.
     AclSubject {
         values {
-            /// Its name, if that is not its id.
+            /// The user or group name, if it differs from the id.
             name: String = "name",
         }
         lists {
-            /// Its roles.
+            /// The ids of the ACL roles assigned to the user or group.
             roles: String,
         }
     }

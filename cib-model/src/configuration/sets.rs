@@ -16,22 +16,23 @@ use crate::{Element, ElementId};
 
 pub(super) const OPTION_SET: &str = "cluster_property_set";
 
-/// Names and values: written as one table, or as a list of sets that may have rules and scores.
+/// Name/value pairs, written either as one table or as a list of sets that may have rules and scores.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Settings(pub Vec<Set>);
 
 record! {
-    /// A set of names and values in its general form.
+    /// A set of name/value pairs with an optional id, rule and score.
     Set {
         values {
-            /// Needed only to refer to the set.
+            /// Optional XML id of the set, needed only if something refers to it.
             id: String,
             /// Id of another set, which is used in place of this one.
             #[serde(rename = "ref")]
             reference: String = "id-ref",
-            /// Among sets that have the same name, the highest score wins, and then the last set.
+            /// The set's precedence. If several sets define the same name, the highest score wins; on a tie, the last
+            /// set wins.
             score: ScoreValue = "score",
-            /// The set applies only while this holds.
+            /// The set applies only while this rule is satisfied.
             rule: Rule,
         }
         maps {
@@ -46,10 +47,10 @@ record! {
 }
 
 record! {
-    /// A name and its value in their general form.
+    /// A name/value pair (`nvpair`) with an optional id or reference.
     Pair {
         values {
-            /// Needed only to refer to the pair.
+            /// Optional XML id of the pair, needed only if something refers to it.
             id: String,
             /// Id of another pair, which is used in place of this one.
             #[serde(rename = "ref")]
@@ -89,7 +90,7 @@ impl Settings {
         }
     }
 
-    /// The names and values, if the short form can hold them.
+    /// Returns the name/value pairs if the settings can be written as one plain table.
     pub fn as_table(&self) -> Option<&IndexMap<String, Value>> {
         match self.0.as_slice() {
             [set] if set.is_plain() => Some(&set.values),

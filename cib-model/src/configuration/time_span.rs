@@ -14,15 +14,15 @@ use crate::scalar::parse_interval_ms;
 pub enum TimeSpan {
     /// Seconds, or a text such as `500ms`, `1m30s`, `1.5h`, `2d` or `PT5M`.
     Text(Text),
-    /// A text that goes into the CIB unchecked.
+    /// A duration string that is written to the CIB without validation or conversion.
     Verbatim {
-        /// The text.
+        /// The duration string.
         verbatim: String,
     },
 }
 
 impl TimeSpan {
-    /// Its length; `None` if it is malformed.
+    /// Parses the duration; `None` if it is malformed.
     pub fn duration(&self) -> Option<std::time::Duration> {
         parse_interval_ms(&self.write().ok()?).ok().map(std::time::Duration::from_millis)
     }

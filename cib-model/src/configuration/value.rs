@@ -5,7 +5,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use super::record::{Attribute, Forms};
 use crate::Score;
 
-/// A string, an integer or a boolean. The CIB stores each as text.
+/// A scalar value: a string, an integer or a boolean. The CIB stores each as text.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Text(pub String);
 
@@ -44,9 +44,9 @@ impl Attribute for Text {
 #[serde(untagged)]
 #[non_exhaustive]
 pub enum Value {
-    /// The value itself.
+    /// A literal value.
     Text(Text),
-    /// Where to find it.
+    /// A reference to the value, such as a secret in a file or environment variable.
     Source(ValueSource),
 }
 
@@ -62,7 +62,7 @@ pub enum ValueSource {
     File(String),
     /// A secret that `cibsecret` stores on every node. Always `true`.
     Cibsecret(bool),
-    /// This text, even if it looks like a duration that would be converted.
+    /// Text that is used unchanged, even if it looks like a duration that would otherwise be converted.
     Verbatim(String),
 }
 

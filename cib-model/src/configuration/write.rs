@@ -1,4 +1,4 @@
-//! From a configuration to a CIB.
+//! Converts a configuration to a CIB.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,40 +15,41 @@ use crate::schema::{Schema, SchemaSet, claimed};
 use crate::validate::{Finding, Problem, conforming, validate};
 use crate::{Document, Element, ElementId};
 
-/// Finds the value of a secret: `None` if its source does not exist, an error if that cannot be read.
+/// Callback that resolves a secret. Returns `Ok(None)` if the source does not exist, and an error if the source cannot
+/// be read.
 pub type SecretLookup<'l> = &'l dyn Fn(&ValueSource) -> Result<Option<String>, String>;
 
-/// A secret whose source does not exist.
+/// A secret whose file or environment variable does not exist.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct UnresolvedSecret {
-    /// The value that refers to it.
+    /// The key path of the value that refers to the secret.
     pub path: KeyPath,
-    /// Its source.
+    /// The missing file or environment variable.
     pub source: ValueSource,
     /// Whether the current CIB's value was used. Otherwise the new CIB has a placeholder, and must not be applied.
     pub is_kept: bool,
 }
 
-/// A configuration as a CIB.
+/// The result of [`Configuration::render`]: the new CIB, and details of the conversion.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Rendered {
-    /// The CIB, with the version and the status of the current one.
+    /// The new CIB, with the version and status section of the current CIB.
     pub cib: Document,
-    /// The run-time state that was left alone, such as `standby=on of anna`.
+    /// The run-time state that was preserved, such as `standby=on of anna`.
     pub kept: Vec<String>,
-    /// Secrets whose source does not exist.
+    /// Secrets whose file or environment variable does not exist.
     pub unresolved: Vec<UnresolvedSecret>,
     /// The names of the values that were given as secrets.
     pub secret_names: BTreeSet<String>,
-    /// What the conversion of the current CIB's old schema dropped or changed.
+    /// Notes on settings that were dropped or changed while upgrading the current CIB's schema.
     pub notes: Vec<String>,
     paths: BTreeMap<String, KeyPath>,
 }
 
 impl Rendered {
-    /// Where the configuration defines the element with this id, or the node with this name.
+    /// The key path at which the configuration defines the element with this id, or the node with this name.
     pub fn path_of(&self, id: &str) -> Option<&KeyPath> {
         self.paths.get(id)
     }
@@ -63,13 +64,14 @@ impl Configuration {
         Ok(self.render(None, &|_| Ok(None))?.cib)
     }
 
-    /// The CIB that results from applying this configuration to `current`, or to an empty cluster.
+    /// Builds the CIB that results from applying this configuration to `current`, or to an empty cluster.
     ///
-    /// Nodes that the configuration does not name and run-time state that it does not set stay as they are; everything
-    /// else is replaced. The schema is raised only if the configuration needs it.
+    /// Nodes that the configuration does not list and run-time state that it does not set are preserved; everything
+    /// else is replaced. The schema is upgraded only if the configuration needs a newer one.
     ///
     /// # Errors
-    /// When the configuration or `current` is invalid, they disagree about a node, or a secret cannot be read.
+    /// Fails if the configuration or `current` is invalid, if they disagree about a node, or if a secret cannot be
+    /// read.
     pub fn render(
         &self,
         current: Option<&Document>,

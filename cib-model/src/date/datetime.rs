@@ -1,4 +1,4 @@
-//! A point in time as a place sees it.
+//! A date and time with a UTC offset.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -57,7 +57,7 @@ impl DateTime {
         self.offset
     }
 
-    /// The same instant seen from another offset.
+    /// The same instant with a different UTC offset, in seconds.
     pub fn with_offset(self, offset: i32) -> DateTime {
         DateTime::from_epoch(self.epoch(), offset)
     }
@@ -111,7 +111,7 @@ impl DateTime {
         IsoWeek { year, week, weekday: calendar::weekday(day) }
     }
 
-    /// The form of the C library's `ctime`, which `cib-last-written` has.
+    /// Formats the time like the C library's `ctime`, as used in `cib-last-written`.
     ///
     /// ```
     /// let time = cib_model::DateTime::from_epoch(1_709_251_199, 3600);

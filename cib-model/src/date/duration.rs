@@ -9,7 +9,7 @@ pub struct Duration {
     pub years: i32,
     /// Calendar months.
     pub months: i32,
-    /// Days; a week is seven.
+    /// Days, including weeks as seven days each.
     pub days: i32,
     /// Seconds; minutes and hours included.
     pub seconds: i32,
@@ -19,9 +19,9 @@ pub struct Duration {
 const MAX_DIGITS: usize = 10;
 
 impl Duration {
-    /// Reads `P` and then numbers with a unit (`Y M W D H S`, and `M` for minutes after a `T`), up
-    /// to the end, `/` or white space. Repeated years and months replace each other, the other
-    /// units add up. A duration without any number is an error.
+    /// Parses an ISO 8601 duration: `P` followed by numbers with units (`Y M W D H S`; `M` means minutes after a `T`).
+    /// Parsing stops at the end, at `/` or at white space. A repeated year or month value replaces the earlier one;
+    /// other units add up. A duration without any number is an error.
     pub fn parse(text: &str) -> Result<Duration, DateError> {
         read(text)
             .filter(|duration| *duration != Duration::default())

@@ -24,7 +24,7 @@ pub use duration::Duration;
 
 use thiserror::Error;
 
-/// A text that is no date, time or duration.
+/// Error for text that is not a valid date, time or duration.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum DateError {
     /// Not a date and time.

@@ -24,7 +24,7 @@ use cib_text::digest::md5_of_written;
 
 use crate::document::Element;
 
-/// Attributes that do not count on the wire: they say who wrote a change, not what it is.
+/// Attributes excluded from the [`on_wire`] digest, because they record the origin of a change rather than its content.
 pub const NOT_ON_WIRE: [&str; 5] =
     ["crm-debug-origin", "cib-last-written", "update-origin", "update-client", "update-user"];
 

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use cib_text::digest::{META_TIMEOUT, is_digest_parameter, parameter_digest};
 
-/// Names of secret parameters for operations without a history entry that lists them (see
+/// The parameter names treated as secret when no history entry has an `op-secure-params` list (see
 /// [`ParameterSet::secure`]).
 pub const SECURE_DEFAULT: &str = "passwd password user";
 
 const META_INTERVAL: &str = "CRM_meta_interval";
 
-/// The text of which an operation digest is taken: `<parameters …/>` with sorted attributes, a
-/// space before it and a newline after it.
+/// The text that is hashed for an operation digest: `<parameters …/>` with sorted attributes, a leading space and a
+/// trailing newline.
 pub fn parameters_text(parameters: &BTreeMap<&str, &str>) -> String {
     cib_text::digest::parameters_text(parameters.iter().map(|(name, value)| (*name, *value)))
 }
@@ -21,7 +21,7 @@ pub fn operation_digest(parameters: &BTreeMap<&str, &str>) -> String {
     parameter_digest(parameters.iter().map(|(name, value)| (*name, *value)))
 }
 
-/// The parameters of one operation as they count for digests, the first value of a name winning.
+/// The parameters of one operation that go into its digests. If a name is repeated, the first value wins.
 ///
 /// ```
 /// use cib_model::digest::ParameterSet;
@@ -48,7 +48,8 @@ impl<'t> FromIterator<(&'t str, &'t str)> for ParameterSet<'t> {
 }
 
 impl<'t> ParameterSet<'t> {
-    /// Keeps what belongs in a digest; the timeout only if the operation is `recurring`.
+    /// Creates the set, filtering out parameters that digests exclude. The timeout is included only if the operation is
+    /// `recurring`.
     pub fn new(
         parameters: impl IntoIterator<Item = (&'t str, &'t str)>,
         recurring: bool,
@@ -62,7 +63,7 @@ impl<'t> ParameterSet<'t> {
         ParameterSet(kept)
     }
 
-    /// Sets a parameter, whether or not it belongs in a digest.
+    /// Sets a parameter, bypassing the filter of [`ParameterSet::new`].
     pub fn insert(&mut self, name: &'t str, value: &'t str) {
         self.0.insert(name, value);
     }
@@ -72,8 +73,8 @@ impl<'t> ParameterSet<'t> {
         operation_digest(&self.0)
     }
 
-    /// The digest of the parameters whose change needs a restart (`op-restart-digest`); `names` is the
-    /// space-separated list `op-force-restart`, and without it all count.
+    /// The digest of the parameters whose change requires a restart (`op-restart-digest`). `names` is the
+    /// space-separated `op-force-restart` list; `None` includes all parameters.
     pub fn restart(&self, names: Option<&str>) -> String {
         self.for_restart(names).all()
     }

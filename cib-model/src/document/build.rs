@@ -1,4 +1,4 @@
-//! Fills the arena with what a reader meets, in document order.
+//! Builds the arena from parser events, in document order.
 
 use super::names::{Name, Names};
 use super::{AttributeData, Document, NONE, NodeData, NodeKind};

@@ -1,7 +1,7 @@
-//! Mutation. Nothing here allocates per node, and what mutation leaves behind is reclaimed.
+//! Mutation of documents. No method allocates per node, and unused space is reclaimed.
 //!
-//! Names given here must be XML names (see [`is_name`](super::is_name)): a document with others cannot
-//! be read again. Characters that XML forbids are replaced by U+FFFD in values.
+//! Names must be valid XML names (see [`is_name`](super::is_name)); otherwise the serialized document cannot be parsed
+//! again. In values, characters that XML forbids are replaced by U+FFFD.
 
 use super::names::Name;
 use super::{AttributeData, Document, Element, ElementId, NONE, Node, NodeData, NodeId, NodeKind};
@@ -29,7 +29,7 @@ impl Document {
         id
     }
 
-    /// Adds a comment as the last child. `--` cannot stand in a comment and is written `- -`.
+    /// Adds a comment as the last child. XML forbids `--` in comments, so it is written as `- -`.
     pub fn append_comment(&mut self, parent: ElementId, text: &str) -> NodeId {
         let mut text = allowed(text).replace("--", "- -").replace("--", "- -");
         if text.ends_with('-') {
@@ -40,8 +40,8 @@ impl Document {
         id
     }
 
-    /// Sets an attribute: in its place if present, else as the last one. Control characters that XML
-    /// forbids become U+FFFD, so that what is written can be read.
+    /// Sets an attribute. An existing attribute keeps its position; a new one is appended. Control characters that XML
+    /// forbids are replaced by U+FFFD, so that the output can be parsed again.
     pub fn set_attribute(&mut self, element: ElementId, name: &str, value: &str) {
         let value = &*allowed(value);
         let name = self.names.intern(name);
@@ -159,7 +159,7 @@ impl Document {
         self.copy_subtree(parent, copy.root())
     }
 
-    /// A document of its own with a copy of this element.
+    /// Creates a document whose root is a deep copy of `source`.
     pub fn from_subtree(source: Element<'_>) -> Document {
         let mut document = Document::without_children(source);
         let root = document.root_id();

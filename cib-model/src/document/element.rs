@@ -10,12 +10,12 @@ pub struct Node<'d> {
 }
 
 impl<'d> Node<'d> {
-    /// The number of this node in its document.
+    /// The id of this node within its document.
     pub fn id(self) -> NodeId {
         NodeId(self.id)
     }
 
-    /// What the node is.
+    /// Whether the node is an element, a comment or a CDATA section.
     #[inline]
     pub fn kind(self) -> NodeKind {
         self.document.data(self.id).kind
@@ -57,7 +57,7 @@ impl<'d> Node<'d> {
         std::iter::successors(self.previous_sibling(), |node| node.previous_sibling()).count()
     }
 
-    /// The line of the text the node was read from, from 1; 0 when it was made by mutation.
+    /// The node's line number in the parsed text, starting at 1; 0 if the node was created after parsing.
     pub fn line(self) -> u32 {
         self.document.data(self.id).line
     }
@@ -99,17 +99,17 @@ impl std::fmt::Debug for Node<'_> {
     }
 }
 
-/// A view of one element. Copying it costs nothing.
+/// A borrowed, `Copy` view of one XML element.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Element<'d>(pub(super) Node<'d>);
 
 impl<'d> Element<'d> {
-    /// The number of this element in its document.
+    /// The node id of this element within its document. For the `id` attribute, see [`Element::xml_id`].
     pub fn id(self) -> NodeId {
         self.0.id()
     }
 
-    /// The element as a node, among its siblings of all kinds.
+    /// The element as a generic [`Node`].
     pub fn as_node(self) -> Node<'d> {
         self.0
     }
@@ -126,19 +126,19 @@ impl<'d> Element<'d> {
         document.names.get(document.data(self.0.id).name)
     }
 
-    /// The tag name as a number.
+    /// The tag name as an interned [`Name`].
     #[inline]
     pub fn tag(self) -> Name {
         self.document().data(self.0.id).name
     }
 
-    /// Whether the tag name is this one of the [vocabulary](Name).
+    /// Whether the tag name equals a predefined [`Name`].
     #[inline]
     pub fn is(self, name: Name) -> bool {
         self.tag() == name
     }
 
-    /// The value of an attribute whose name is in the [vocabulary](Name).
+    /// The value of the attribute with a predefined [`Name`].
     #[inline]
     pub fn value(self, name: Name) -> Option<&'d str> {
         let document = self.document();
@@ -146,7 +146,7 @@ impl<'d> Element<'d> {
         Some(document.text_at(slot.start, slot.len))
     }
 
-    /// The value of an attribute. An attribute with an empty value is present.
+    /// The value of an attribute. An empty attribute gives `Some("")`.
     #[inline]
     pub fn attribute(self, name: &str) -> Option<&'d str> {
         let document = self.document();
@@ -162,8 +162,7 @@ impl<'d> Element<'d> {
         Attributes { document, slots: document.attributes_of(self.0.id).iter() }
     }
 
-    /// All attributes in document order, by the numbers of their names; values are looked up when they are
-    /// asked for.
+    /// All attributes in document order, as interned names with lazily resolved values.
     #[inline]
     pub fn slots(self) -> impl Iterator<Item = (Name, Slot<'d>)> {
         let document = self.document();
@@ -176,7 +175,7 @@ impl<'d> Element<'d> {
         self.document().data(self.0.id).len as usize
     }
 
-    /// The attribute `id`, which CIBs use to tell elements apart; nothing if there is none.
+    /// The value of the `id` attribute, if present.
     #[inline]
     pub fn xml_id(self) -> Option<&'d str> {
         self.value(Name::ID)
@@ -227,7 +226,7 @@ impl<'d> Element<'d> {
         Descendants { next: Some(self.0), top: self.0.id }
     }
 
-    /// The line of the text the element was read from, from 1; 0 when it was made by mutation.
+    /// The element's line number in the parsed text, starting at 1; 0 if the element was created after parsing.
     pub fn line(self) -> u32 {
         self.0.line()
     }
@@ -239,7 +238,7 @@ impl std::fmt::Debug for Element<'_> {
     }
 }
 
-/// An attribute whose value was not looked up yet.
+/// A lazy handle to an attribute's value.
 #[derive(Clone, Copy)]
 pub struct Slot<'d> {
     document: &'d Document,
@@ -247,7 +246,7 @@ pub struct Slot<'d> {
 }
 
 impl<'d> Slot<'d> {
-    /// Looks the value up.
+    /// Returns the attribute's value.
     #[inline]
     pub fn text(self) -> &'d str {
         self.document.text_at(self.data.start, self.data.len)
@@ -277,7 +276,7 @@ impl<'d> Iterator for Attributes<'d> {
 
 impl ExactSizeIterator for Attributes<'_> {}
 
-/// Children of all kinds.
+/// Iterator over an element's child nodes, including comments and CDATA sections.
 #[derive(Clone)]
 pub struct ChildNodes<'d> {
     front: Option<Node<'d>>,
@@ -337,7 +336,7 @@ impl DoubleEndedIterator for Children<'_> {
     }
 }
 
-/// An element and its ancestors, inside out.
+/// Iterator over an element and its ancestors, ending at the root.
 #[derive(Clone)]
 pub struct Ancestors<'d>(Option<Element<'d>>);
 

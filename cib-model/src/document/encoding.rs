@@ -1,4 +1,4 @@
-//! From the bytes of a file to text. Editors save in other encodings than UTF-8, too.
+//! Decodes a file's bytes to text, for UTF-8 and the other encodings that editors use.
 
 use std::borrow::Cow;
 

@@ -1,8 +1,8 @@
-//! What can be wrong with the text of a document.
+//! XML parse errors.
 
 use thiserror::Error;
 
-/// The text is not a document we can hold. Prints as `line L, column C: what; what would be right`.
+/// Error for XML that is malformed, unsupported or over a limit. Displayed as `line L, column C: problem; remedy`.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("line {line}, column {column}: {kind}")]
 pub struct ParseError {
@@ -10,11 +10,11 @@ pub struct ParseError {
     pub line: u32,
     /// Character in the line, from 1.
     pub column: u32,
-    /// What is wrong there.
+    /// The cause of the error.
     pub kind: ParseErrorKind,
 }
 
-/// The ways in which a text fails to be a document.
+/// The cause of a [`ParseError`].
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 #[allow(missing_docs)] // each variant is described by its message

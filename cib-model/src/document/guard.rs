@@ -1,19 +1,19 @@
-//! Bounds on what is accepted, checked before memory is spent.
+//! Parser limits, checked before memory is allocated.
 
 use memchr::memmem;
 
 use super::error::ParseErrorKind;
 
-/// Bounds on the text of a document.
+/// Size limits for parsing XML.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ParseLimits {
-    /// Bytes of text.
+    /// Maximum input size in bytes.
     pub bytes: usize,
-    /// Levels of nested elements.
+    /// Maximum nesting depth of elements.
     pub depth: u32,
-    /// Elements, comments and pieces of text.
+    /// Maximum number of elements, comments and text nodes.
     pub nodes: u32,
-    /// Attributes of one element.
+    /// Maximum number of attributes on one element.
     pub attributes_per_element: u32,
 }
 

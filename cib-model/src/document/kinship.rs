@@ -1,4 +1,4 @@
-//! What a changed copy of a document still has in common with it, found without reading either.
+//! Finds the parts that a modified copy still shares with its original, without comparing their content.
 
 use super::{Document, NONE, Node, NodeKind};
 

@@ -51,14 +51,13 @@ pub(crate) use kinship::Kinship;
 use names::Names;
 use packed::PackedLists;
 
-/// Names a node (an element, a comment or a CDATA section) within its document.
+/// Identifies a node (an element, a comment or a CDATA section) within its document.
 ///
-/// It stays valid through every mutation until the node is removed; afterwards the number may be
-/// given to a new node.
+/// The id stays valid across mutations until the node is removed. After that it may be reused for a new node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(u32);
 
-/// A [`NodeId`] that names an element.
+/// A [`NodeId`] that identifies an element.
 pub type ElementId = NodeId;
 
 impl NodeId {
@@ -68,7 +67,7 @@ impl NodeId {
     }
 }
 
-/// What a node is.
+/// The type of an XML node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum NodeKind {
     /// An element with a name, attributes and children.
@@ -180,7 +179,7 @@ impl Document {
         self.root().descendants().find(|element| element.xml_id() == Some(xml_id))
     }
 
-    /// All elements, in no particular order: quicker than a walk from the root.
+    /// All elements in unspecified order. Faster than traversing the tree from the root.
     pub fn elements(&self) -> impl Iterator<Item = Element<'_>> {
         let places = self.nodes.iter().zip(0..);
         let present = places.filter(|(node, id)| {

@@ -5,10 +5,10 @@ use indexmap::IndexSet;
 use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
 
-/// The name of an element or attribute as a number, to be compared at the cost of one.
+/// An interned element or attribute name, which compares as cheaply as an integer.
 ///
-/// The constants are the names of which a large CIB is full, and mean the same in every document. All
-/// other numbers mean something in their own document only, and are told apart by their text.
+/// The constants cover the names that are most frequent in a large CIB, and are valid in every document. Any other
+/// value is valid only in its own document; compare such names by their text.
 ///
 /// ```
 /// use cib_model::document::{Document, Name};
@@ -27,7 +27,7 @@ macro_rules! vocabulary {
             $(#[doc = concat!("`", $text, "`.")] pub const $constant: Name = Name($number);)*
         }
 
-        /// The names with a constant, by number.
+        /// The text of each predefined name, indexed by its number.
         const VOCABULARY: &[&str] = &[$($text),*];
 
         #[cfg(test)]

@@ -1,4 +1,4 @@
-//! From text to arena: the plain form in one pass, everything else on top of `roxmltree`.
+//! XML parsing: a single-pass fast path for the subset that tools write, and `roxmltree` for everything else.
 
 use roxmltree::StringStorage;
 
@@ -42,8 +42,8 @@ impl Document {
         Ok(draft(text, limits)?.finish(text.to_owned()))
     }
 
-    /// Reads a document from bytes within the given limits, and keeps them as its text: cheaper than
-    /// [`parse_bytes_within`](Document::parse_bytes_within) where they are not needed any more.
+    /// Parses a document from bytes within the given limits, reusing the buffer as the document's storage. Cheaper than
+    /// [`parse_bytes_within`](Document::parse_bytes_within) if the caller no longer needs the bytes.
     pub fn from_bytes_within(bytes: Vec<u8>, limits: &ParseLimits) -> Result<Document, ParseError> {
         match String::from_utf8(bytes) {
             Ok(text) if encoding::wide(text.as_bytes()).is_none() => {

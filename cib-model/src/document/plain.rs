@@ -1,9 +1,9 @@
-//! Reads the plain form in which tools write a CIB, in one pass.
+//! Single-pass fast path for the XML subset that tools write.
 //!
-//! Plain are documents without prefixes, CDATA sections and text: names are of ASCII letters, digits,
-//! `_`, `-` and `.`, values stand in double quotes and refer to characters by name only, between tags
-//! there are comments and white space. Of anything else, well-formed or not, the reader says only that it is
-//! not plain; the general reader decides, and finds the same in what is plain.
+//! The subset has no namespace prefixes, CDATA sections or text. Names consist of ASCII letters, digits, `_`, `-` and
+//! `.`; values are double-quoted and use only named character references; only comments and white space appear between
+//! tags. Any other input, well-formed or not, falls back to the general parser. Both parsers give the same result on
+//! the subset.
 
 use super::NodeKind;
 use super::build::{Builder, Draft, Run};

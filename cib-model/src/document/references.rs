@@ -40,25 +40,25 @@ impl<'d> IdIndex<'d> {
     }
 }
 
-/// An `id-ref` without exactly one target.
+/// Error for an `id-ref` that matches no element, or more than one.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ReferenceError {
-    /// No element of the same name has this id.
+    /// No element with the same tag name has this id.
     #[error("line {line}: no <{name}> has id '{id_ref}'; id-ref must name one of the same kind")]
     Missing {
         /// Line of the referring element.
         line: u32,
-        /// Its tag name, which the target must have, too.
+        /// The tag name of the referring element, which the target must share.
         name: String,
         /// The id that was looked up.
         id_ref: String,
     },
-    /// Several elements of the same name have this id.
+    /// Several elements with the same tag name have this id.
     #[error("line {line}: several <{name}> have id '{id_ref}'; ids must be unique")]
     Ambiguous {
         /// Line of the referring element.
         line: u32,
-        /// Its tag name, which the targets have, too.
+        /// The tag name shared by the referring element and the matching elements.
         name: String,
         /// The id that was looked up.
         id_ref: String,
@@ -88,8 +88,8 @@ impl<'d> References<'d> {
         self.index.get_or_init(|| IdIndex::build(self.document))
     }
 
-    /// The element itself, or what its `id-ref` stands for: the only element of the same name with
-    /// that id anywhere in the document.
+    /// Follows the element's `id-ref` to the only element in the document with the same tag name and that id. Returns
+    /// the element itself if it has no `id-ref`.
     pub fn resolve(&self, element: Element<'d>) -> Result<Element<'d>, ReferenceError> {
         let Some(id_ref) = element.attribute("id-ref") else { return Ok(element) };
         let name = element.name();

@@ -19,22 +19,22 @@ enum Layout {
 }
 
 impl Document {
-    /// The document in the pretty form: two spaces per level, a line per tag, no XML declaration, a
-    /// newline at the end. CIB files and the output of tools look like this.
+    /// Serializes the document as indented XML, as in CIB files and tool output: two spaces per level, one tag per
+    /// line, no XML declaration, and a trailing newline.
     pub fn to_xml(&self) -> String {
         self.root().to_xml()
     }
 }
 
 impl Element<'_> {
-    /// This element in the pretty form, as if it were the root.
+    /// Serializes this element as indented XML, as if it were the root.
     pub fn to_xml(self) -> String {
         let mut out = String::new();
         write(self.as_node(), Layout::Pretty, 0, &keep_all, &mut out).unwrap_or_default();
         out
     }
 
-    /// This element in the pretty form, its start tag at this depth of indentation.
+    /// Serializes this element as indented XML, starting at indentation level `depth`.
     pub fn to_xml_at(self, depth: usize) -> String {
         let mut out = String::new();
         write(self.as_node(), Layout::Pretty, depth, &keep_all, &mut out).unwrap_or_default();

@@ -6,19 +6,19 @@ use std::time::Duration;
 use crate::document::{Element, Name};
 use crate::scalar::{Score, parse_boolean, parse_integer, parse_interval_ms};
 
-/// A type that an attribute can hold.
+/// A type that can be parsed from an XML attribute value.
 pub trait FromAttribute: Sized {
-    /// The value of a text; none if it is not understood.
+    /// Parses an attribute value; `None` if it is invalid.
     fn read(text: &str) -> Option<Self>;
-    /// What is accepted, in words.
+    /// Describes the accepted values, for error messages.
     fn accepted() -> String;
 }
 
-/// The type of attributes that hold any text.
+/// Marker type for attributes that accept any text.
 #[derive(Clone, Copy, Debug)]
 pub enum Text {}
 
-/// An attribute that should hold a `T`. It may be absent, or hold something else.
+/// An XML attribute with the expected type `T`. It may be absent or hold an invalid value.
 #[derive(Clone, Copy, Debug)]
 pub struct Attribute<'d, T = Text> {
     pub(crate) element: Element<'d>,
@@ -37,18 +37,18 @@ impl<'d, T> Attribute<'d, T> {
         Attribute { element, name, text, value: PhantomData }
     }
 
-    /// The name, as it is in XML.
+    /// The attribute's XML name.
     pub fn name(&self) -> &'static str {
         self.name
     }
 
-    /// The value as it is written; none if the attribute is absent.
+    /// The unparsed value; `None` if the attribute is absent.
     #[inline]
     pub fn text(&self) -> Option<&'d str> {
         self.text
     }
 
-    /// The value as a whole number; one that does not fit is the nearest that does.
+    /// The value as an integer, saturated to the range of `i32`.
     #[inline]
     pub fn saturated(&self) -> Option<i32> {
         Some(parse_integer(self.text?)?.clamp(i32::MIN.into(), i32::MAX.into()) as i32)
@@ -56,16 +56,16 @@ impl<'d, T> Attribute<'d, T> {
 }
 
 impl<'d, T: FromAttribute> Attribute<'d, T> {
-    /// The value; none if it is absent or not understood.
+    /// The parsed value; `None` if the attribute is absent or invalid.
     #[inline]
     pub fn get(&self) -> Option<T> {
         T::read(self.text?)
     }
 
-    /// The value; none if it is absent.
+    /// The parsed value; `None` if the attribute is absent.
     ///
     /// # Errors
-    /// The text, if it is not understood.
+    /// Returns the unparsed text if it is invalid.
     pub fn checked(&self) -> Result<Option<T>, &'d str> {
         self.text.map(|text| T::read(text).ok_or(text)).transpose()
     }
@@ -170,6 +170,6 @@ impl FromAttribute for Duration {
     }
 
     fn accepted() -> String {
-        "a length of time such as 10s, 500ms, 1min or PT5M".to_owned()
+        "a duration such as 10s, 500ms, 1min or PT5M".to_owned()
     }
 }

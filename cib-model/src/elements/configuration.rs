@@ -5,7 +5,7 @@ use super::keywords::{Access, NodeKind};
 use crate::scalar::Score;
 
 elements! {
-    /// The root, `cib`.
+    /// The root `cib` element.
     Cib {
         admin_epoch: i64 = "admin_epoch",
         epoch: i64 = "epoch",
@@ -24,7 +24,7 @@ elements! {
         remote_clear_port: u16 = "remote-clear-port",
     }
 
-    /// A `node`.
+    /// A `node` element: a configured node.
     Node {
         uname = "uname",
         r#type: NodeKind = "type",
@@ -32,7 +32,7 @@ elements! {
         score: Score = "score",
     }
 
-    /// A `fencing-level`.
+    /// A `fencing-level` element: one level of the fencing topology.
     FencingLevel {
         target = "target",
         target_pattern = "target-pattern",
@@ -42,12 +42,12 @@ elements! {
         devices = "devices",
     }
 
-    /// A `tag`.
+    /// A `tag` element: a named list of configuration objects.
     Tag {} => {
         members: Member = "obj_ref",
     }
 
-    /// An element that only names another one by its `id`.
+    /// An element that only refers to another element by its `id`, such as `resource_ref`.
     Member {}
 
     /// An `acl_target` or `acl_group`.

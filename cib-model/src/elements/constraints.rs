@@ -8,7 +8,7 @@ use crate::document::Element;
 use crate::scalar::Score;
 
 elements! {
-    /// An `rsc_location`.
+    /// An `rsc_location` element: a location constraint.
     RscLocation {
         rsc = "rsc",
         rsc_pattern = "rsc-pattern",
@@ -20,7 +20,7 @@ elements! {
         rules: Rule = "rule",
     }
 
-    /// An `rsc_colocation`.
+    /// An `rsc_colocation` element: a colocation constraint.
     RscColocation {
         rsc = "rsc",
         rsc_role: Role = "rsc-role",
@@ -31,7 +31,7 @@ elements! {
         node_attribute = "node-attribute",
     }
 
-    /// An `rsc_order`.
+    /// An `rsc_order` element: an ordering constraint.
     RscOrder {
         first = "first",
         first_action: Action = "first-action",
@@ -43,7 +43,7 @@ elements! {
         require_all: bool = "require-all",
     }
 
-    /// An `rsc_ticket`.
+    /// An `rsc_ticket` element: a ticket constraint.
     RscTicket {
         ticket = "ticket",
         rsc = "rsc",
@@ -77,18 +77,18 @@ impl<'d> ResourceSet<'d> {
 /// A child of the `constraints` section.
 #[derive(Clone, Copy, Debug)]
 pub enum Constraint<'d> {
-    /// Where resources run.
+    /// A location constraint.
     Location(RscLocation<'d>),
-    /// Which run together or apart.
+    /// A colocation constraint.
     Colocation(RscColocation<'d>),
-    /// Which go first.
+    /// An ordering constraint.
     Order(RscOrder<'d>),
-    /// Which need a ticket.
+    /// A ticket constraint.
     Ticket(RscTicket<'d>),
 }
 
 impl<'d> Constraint<'d> {
-    /// None if the element is no constraint.
+    /// Wraps a constraint element; `None` if the element is not a constraint.
     pub fn of(element: Element<'d>) -> Option<Constraint<'d>> {
         Some(match element.name() {
             "rsc_location" => Constraint::Location(RscLocation(element)),

@@ -1,4 +1,4 @@
-//! Attributes that hold one of a few words.
+//! Enumerated attribute values.
 
 use super::attribute::{Attribute, FromAttribute};
 
@@ -15,14 +15,14 @@ macro_rules! keywords {
         }
 
         impl $name {
-            /// The word for it.
+            /// The keyword as written in the CIB.
             pub fn as_str(self) -> &'static str {
                 match self {
                     $($name::$variant => $word,)+
                 }
             }
 
-            /// Reads a word, in any case.
+            /// Parses a keyword, ignoring case.
             pub fn parse(text: &str) -> Option<$name> {
                 $(if text.eq_ignore_ascii_case($word) $(|| text.eq_ignore_ascii_case($old))* {
                     return Some($name::$variant);
@@ -38,7 +38,7 @@ macro_rules! keywords {
         }
 
         impl Attribute<'_, $name> {
-            /// The value, if it is written with its present name and in the same case.
+            /// The value, only if the attribute uses the current keyword (not a legacy alias) with exact case.
             pub fn exact(self) -> Option<$name> {
                 self.get().filter(|word| self.text() == Some(word.as_str()))
             }
@@ -57,11 +57,11 @@ macro_rules! keywords {
 }
 
 keywords! {
-    /// What a node is.
+    /// The `type` of a node.
     NodeKind {
-        /// A node of the cluster.
+        /// A full cluster node.
         Member = "member" | "normal",
-        /// A node managed through the remote executor.
+        /// A Pacemaker Remote node.
         Remote = "remote",
         /// Legacy: a node that is only pinged.
         Ping = "ping",
@@ -79,7 +79,7 @@ keywords! {
         Heartbeat = "heartbeat",
         /// Fence agents.
         Stonith = "stonith",
-        /// Whichever of the system's service managers knows it.
+        /// A system service, run through whichever service manager provides it.
         Service = "service",
         /// systemd units.
         Systemd = "systemd",
@@ -91,7 +91,7 @@ keywords! {
 }
 
 keywords! {
-    /// The state a resource can be in or wanted in.
+    /// The current or target role of a resource.
     Role {
         /// Not running.
         Stopped = "Stopped",
@@ -107,9 +107,9 @@ keywords! {
 keywords! {
     /// What to do when an operation fails.
     OnFail {
-        /// Pretend it did not.
+        /// Treat the operation as successful.
         Ignore = "ignore",
-        /// Do nothing more with the resource.
+        /// Perform no further operations on the resource.
         Block = "block",
         /// Demote the resource.
         Demote = "demote",
@@ -127,7 +127,7 @@ keywords! {
 }
 
 keywords! {
-    /// An action a constraint can speak of.
+    /// An action that an ordering constraint can refer to.
     Action {
         /// From stopped to started or unpromoted.
         Start = "start",
@@ -141,25 +141,25 @@ keywords! {
 }
 
 keywords! {
-    /// How strictly an ordering is kept.
+    /// How strictly an ordering constraint is enforced.
     OrderKind {
-        /// Only when both actions happen.
+        /// The ordering applies only if both actions are in the same transition.
         Optional = "Optional",
         /// The later action waits for the earlier one.
         Mandatory = "Mandatory",
-        /// Never at the same time.
+        /// The actions never run concurrently, but may run in either order.
         Serialize = "Serialize",
     }
 }
 
 keywords! {
-    /// Whether resources are probed for on nodes a constraint speaks of.
+    /// The `resource-discovery` setting: whether to probe the resource on the nodes that a location constraint selects.
     Discovery {
         /// Probe.
         Always = "always",
         /// Do not probe.
         Never = "never",
-        /// Probe on these nodes alone.
+        /// Probe only on the nodes that `exclusive` constraints select.
         Exclusive = "exclusive",
     }
 }
@@ -167,35 +167,35 @@ keywords! {
 keywords! {
     /// What happens to resources whose ticket is lost.
     LossPolicy {
-        /// Stop them.
+        /// Stop the dependent resources.
         Stop = "stop",
-        /// Demote them.
+        /// Demote the dependent resources.
         Demote = "demote",
-        /// Fence the nodes they run on.
+        /// Fence the nodes that run the dependent resources.
         Fence = "fence",
-        /// Leave them alone.
+        /// Leave the dependent resources as they are, and block further actions on them.
         Freeze = "freeze",
     }
 }
 
 keywords! {
-    /// How the members of a resource set relate.
+    /// The `ordering` of a colocation set: the direction in which its members depend on each other.
     SetOrdering {
-        /// As in a group.
+        /// Each member is colocated with the previous member, as in a group.
         Group = "group",
-        /// As listed.
+        /// Each member is colocated with the next member.
         Listed = "listed",
     }
 }
 
 keywords! {
-    /// What a permission allows.
+    /// The access level of an ACL permission.
     Access {
-        /// See.
+        /// Read-only access.
         Read = "read",
-        /// See and change.
+        /// Read and write access.
         Write = "write",
-        /// Neither see nor change.
+        /// No access.
         Deny = "deny",
     }
 }
@@ -203,9 +203,9 @@ keywords! {
 keywords! {
     /// How the conditions of a rule combine.
     BooleanOp {
-        /// All must pass.
+        /// All conditions must pass.
         And = "and",
-        /// One must pass.
+        /// At least one condition must pass.
         Or = "or",
     }
 }
@@ -225,15 +225,15 @@ keywords! {
         Eq = "eq",
         /// Not equal.
         Ne = "ne",
-        /// Present.
+        /// The node attribute is set.
         Defined = "defined",
-        /// Absent.
+        /// The node attribute is not set.
         NotDefined = "not_defined",
     }
 }
 
 keywords! {
-    /// What a comparison takes its operands for.
+    /// The data type used to compare two values in a rule.
     ComparisonType {
         /// Text.
         String = "string",
@@ -249,7 +249,7 @@ keywords! {
 keywords! {
     /// Where the value a node attribute is compared with comes from.
     ValueSource {
-        /// From the expression.
+        /// The expression's `value` is used literally.
         Literal = "literal",
         /// From a parameter of the resource.
         Param = "param",
@@ -261,13 +261,13 @@ keywords! {
 keywords! {
     /// How a date is compared.
     DateOperation {
-        /// Within start and end.
+        /// The current time is between `start` and `end`.
         InRange = "in_range",
-        /// After start.
+        /// The current time is after `start`.
         Gt = "gt",
-        /// Before end.
+        /// The current time is before `end`.
         Lt = "lt",
-        /// Matching a specification.
+        /// The current time matches a cron-like `date_spec`.
         DateSpec = "date_spec",
     }
 }

@@ -1,8 +1,8 @@
-//! The elements of a CIB: which attributes and children each has, and what type their values have.
+//! Typed views of CIB elements: the attributes and children of each element, and the types of their values.
 //!
-//! Each type wraps an [`Element`](crate::Element) and reads on demand, without checking its tag.
-//! [`model`](crate::model), [`rule`](crate::rule), [`nvpair`](crate::nvpair), [`acl`](crate::acl) and the
-//! planner all read through them; each decides for itself what follows from a value that is absent or wrong.
+//! Each type wraps an [`Element`](crate::Element) and reads attributes on demand, without checking the tag name.
+//! [`model`](crate::model), [`rule`](crate::rule), [`nvpair`](crate::nvpair), [`acl`](crate::acl) and the scheduler all
+//! read the CIB through these types; each has its own handling of absent and invalid values.
 //!
 //! ```
 //! use cib_model::Document;

@@ -24,7 +24,7 @@ elements! {
         ops: Op = "op",
     }
 
-    /// An `op`.
+    /// An `op` element: a configured resource operation.
     Op {
         name = "name",
         interval: Duration = "interval",

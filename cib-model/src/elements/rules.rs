@@ -1,4 +1,4 @@
-//! Blocks of options, and rules.
+//! Sets of name/value pairs, and rules.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use super::keywords::{BooleanOp, Comparison, ComparisonType, DateOperation, Valu
 use crate::scalar::Score;
 
 elements! {
-    /// A block of options, such as `meta_attributes` or `cluster_property_set`.
+    /// A set of name/value pairs, such as `meta_attributes` or `cluster_property_set`.
     Block {
         id_ref = "id-ref",
         score: Score = "score",

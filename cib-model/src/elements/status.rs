@@ -11,7 +11,7 @@ elements! {
         tickets: Tickets = "tickets",
     }
 
-    /// A `node_state`.
+    /// A `node_state` element: the status of one node.
     NodeState {
         uname = "uname",
         in_ccm: InCluster = "in_ccm",
@@ -28,12 +28,12 @@ elements! {
         executors: Lrm = "lrm",
     }
 
-    /// The `lrm` of a node.
+    /// The `lrm` element, which holds a node's resource history.
     Lrm {} => {
         lists: LrmResources = "lrm_resources",
     }
 
-    /// An `lrm_resources`.
+    /// The `lrm_resources` element: the list of resource histories on a node.
     LrmResources {} => {
         resources: LrmResource = "lrm_resource",
     }
@@ -49,7 +49,7 @@ elements! {
         entries: LrmRscOp = "lrm_rsc_op",
     }
 
-    /// An `lrm_rsc_op`: the result of one operation. Lengths of time are milliseconds.
+    /// An `lrm_rsc_op`: the result of one operation. Durations are in milliseconds.
     LrmRscOp {
         operation_key = "operation_key",
         operation = "operation",
@@ -89,20 +89,20 @@ elements! {
     }
 }
 
-/// Whether something is present, and since when. Before feature set 3.18.0 this was written as a
-/// boolean (`online` and `offline` for the controller), now as seconds since the epoch.
+/// A node's membership state, from the `in_ccm` or `crmd` attribute of `node_state`. Before feature set 3.18.0 the
+/// value was a boolean (`online` or `offline` for `crmd`); since then it is a time in seconds since the epoch.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum Presence {
-    /// Not present, or no longer.
+    /// The node is not a member.
     Absent,
-    /// Present since a time that is not known.
+    /// The node is a member, and the time when it joined is unknown.
     Present,
-    /// Present since that time, in seconds since the epoch.
+    /// The node has been a member since this time, in seconds since the epoch.
     Since(i64),
 }
 
 impl Presence {
-    /// Returns true for both forms of presence.
+    /// Whether the node is a member, with or without a known join time.
     pub fn is_present(self) -> bool {
         self != Presence::Absent
     }
@@ -120,7 +120,7 @@ impl Presence {
     }
 }
 
-/// Whether a node is a member of the messaging layer.
+/// Whether a node is a member at the cluster (corosync) layer: the `in_ccm` attribute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InCluster(pub Presence);
 
@@ -134,7 +134,7 @@ impl FromAttribute for InCluster {
     }
 }
 
-/// Whether the controller of a node is connected.
+/// Whether a node's controller is online: the `crmd` attribute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Online(pub Presence);
 

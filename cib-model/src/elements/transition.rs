@@ -16,23 +16,23 @@ pub struct TransitionKey {
     pub transition: i32,
     /// The exit code with which the action counts as successful.
     pub target_rc: i32,
-    /// The controller that made the transition.
+    /// The UUID of the controller that ran the transition.
     pub uuid: String,
 }
 
-/// `STATUS:RC;KEY`: the result of an action.
+/// The `transition-magic` attribute, `STATUS:RC;KEY`: the result of an action with its transition key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TransitionMagic {
     /// The status of the execution.
     pub op_status: i32,
     /// The exit code of the agent.
     pub rc: i32,
-    /// The action that had this result.
+    /// The transition key of the action.
     pub key: TransitionKey,
 }
 
 impl TransitionKey {
-    /// Reads the text form.
+    /// Parses `ACTION:TRANSITION:TARGET_RC:UUID`.
     pub fn parse(text: &str) -> Option<TransitionKey> {
         let key = TransitionKeyRef::parse(text)?;
         Some(TransitionKey {
@@ -52,7 +52,7 @@ impl fmt::Display for TransitionKey {
 }
 
 impl TransitionMagic {
-    /// Reads the text form.
+    /// Parses `STATUS:RC;KEY`.
     pub fn parse(text: &str) -> Option<TransitionMagic> {
         let (op_status, rc, key) = split_magic(text)?;
         Some(TransitionMagic {
@@ -89,7 +89,7 @@ impl FromAttribute for TransitionMagic {
     }
 }
 
-/// A [`TransitionKey`] that borrows its text, for those who read many.
+/// A [`TransitionKey`] that borrows its text, to parse many keys without allocating.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TransitionKeyRef<'t> {
     /// Number of the action.
@@ -98,7 +98,7 @@ pub struct TransitionKeyRef<'t> {
     pub transition: i64,
     /// The exit code that is expected.
     pub target_rc: i64,
-    /// Who made the transition, with the blanks that pad it.
+    /// The UUID of the controller that ran the transition, including any padding spaces.
     pub uuid: &'t str,
 }
 

@@ -1,5 +1,6 @@
-//! When a change is acknowledged: all members must have it, and for a client that waits for the disk it must be
-//! durable and beyond being undone by a join. The disk writes while the others receive.
+//! Decides when a change is acknowledged. All members must have received it. For a client that waits for the disk, it
+//! must also be durable and safe from being overwritten by a join. The disk write overlaps with delivery to the other
+//! nodes.
 
 use std::time::Duration;
 

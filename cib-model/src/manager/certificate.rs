@@ -1,4 +1,5 @@
-//! How far a replica is the cluster's: what a majority decided outranks any version that a minority made.
+//! The last quorate version of a replica. It ranks a CIB from a quorate partition above any version written without
+//! quorum.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,9 +9,11 @@ use serde::{Deserialize, Serialize};
 use crate::model::CibVersion;
 use crate::{Document, Element};
 
-/// The newest ring with quorum in which a replica was the cluster's, and the version it had last in it. What
-/// is done to the replica later, while its node is cut off, does not raise it. A node that never was in a
-/// cluster has ring 0.
+/// The last quorate version of a CIB replica: the newest quorate ring (membership) in which the replica was in sync
+/// with the cluster, and its last CIB version in that ring. The DC compares these values to choose the CIB during a
+/// join. Changes made while the node is partitioned without quorum do not raise the value. A node that has never joined
+/// a cluster has ring 0.
+#[doc(alias = "last quorate version")]
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Certificate {
     /// The ring's sequence number.
@@ -22,19 +25,20 @@ pub struct Certificate {
 impl Certificate {
     const ELEMENT: &str = "certificate";
 
-    /// That a CIB is the cluster's in a ring.
+    /// Records the version of `document` as in sync with the cluster in the quorate ring `ring`.
     pub fn new(ring: u64, document: &Document) -> Certificate {
         Certificate { ring, version: CibVersion::of(document.root(), 0).fields() }
     }
 
-    /// Puts it into an element.
+    /// Appends this value to the document's root as a `certificate` element.
     pub fn write(self, document: &mut Document) {
         let root = document.root_id();
         let element = document.append_element(root, Self::ELEMENT);
         document.set_attribute(element, "of", &self.to_string());
     }
 
-    /// What [`Certificate::write`] has put into an element; none if there is nothing.
+    /// Reads the value that [`Certificate::write`] stored under `element`. Returns the default (ring 0) if it is absent
+    /// or malformed.
     pub fn read(element: Element<'_>) -> Certificate {
         let text = element.child(Self::ELEMENT).and_then(|child| child.attribute("of"));
         text.and_then(|text| text.parse().ok()).unwrap_or_default()
@@ -49,7 +53,7 @@ impl fmt::Display for Certificate {
     }
 }
 
-/// It is not of the form `ring:admin_epoch.epoch.num_updates`.
+/// Error for text that does not have the [`Certificate`] format, `ring:admin_epoch.epoch.num_updates`.
 #[derive(Debug, thiserror::Error)]
 #[error("not of the form ring:admin_epoch.epoch.num_updates")]
 pub struct NoCertificate;

@@ -1,4 +1,4 @@
-//! A change is made to the replica when its place in the order has come.
+//! Applies changes to the replica in delivery order.
 
 use std::sync::Arc;
 

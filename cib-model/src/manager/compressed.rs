@@ -1,8 +1,9 @@
-//! The CIB of a large cluster on its way to a node that joins. All members receive it, and nearly all have it already.
+//! Compresses the CIB of a large cluster for synchronisation with a joining node. All members receive the message,
+//! although nearly all already have that CIB.
 //!
-//! It travels as one element whose attribute has the XML as an LZ4 block behind its length, in Base64. Release 0.1.0
-//! cannot read that, but does not look at a CIB whose digest is that of its own. So the managers that may lack the CIB
-//! say whether they can.
+//! The message is one element with a Base64 attribute that holds a length prefix and the XML as an LZ4 block. Release
+//! 0.1.0 cannot decode it, but skips a CIB whose digest equals its own. Managers that may lack the CIB therefore
+//! announce whether they can decode it.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use lz4_flex::block::{compress_prepend_size, decompress, uncompressed_size};

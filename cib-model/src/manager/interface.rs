@@ -1,4 +1,4 @@
-//! What a manager is given, and what it wants done.
+//! The CIB manager's settings, inputs and outputs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,24 +11,24 @@ use super::shared::SharedPatch;
 use crate::Document;
 use crate::schema::Schema;
 
-/// How a manager is set up.
+/// Configuration of a CIB [`Manager`](super::Manager).
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Settings {
-    /// The local node.
+    /// The id of the local node.
     pub node: NodeId,
-    /// Its name, as recorded in `update-origin`.
+    /// The name of the local node, as recorded in `update-origin`.
     pub name: String,
-    /// How long an answer waits for the disk before it is an error.
+    /// How long a request waits for its disk write before it fails.
     pub disk_timeout: Duration,
-    /// With more nodes than this in the status, the histories of resources are kept compressed. That saves memory and
-    /// time for changes, and costs time for queries of the whole CIB. A join then sends the CIB only if a node may
-    /// lack it. Nodes may differ in this number.
+    /// Resource histories are compressed in memory when the status section has more than this many nodes. Compression
+    /// saves memory and speeds up changes, but slows down queries of the whole CIB. Above this size, a join also sends
+    /// the CIB only if a node may lack it. Nodes may use different values.
     pub pack_above: usize,
 }
 
 impl Settings {
-    /// Settings with a disk time-out of 15 seconds, which pack histories above 16 nodes.
+    /// Default settings: a disk timeout of 15 seconds, and compressed resource histories above 16 nodes.
     pub fn new(node: NodeId, name: &str) -> Settings {
         Settings {
             node,
@@ -39,14 +39,14 @@ impl Settings {
     }
 }
 
-/// The program that runs a manager. It is consulted only about requests of its own clients, so hosts may differ
-/// from node to node.
+/// Callbacks from the CIB manager to the application that embeds it. They are called only for requests from local
+/// clients, so implementations may differ between nodes.
 pub trait Host {
-    /// The address of a client.
+    /// Identifies a local client.
     type Client: Copy + Ord;
 
-    /// Whether a client's changes of the configuration have to be durable before they are acknowledged. Say no for
-    /// clients that must keep services running however slow or full the disk is.
+    /// Whether a client's configuration changes must be on disk before they are acknowledged. Return `false` for
+    /// clients that must keep managing resources when the disk is slow or full.
     fn waits_for_disk(_client: Self::Client) -> bool {
         true
     }
@@ -56,32 +56,32 @@ pub trait Host {
         Vec::new()
     }
 
-    /// An upgrade goes to this schema at most.
+    /// The newest schema that an upgrade may reach.
     fn newest_schema(&self) -> Schema {
         Schema::NEWEST
     }
 
-    /// Whether a change needs [`Host::approve`], which costs a copy of the CIB.
+    /// Whether a change must be checked by [`Host::approve`]. The check costs a copy of the CIB.
     fn examines(&self, _update: &CibUpdate) -> bool {
         false
     }
 
-    /// Judges what a change would make of the CIB, before it is sent to the group.
+    /// Accepts or rejects a change before it is broadcast, given the CIB before and after the change.
     ///
     /// # Errors
-    /// The reason for a refusal, which the client is told.
+    /// Returns the reason for the rejection, which is sent to the client.
     fn approve(&self, _before: &Document, _after: &Document) -> Result<(), String> {
         Ok(())
     }
 
-    /// Whether a simulation has planted a mistake, to see that it finds it.
+    /// Whether a mutation test has enabled this deliberate bug.
     #[doc(hidden)]
     fn planted(_mutation: Mutation) -> bool {
         false
     }
 }
 
-/// A mistake that a simulation can plant.
+/// A deliberate bug that mutation tests enable, to check that the simulation detects it.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mutation {
@@ -91,90 +91,92 @@ pub enum Mutation {
     AcknowledgeOpen,
 }
 
-/// The ring, and what quorum says of it.
+/// The current cluster membership (ring) and its quorum state.
+#[doc(alias = "membership")]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ring {
-    /// Grows with every ring.
+    /// The ring sequence number, which increases with every membership change.
     pub sequence: u64,
-    /// The nodes in it.
+    /// The nodes in the membership.
     pub members: Vec<NodeId>,
-    /// How many nodes the cluster has.
+    /// The number of configured nodes in the cluster.
     pub configured: usize,
-    /// Whether the members may act.
+    /// Whether the membership has quorum.
     pub quorate: bool,
-    /// Whether the verdict is that of the present ring. If not, the other fields are ignored.
+    /// Whether quorum has been calculated for the current membership. If not, the other fields are ignored.
     pub settled: bool,
 }
 
-/// How a store does.
+/// The health of the disk that stores the CIB.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Health {
-    /// It keeps what it is given.
+    /// Writes succeed.
     #[default]
     Well,
-    /// It keeps what it is given, but there is little room left, which is for what the cluster itself changes.
+    /// Writes succeed, but disk space is low. The remaining space is reserved for the cluster's own changes.
     Scarce,
-    /// It keeps nothing for now, and will have all of it once it can.
+    /// Writes are failing. The store catches up on all changes once the disk recovers.
     Failing,
 }
 
-/// What the caller tells a manager. `C` is the address of a client.
+/// An event passed to [`Manager::handle`](super::Manager::handle). `C` identifies a local client.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub enum Input<C> {
-    /// A client asks for something.
+    /// A request from a local client.
     Request(C, CibRequest),
-    /// The group delivers a message of a node, perhaps of this one.
+    /// The process group delivered a message from the given node, which may be the local node.
     Delivered(NodeId, CibPeer),
-    /// The group delivers a [`CibPeer::Apply`] that a client of this node sent to all itself, with its token as the
-    /// number. That saves a hop, but the [`Host`] cannot refuse it.
+    /// The process group delivered a [`CibPeer::Apply`] that a local client broadcast directly, with its request token
+    /// as `number`. This saves a hop, but the [`Host`] cannot reject the change.
     DeliveredFromClient(C, CibPeer),
-    /// So many more of this node's delivered messages have reached every member.
+    /// This many more of the local node's delivered messages are now known to have reached every member.
     Stable(u64),
-    /// The group of managers has changed, at this place in the order of messages.
+    /// The membership of the CIB managers' process group changed. Pass it in delivery order with the messages.
     Group {
-        /// The nodes whose managers are in it.
+        /// The nodes whose CIB managers are now in the group.
         members: Vec<NodeId>,
-        /// Those that went with this change.
+        /// The nodes that left the group in this change.
         left: Vec<NodeId>,
     },
-    /// The ring or the verdict on it has changed.
+    /// The cluster membership or its quorum state changed.
     Ring(Ring),
-    /// The state of the store; to be told after [`Output::Flush`] and when its health changes.
+    /// Progress and health of disk writes. Pass it after an [`Output::Flush`], and whenever the health changes.
     Disk {
-        /// How many of all [`Output::Save`]s are durable.
+        /// The total number of [`Output::Save`] requests that are durable so far.
         kept: u64,
-        /// Whether it can keep more.
+        /// Whether the disk accepts further writes.
         health: Health,
     },
-    /// The time of [`Manager::poll_timeout`](super::Manager::poll_timeout) has come.
+    /// The deadline returned by [`Manager::poll_timeout`](super::Manager::poll_timeout) has passed.
     Timeout,
 }
 
-/// What a manager wants done. `C` is the address of a client.
+/// An action that the CIB manager asks its caller to perform. `C` identifies a local client.
 #[derive(Debug, Clone)]
 pub enum Output<C> {
     /// Send to all managers, this one included, in total order.
     Broadcast(CibPeer),
-    /// Send to the manager of another node, in the same order.
+    /// Send to one node's CIB manager, in the same total order as broadcasts.
     Send(NodeId, CibPeer),
     /// Answer a client.
     Answer(C, CibAnswer),
-    /// Tell a subscriber of a change.
+    /// Notify a subscriber of a CIB change.
     Changed(C, CibChanged),
-    /// Tell a subscriber that the configuration has changed since its last query.
+    /// Notify a subscriber that the configuration has changed since its last query.
     Outdated(C),
-    /// Begin to store a CIB and its certificate, both or neither. Later outputs need not wait for it.
+    /// Start writing a CIB and its last quorate version to disk, atomically. Later outputs need not wait for the write.
     Save {
-        /// The CIB. Its status need not be kept, and its elements may lack the histories of resources.
+        /// The CIB to store. Its status section need not be persisted, and may lack resource histories.
         document: Arc<Document>,
-        /// The record for a journal: what made it of the CIB before. None if only the certificate is new.
+        /// The diff from the previous CIB, for a journal. `None` if only `certificate` changed.
         patch: Option<SharedPatch>,
-        /// How far it is the cluster's.
+        /// The last quorate version of this replica.
         certificate: Certificate,
     },
-    /// An answer may wait for what was saved so far: tell [`Input::Disk`] as soon as that is durable.
+    /// A reply may be waiting for the saves so far. Pass [`Input::Disk`] as soon as they are durable.
     Flush,
-    /// While true, clients should send no changes to the group themselves, so that the manager can refuse them.
+    /// Whether the disk is suspect. While `true`, local clients should send changes through the manager instead of
+    /// broadcasting them directly, so that the manager can reject them.
     DiskDoubted(bool),
 }

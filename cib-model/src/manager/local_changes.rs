@@ -1,8 +1,8 @@
-//! Configuration changes that this node acknowledged without a majority of the nodes.
+//! Protects configuration changes that this node acknowledged without a majority of the nodes.
 //!
-//! A join may replace the replica that has them. They are then applied again if the cluster's configuration is still
-//! the one they were made to, and handed out to be saved otherwise. They travel as an ordinary change, so the choice
-//! of the CIB at a join and the status section are unaffected, and other nodes need not know about any of this.
+//! A join may overwrite the replica that holds them. If the cluster's configuration has not changed in the meantime,
+//! they are reapplied; otherwise they are handed to the caller to be saved. They are reapplied as an ordinary change,
+//! so the choice of CIB during a join and the status section are unaffected, and other nodes need no support for this.
 
 use std::collections::VecDeque;
 
@@ -26,7 +26,7 @@ const CLIENT: &str = "local-changes";
 pub enum LocalChanges {
     /// Persist this record in place of the previous one.
     Record(SharedDocument),
-    /// The cluster has the changes: remove the record.
+    /// The cluster's CIB now includes the changes: remove the record.
     Confirmed,
     /// The cluster's configuration has changed too. Save this CIB for the administrator, then remove the record.
     Superseded(SharedDocument),

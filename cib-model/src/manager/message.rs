@@ -7,69 +7,70 @@ use serde::{Deserialize, Serialize};
 
 use super::shared::{SharedDocument, SharedPatch};
 
-/// A request to the CIB manager.
+/// A client's request to the CIB manager.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct CibRequest {
-    /// Comes back with the answer. Zero: no answer is wanted.
+    /// Identifies the request and is echoed in the answer. Zero means that no answer is wanted.
     pub token: u64,
-    /// What is to be read or changed.
+    /// The requested operation.
     pub operation: CibOperation,
-    /// Who asks, for records and notifications.
+    /// The name of the requesting client, recorded in `update-client` and in notifications.
     pub client: String,
-    /// On whose behalf, if access control applies to them.
+    /// The user whose ACLs apply to the request, if any.
     pub user: Option<String>,
 }
 
-/// What the CIB manager can be asked.
+/// An operation that a client can request from the CIB manager.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum CibOperation {
-    /// Part of the CIB, from this node's replica.
+    /// Reads part of the CIB from the local replica.
     Query {
         /// The part to be read.
         scope: Scope,
-        /// Elements below it too.
+        /// Whether to include child elements.
         children: bool,
     },
-    /// One change, ordered among those of all nodes.
+    /// Applies one change on all nodes, in total order.
     Update {
         /// The change to be made.
         update: CibUpdate,
-        /// Find out what would come of it, and change nothing.
+        /// Compute the result without changing the CIB.
         dry_run: bool,
     },
-    /// Several changes, all or none.
+    /// Applies several changes atomically.
     Transaction(Vec<CibUpdate>),
-    /// Have a node send its CIB to all.
+    /// Makes one node broadcast its CIB, which replaces the CIB on all nodes.
     Synchronise {
-        /// The node whose CIB all are to have.
+        /// The node whose CIB is broadcast.
         from: NodeId,
-        /// In which ring, by its sequence number; it is refused in any other.
+        /// The sequence number of the ring (membership) that the request is valid in. It is rejected in any other ring.
         ring: u64,
     },
-    /// How new this node's replica is: an element `generation_tuple` with the attributes of the CIB, and a
-    /// [`Certificate`](super::Certificate) in it.
+    /// Returns the local replica's version: a `generation_tuple` element with the attributes of the CIB's root, and the
+    /// last quorate version ([`Certificate`](super::Certificate)) as a child.
     Generation,
-    /// This node leads, or no longer.
+    /// Makes this CIB manager the primary (the one on the DC) if `true`, or a secondary if `false`.
     Primary(bool),
-    /// Tell of these changes from now on.
+    /// Subscribes the client to notifications of these changes.
     Subscribe(Interest),
 }
 
-/// Changes of the CIB that a client is told of.
+/// The CIB changes that a subscriber is notified of.
+#[doc(alias = "subscription")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Interest {
-    /// No changes, from now on.
+    /// No notifications; cancels the subscription.
     Nothing,
-    /// Those of cluster options and alerts.
+    /// Changes to cluster options and alerts.
     Options,
-    /// That the configuration is another than it was when the client last asked for something:
-    /// [`Output::Outdated`](super::Output::Outdated), and no more before it asks again.
+    /// One [`Output::Outdated`](super::Output::Outdated) when the configuration changes after the client's last
+    /// request. No further notification is sent until the client's next request.
     Configuration,
-    /// What a DC needs to know: all of the status, of cluster options and of alerts, but of other changes of the
-    /// configuration by others only the first since it last asked for something. A cluster whose configuration
-    /// changes all the time is planned for now and then, not at every change.
+    /// The changes that the DC needs: every change to the status, cluster options and alerts. Of the remaining
+    /// configuration changes by other clients, only the first since the subscriber's last request is reported, so that
+    /// frequent changes do not each trigger a scheduler run.
     Leading,
-    /// Every change.
+    /// Every change to the CIB.
     All,
 }
 
@@ -80,11 +81,11 @@ pub enum Scope {
     All,
     /// A section, by name.
     Section(String),
-    /// What an XPath expression selects.
+    /// The elements that match an XPath expression.
     XPath {
         /// The expression, such as `//primitive[@id='web']`.
         expression: String,
-        /// All matches instead of the first.
+        /// Whether to use all matches instead of only the first.
         multiple: bool,
     },
 }
@@ -92,36 +93,36 @@ pub enum Scope {
 /// A change of the CIB.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum CibUpdate {
-    /// Adds what is not there.
+    /// Adds elements that do not exist yet, like `cibadmin --create`.
     Create {
-        /// Below which element.
+        /// The part of the CIB that the change applies to.
         scope: Scope,
         /// The elements to be added.
         content: SharedDocument,
     },
-    /// Sets attributes and adds children, matching what is there by element and id.
+    /// Merges attributes and children into existing elements, matched by tag name and id, like `cibadmin --modify`.
     Modify {
-        /// Below which element.
+        /// The part of the CIB that the change applies to.
         scope: Scope,
         /// The elements with their new attributes.
         content: SharedDocument,
-        /// Create what is not there.
+        /// Whether to create elements that do not exist.
         create: bool,
-        /// Expand values of the forms `name++` and `name+=n`.
+        /// Whether to evaluate values of the forms `name++` and `name+=n` as score increments.
         scores: bool,
     },
-    /// Replaces what is there.
+    /// Replaces an existing element, like `cibadmin --replace`.
     Replace {
-        /// Which element.
+        /// The part of the CIB to replace.
         scope: Scope,
-        /// What takes its place.
+        /// The replacement XML.
         content: SharedDocument,
-        /// Keep the version numbers as they come.
+        /// Whether to use the version numbers in `content` unchanged, instead of incrementing the CIB's version.
         keep_version: bool,
     },
-    /// Removes the first element that matches the content, or what the scope selects.
+    /// Removes the first element that matches `content`, or the elements that `scope` selects.
     Delete {
-        /// Below which element.
+        /// The part of the CIB that the change applies to.
         scope: Scope,
         /// Name, id and attributes to match.
         content: Option<SharedDocument>,
@@ -130,26 +131,26 @@ pub enum CibUpdate {
     Erase,
     /// Raises `epoch` by one.
     Bump,
-    /// Applies a patch, if it was made for this version.
+    /// Applies a patch, provided that its source version is the CIB's current version.
     Patch(SharedPatch),
-    /// Brings the configuration to the latest schema.
+    /// Upgrades the configuration to the latest schema.
     Upgrade,
 }
 
-/// Where an ordered change comes from.
+/// The origin of a CIB change: node, client, user and time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateOrigin {
-    /// The node whose manager was asked.
+    /// The id of the node that received the request.
     pub node: NodeId,
-    /// Name of that node, such as `node1`.
+    /// The name of the node that received the request, such as `node1`.
     pub node_name: String,
-    /// Name of the client that asked.
+    /// The name of the requesting client.
     pub client: String,
-    /// On whose behalf.
+    /// The user whose ACLs apply to the change, if any.
     pub user: Option<String>,
-    /// Groups of that user, as that node knows them.
+    /// The user's groups, as resolved on the node that received the request.
     pub groups: Vec<String>,
-    /// When, since 1970.
+    /// The wall-clock time of the request, since the Unix epoch.
     pub wall: Duration,
 }
 
@@ -158,58 +159,59 @@ pub struct UpdateOrigin {
 pub struct CibAnswer {
     /// The request's token.
     pub token: u64,
-    /// The selected part for a query, or why not.
+    /// Success, with the selected XML for a query, or the error.
     pub result: Result<Option<SharedDocument>, CibError>,
 }
 
-/// Why a request failed, with the codes of the classic interface.
+/// Why a CIB request failed. Each variant maps to a Pacemaker error code.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum CibError {
-    /// There is nothing at the place that the request names.
+    /// The requested section or element does not exist.
     #[error("No such device or address: {0}")]
     NotFound(String),
-    /// Something is there already.
+    /// The element to create already exists.
     #[error("File exists: {0}")]
     Exists(String),
-    /// The request makes no sense.
+    /// The request is malformed or has invalid arguments.
     #[error("Invalid argument: {0}")]
     Invalid(String),
-    /// The user may not.
+    /// The user's ACLs deny the request.
     #[error("Permission denied")]
     Denied,
     /// The result would not conform to the schema.
     #[error("Update does not conform to the configured schema: {finding}")]
     Schema {
-        /// What is wrong first.
+        /// The first schema violation.
         finding: String,
-        /// What would have come of it, as far as who asked for it may see that.
+        /// The rejected CIB, filtered by the requesting user's ACLs.
         rejected: Option<SharedDocument>,
     },
-    /// What is there is newer.
+    /// The current CIB is newer than the update.
     #[error("Application of an update diff failed: have {have}, offered {offered}")]
     OldData {
-        /// The version there is.
+        /// The version of the current CIB.
         have: String,
-        /// The version that the patch was made for.
+        /// The version that the patch was created for.
         offered: String,
     },
-    /// A patch does not fit.
+    /// The patch could not be applied to the current CIB.
     #[error("Application of an update diff failed: {0}")]
     PatchFailed(String),
     /// The schema is the latest already.
     #[error("Schema is already the latest available")]
     SchemaUnchanged,
-    /// The disk of the node that was asked does not take it. What was ordered before that was known is in the memory
-    /// of all members, and on disk once it can be; anything else has changed nothing.
+    /// The node that received the request cannot write the CIB to disk. A change that was broadcast before the failure
+    /// was detected stays in memory on all members and is written once the disk recovers. Any other change was not
+    /// applied.
     #[error("Could not save new configuration to disk")]
     Unusable,
-    /// The manager is not in the cluster yet, or too much waits.
+    /// The CIB manager has not joined the cluster yet, or too many requests are pending.
     #[error("not connected to the cluster")]
     NotConnected,
 }
 
 impl CibError {
-    /// The negative code by which the classic interface reports it.
+    /// The negative Pacemaker error code for this error.
     pub fn code(&self) -> i32 {
         match self {
             CibError::NotFound(_) => -6,
@@ -226,17 +228,17 @@ impl CibError {
     }
 }
 
-/// Tells subscribers that the CIB has changed, by whom and how.
+/// A notification to subscribers that the CIB has changed.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct CibChanged {
-    /// Who changed it.
+    /// The node, client and user that made the change.
     pub origin: UpdateOrigin,
     /// The difference between the CIB before and after.
     pub patch: SharedPatch,
 }
 
 impl CibChanged {
-    /// Whether it changes what every controller follows: cluster options or alerts.
+    /// Whether the change affects cluster options or alerts, which every controller tracks.
     pub fn touches_options(&self) -> bool {
         ["crm_config", "alerts"]
             .iter()
@@ -244,59 +246,60 @@ impl CibChanged {
     }
 }
 
-/// What CIB managers say to all of them.
+/// A message between the CIB managers of different nodes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum CibPeer {
-    /// Apply this, all of you.
+    /// Asks every CIB manager to apply changes.
     Apply {
-        /// Number at the origin, by which the asker, or the manager that sends it, knows the request. Zero: no
+        /// The request number on the originating node, used to match the answer to the request. Zero means that no
         /// answer is wanted.
         number: u64,
-        /// Where it comes from.
+        /// The node, client and user that requested the changes.
         origin: UpdateOrigin,
-        /// The changes, all or none.
+        /// The changes, applied atomically.
         updates: Vec<CibUpdate>,
-        /// Find out the result, and change nothing.
+        /// Compute the result without changing the CIB.
         dry_run: bool,
     },
-    /// This node shall send its CIB to all.
+    /// Asks one node to broadcast its whole CIB.
     SendYours {
-        /// The node that is asked.
+        /// The node that must broadcast its CIB.
         from: NodeId,
-        /// Number at the origin.
+        /// The request number on the requesting node.
         number: u64,
-        /// The node that asks.
+        /// The requesting node.
         asked_by: NodeId,
-        /// The ring it asks in; in another one the question counts no longer.
+        /// The sequence number of the ring (membership) in which the request was made. The request is void in any other
+        /// ring.
         ring: u64,
     },
-    /// A whole CIB, which replaces every other one.
+    /// A full copy of the sender's CIB, which replaces the receivers' replicas.
     Whole {
-        /// The CIB of the node that sends it.
+        /// The sender's CIB.
         document: SharedDocument,
-        /// Its digest on the wire.
+        /// The [on-wire digest](crate::digest::on_wire) of `document`.
         digest: String,
-        /// Number of the request it answers, at the node that asked.
+        /// The number of the request that this message answers, on the requesting node.
         number: u64,
-        /// The node that asked.
+        /// The node that requested the CIB.
         asked_by: NodeId,
-        /// Only for this node; nothing for all.
+        /// The only node that should apply this CIB; `None` for all nodes.
         only: Option<NodeId>,
-        /// The ring in which it was asked for.
+        /// The sequence number of the ring (membership) in which the CIB was requested.
         ring: u64,
-        /// Who asked and when.
+        /// The node, client and time of the request.
         origin: UpdateOrigin,
     },
-    /// The primary asks for digests.
+    /// The primary asks every CIB manager for its digest, to detect diverged replicas.
     Ping {
-        /// The number that the answer has to repeat.
+        /// A sequence number that each `Pong` echoes.
         number: u64,
     },
-    /// A digest, to the primary.
+    /// The reply to a `Ping`, sent to the primary.
     Pong {
         /// The ping's number.
         number: u64,
-        /// The digest at that point of the order.
+        /// The digest of the sender's CIB when the ping was delivered.
         digest: String,
     },
 }

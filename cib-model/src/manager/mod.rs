@@ -1,35 +1,30 @@
-//! The CIB manager: every node's replica of the CIB, changed in one order.
+//! The CIB manager, the equivalent of `pacemaker-based`: keeps a replica of the CIB on every node.
 //!
-//! A change is not made where it is asked for. It travels through the group, and every manager
-//! applies it when it is delivered. All apply the same changes to the same document in the same
-//! order, so all have the same result. The node that was asked answers once all members have
-//! received the change, so that it outlives this node. For a client's change of the configuration
-//! it also waits until the change is on its own disk and, if a quorum made it, until a join has
-//! settled which CIB the cluster has. Queries are answered from the replica of the
-//! node that is asked.
+//! Changes are broadcast to the process group in total order, and every manager applies them on delivery, so all
+//! replicas stay identical. The node that received a request replies once all members have received the change, so that
+//! the change survives the loss of that node. For a client's configuration change, it also waits until the change is on
+//! its own disk and, if the change was made with quorum, until a join has synchronised the replicas. Queries are
+//! answered from the local replica.
 //!
-//! While the disk of a node takes nothing, the node goes on in memory and refuses its clients'
-//! changes of the configuration before they are ordered. Those already ordered when the disk failed
-//! are answered with an error, too, but stay, since later changes may build on them. The disk gets
-//! them as soon as it takes something again.
+//! While a node cannot write to disk, it continues in memory and rejects its clients' configuration changes before
+//! broadcasting them. Changes that were already broadcast when the disk failed also get an error reply, but stay
+//! applied, because later changes may depend on them. They are written as soon as the disk recovers.
 //!
-//! The classic manager differs in one thing. Here the CIB that a DC sends to all at a join replaces
-//! every other one, also one with a higher version. Replicas with different histories may take the
-//! same change with different effects on their versions; if each node decided by version, replicas
-//! could stay apart for good. The query and the CIB carry the ring they belong to, so that a DC
-//! that comes from another partition cannot replace a cluster's CIB. Whose CIB is sent is decided
-//! by [`Certificate`]s, which survive a crash together with the CIB: a replica that was the
-//! cluster's in a later ring with quorum has precedence over one whose version was raised meanwhile
-//! by a node that was cut off. [`Manager::protect_local_changes`] keeps the changes of such a node
+//! Unlike in Pacemaker, the CIB that the DC distributes during a join replaces every replica, even one with a higher
+//! version. The same change can affect the versions of diverged replicas differently, so they might never converge if
+//! each node decided by version. The synchronisation request and the CIB carry their ring (membership) number, so that
+//! a DC from another partition cannot overwrite the cluster's CIB. The DC chooses the CIB by its last quorate version
+//! ([`Certificate`]), which is persisted with the CIB: a replica that was in sync in a later quorate ring wins over one
+//! whose version was raised on a partitioned node. [`Manager::protect_local_changes`] keeps the changes of such a node
 //! from being lost.
 //!
 //! # Drain contract
-//! [`Manager`] does no I/O. After [`Manager::handle`], carry out what [`Manager::poll_output`] gives
-//! until there is nothing, then wait at most until [`Manager::poll_timeout`]; spurious time-outs are
-//! harmless. Beyond [`MAX_UNDER_WAY`] unanswered requests, further ones are refused.
+//! [`Manager`] does no I/O. After [`Manager::handle`], perform every output of [`Manager::poll_output`], then wait no
+//! longer than [`Manager::poll_timeout`]; spurious timeouts are harmless. Requests beyond [`MAX_UNDER_WAY`] pending
+//! ones are rejected.
 //!
 //! # Example
-//! A group of one, with a disk that is done at once:
+//! A single-node group, with disk writes that complete immediately:
 //!
 //! ```
 //! use cib_model::manager::*;

@@ -1,4 +1,4 @@
-//! What is asked of this manager: questions are answered from the replica, changes are sent to be ordered.
+//! Handles client requests: answers queries from the local replica, and broadcasts changes.
 
 use std::borrow::Cow;
 
@@ -88,7 +88,7 @@ impl<H: Host> Manager<H> {
         dry_run: bool,
     ) {
         if let Err(reason) = self.ask_host(&updates) {
-            log::error!("cib: a change by {} is refused: {reason}", origin.client);
+            log::error!("cib: rejected change by {}: {reason}", origin.client);
             return self.answer(from, token, Err(CibError::Invalid(reason)));
         }
         let updates = match self.bound_upgrade(updates) {
@@ -112,7 +112,9 @@ impl<H: Host> Manager<H> {
             return Ok(updates);
         }
         if updates.len() > 1 {
-            return Err(CibError::Invalid("an upgrade is no part of a transaction".to_owned()));
+            return Err(CibError::Invalid(
+                "a schema upgrade cannot be part of a transaction".to_owned(),
+            ));
         }
         let mut upgraded = self.document.unpacked().into_owned();
         update::make(&mut upgraded, &Change::Upgrade(self.host.newest_schema()))?;

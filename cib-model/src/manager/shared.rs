@@ -16,17 +16,17 @@ fn outline(document: &Document) -> String {
     format!("<{}> of {} bytes", root.name(), root.to_xml_compact().len())
 }
 
-/// A document that costs nothing to send within a process.
+/// A reference-counted, immutable [`Document`] that is cheap to clone and to pass within a process.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SharedDocument(Arc<Document>);
 
 impl SharedDocument {
-    /// Takes a document that will not be changed any more.
+    /// Wraps a document, making it immutable.
     pub fn new(document: Document) -> SharedDocument {
         SharedDocument(Arc::new(document))
     }
 
-    /// The document itself, copied only if somebody else holds it.
+    /// Unwraps the document, cloning it only if other references exist.
     pub fn into_document(self) -> Document {
         Arc::unwrap_or_clone(self.0)
     }
@@ -70,12 +70,12 @@ impl<'de> Deserialize<'de> for SharedDocument {
     }
 }
 
-/// A patch that costs nothing to send within a process.
+/// A reference-counted, immutable [`Patch`] that is cheap to clone and to pass within a process.
 #[derive(Clone)]
 pub struct SharedPatch(Arc<Patch>);
 
 impl SharedPatch {
-    /// Takes a patch that will not be changed any more.
+    /// Wraps a patch, making it immutable.
     pub fn new(patch: Patch) -> SharedPatch {
         SharedPatch(Arc::new(patch))
     }

@@ -22,7 +22,8 @@ use crate::{Document, Element, digest};
 /// Time without changes after which the primary compares the digests of all replicas.
 pub(super) const QUIET: Duration = Duration::from_secs(5);
 
-/// Most requests of this node under way in the group.
+/// The maximum number of requests that one node may have in flight. Further requests are rejected.
+#[doc(alias = "in flight")]
 pub const MAX_UNDER_WAY: usize = 100_000;
 
 /// Who is told of changes.
@@ -32,7 +33,8 @@ pub(super) struct Subscriber {
     pub(super) outdated: bool,
 }
 
-/// The CIB manager of one node. See the [module](super).
+/// The CIB manager of one node, the equivalent of `pacemaker-based`. See the [module](super).
+#[doc(alias = "based")]
 pub struct Manager<H: Host> {
     pub(super) settings: Settings,
     pub(super) host: H,
@@ -83,8 +85,8 @@ pub struct Manager<H: Host> {
 }
 
 impl<H: Host> Manager<H> {
-    /// A manager that begins with a stored CIB, without its status. A node that has none begins with
-    /// [`empty_cib`](crate::operation::empty_cib) and the default certificate.
+    /// Creates a manager from a stored CIB, discarding its status section. If no CIB is stored, pass
+    /// [`empty_cib`](crate::operation::empty_cib) and the default [`Certificate`].
     pub fn new(
         settings: Settings,
         host: H,
@@ -96,7 +98,7 @@ impl<H: Host> Manager<H> {
         let checked = changes::check(&document, None);
         if let Err(error) = &checked {
             log::error!(
-                "cib: the configuration on disk is wrong, and changes have to mend it: {error}"
+                "cib: the stored configuration is invalid: {error}; the next change must make it valid"
             );
         }
         Manager {
@@ -151,7 +153,7 @@ impl<H: Host> Manager<H> {
         }
     }
 
-    /// How many ordered changes were applied.
+    /// The number of broadcast changes applied so far.
     pub fn applied(&self) -> u64 {
         self.applied
     }
@@ -161,13 +163,14 @@ impl<H: Host> Manager<H> {
         &mut self.host
     }
 
-    /// Changes [`Settings::pack_above`], for histories that change from now on.
+    /// Sets [`Settings::pack_above`]. The new value affects only resource histories that change afterwards.
     pub fn pack_above(&mut self, nodes: usize) {
         self.settings.pack_above = nodes;
     }
 
-    /// Whether other nodes' changes may be handed in later, as long as no other input overtakes them: the cluster has
-    /// more than [`Settings::pack_above`] nodes, and nobody here follows each change.
+    /// Whether the caller may delay passing in other nodes' changes, provided that the order of inputs is preserved.
+    /// True if the cluster has more than [`Settings::pack_above`] nodes, this manager is not the primary, and no local
+    /// client subscribes to status changes.
     pub fn may_lag(&self) -> bool {
         self.unity.configured() > self.settings.pack_above && !self.primary && !self.is_watched()
     }
@@ -178,7 +181,7 @@ impl<H: Host> Manager<H> {
         interests.any(|interest| matches!(interest, Interest::Leading | Interest::All))
     }
 
-    /// Takes in what happened.
+    /// Processes one input. Drain [`Manager::poll_output`] afterwards.
     pub fn handle(&mut self, now: Now, input: Input<H::Client>) {
         match input {
             Input::Request(client, request) => self.request(now, client, request),
@@ -212,12 +215,12 @@ impl<H: Host> Manager<H> {
         self.reconcile_local_changes(now);
     }
 
-    /// The next thing to be done.
+    /// Returns the next action for the caller to perform, if any.
     pub fn poll_output(&mut self) -> Option<Output<H::Client>> {
         self.outputs.pop_front()
     }
 
-    /// When to tell [`Input::Timeout`] at the latest, on the clock of [`Now::elapsed`].
+    /// The deadline for passing [`Input::Timeout`], on the clock of [`Now::elapsed`].
     pub fn poll_timeout(&self) -> Option<Duration> {
         self.quiet_at.into_iter().chain(self.disk_timeout()).min()
     }
@@ -273,7 +276,11 @@ impl<H: Host> Manager<H> {
                 }
                 let result = self.apply(now, &origin, &updates, dry_run);
                 if let Err(error) = &result {
-                    log::debug!("cib: {} of {}: {error}", origin.client, origin.node_name);
+                    log::debug!(
+                        "cib: change by {} on {} failed: {error}",
+                        origin.client,
+                        origin.node_name
+                    );
                 }
                 if sender == me {
                     self.own_change_applied(number, &result);

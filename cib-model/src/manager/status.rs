@@ -1,6 +1,6 @@
-//! Results of operations and node attributes, which are most of a cluster's changes.
+//! Fast path for operation results and node attributes, which are most of a cluster's changes.
 //!
-//! They are merged into a `node_state` that is there, which cannot fail. So they need no copy of the CIB to go back to.
+//! They are merged into an existing `node_state`, which cannot fail, so no copy of the CIB is needed for rollback.
 
 use super::history;
 use super::message::{CibUpdate, Scope};

@@ -1,9 +1,9 @@
-//! A CIB is on its way from one node to all, and changes are ordered before it arrives.
+//! Handles changes that are delivered while a CIB synchronisation is in flight.
 //!
-//! The CIB is as it was when its node was asked for it, so it does not hold those changes. They were applied,
-//! and acknowledged, when they were delivered; to be in what comes out of the synchronisation they are applied
-//! to the CIB that arrives, too. Question, changes and CIB have the same order everywhere, so what comes out is
-//! the same everywhere. A node that had the same CIB as the one that was asked has it all already.
+//! The synchronised CIB is a snapshot from the time of the request, so it lacks those changes. They were already
+//! applied and acknowledged on delivery, so they are replayed on the snapshot when it arrives. The request, the changes
+//! and the snapshot have the same order on every node, so every node gets the same result. A node whose CIB equalled
+//! the sender's needs no replay.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -167,7 +167,7 @@ impl<H: Host> Manager<H> {
             for (origin, updates) in since {
                 if let Err(error) = self.apply(now, &origin, &updates, false) {
                     log::warn!(
-                        "cib: a change by {} of {} cannot be made to the CIB of the cluster: {error}",
+                        "cib: dropped change by {} on {}: it does not apply to the synchronised CIB: {error}",
                         origin.client,
                         origin.node_name
                     );
@@ -209,7 +209,7 @@ impl<H: Host> Manager<H> {
         let Some((_, mine)) = self.pinged.clone().filter(|_| current) else { return };
         if mine != digest {
             log::error!(
-                "cib: node {sender} has another CIB (digest {digest}, here {mine}); sending ours"
+                "cib: replica on node {sender} has diverged (digest {digest}, local {mine}); resynchronising it"
             );
             self.send_whole(now, 0, self.settings.node, Some(sender));
         }

@@ -1,10 +1,9 @@
-//! Which of the managers are known to have the same CIB.
+//! Tracks which CIB managers are known to have in-sync replicas.
 //!
-//! A ring with quorum begins with replicas of different histories, until a join has had one of them sent to all.
-//! A change that is ordered before that is applied by each to what it has, and may be undone by what is sent.
-//! So a client is told of success only where all are of one mind, and only then does a replica count as the
-//! cluster's. Views of the group and what is sent to all have their places in the order of changes, so all
-//! managers draw the same conclusions.
+//! A quorate ring starts with replicas that may have diverged, until a join broadcasts one of them. A change delivered
+//! before that is applied to each node's own replica, and the synchronisation may overwrite it. A change is therefore
+//! acknowledged, and a replica's last quorate version raised, only when all replicas are in sync. Membership changes
+//! and synchronisations are totally ordered with the changes, so all managers reach the same conclusions.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! The queries and changes of messages as [operations](crate::operation) on a document.
+//! Converts the queries and updates in messages to [operations](crate::operation) on a document.
 
 use super::history;
 use super::message::{CibError, CibUpdate, Scope};
@@ -9,12 +9,12 @@ use crate::schema::Schema;
 use crate::xpath::XPath;
 use crate::{Document, Element};
 
-/// How versions follow from a change.
+/// How a change affects the CIB version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Versioning {
-    /// They are raised as the changes demand.
+    /// The version is incremented according to what changed.
     Raised,
-    /// They are part of the change.
+    /// The change supplies the version itself.
     Given,
 }
 
@@ -58,20 +58,20 @@ pub(super) fn is_of_status(document: &Document, update: &CibUpdate) -> bool {
     }
 }
 
-/// The part of a document that a scope names, as a document of its own.
+/// Copies the part of `document` that `scope` selects into a new document.
 ///
 /// # Errors
-/// When there is none.
+/// Fails if nothing matches.
 pub fn query(document: &Document, scope: &Scope, children: bool) -> Result<Document, CibError> {
     let place = place(scope);
     part_at(&history::unpacked_for_query(document, scope), place, children)
         .map_err(|error| cib_error(ChangeError { error, about: format!("{scope:?}") }, document))
 }
 
-/// Applies one change.
+/// Applies one change to `document`.
 ///
 /// # Errors
-/// When it cannot be made. The document may be changed in part then.
+/// Fails if the change cannot be applied. The document may then be partly modified.
 pub fn apply(document: &mut Document, update: &CibUpdate) -> Result<Versioning, CibError> {
     history::unpack_for_update(document, update);
     let (change, versioning) = match update {

@@ -4,7 +4,7 @@ use super::reader::Reader;
 use crate::document::Element;
 use crate::elements::{self, Access};
 
-/// Who may read and change what in the CIB (section `acls`).
+/// The `acls` section: who may read and write which parts of the CIB.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AccessControl<'d> {
     /// Users of the operating system, each an `acl_target`.
@@ -15,51 +15,51 @@ pub struct AccessControl<'d> {
     pub roles: Vec<PermissionRole<'d>>,
 }
 
-/// An `acl_target` or `acl_group`.
+/// An ACL user (`acl_target`) or group (`acl_group`).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Subject<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
     /// `id`; empty if the element has none. It names the user or group when `name` is absent.
     pub id: &'d str,
     /// The name of the user or group, if that is not the id.
     pub name: Option<&'d str>,
-    /// The ids of its roles.
+    /// The ids of the ACL roles assigned to the user or group.
     pub roles: Vec<&'d str>,
 }
 
 /// A list of permissions under one id (`acl_role`).
 #[derive(Clone, Debug, PartialEq)]
 pub struct PermissionRole<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
     /// `id`, by which users and groups refer to the role.
     pub id: &'d str,
-    /// Text for people.
+    /// Free-form description for administrators.
     pub description: Option<&'d str>,
-    /// What it permits.
+    /// The role's permissions.
     pub permissions: Vec<Permission<'d>>,
 }
 
 /// One permission of a role (`acl_permission`).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Permission<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
-    /// `id`; empty if the element has none.
+    /// The `id` attribute; empty if the element has none.
     pub id: &'d str,
-    /// What may be done.
+    /// The access level: read, write or deny.
     pub access: Access,
-    /// The part of the CIB to which it applies.
+    /// The part of the CIB that the permission applies to.
     pub selector: Selector<'d>,
-    /// Text for people.
+    /// Free-form description for administrators.
     pub description: Option<&'d str>,
 }
 
-/// What a permission is about.
+/// Selects the CIB elements that an ACL permission applies to.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Selector<'d> {
-    /// What an XPath expression matches.
+    /// The elements that match this XPath expression.
     XPath(&'d str),
     /// The element with this id.
     Reference(&'d str),

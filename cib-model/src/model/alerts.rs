@@ -5,54 +5,54 @@ use super::sets::ValueSet;
 use crate::document::Element;
 use crate::elements;
 
-/// A program that is run at events in the cluster (`alert`).
+/// An alert agent, which is run on cluster events (`alert`).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Alert<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
-    /// `id`; empty if the element has none.
+    /// The `id` attribute; empty if the element has none.
     pub id: &'d str,
-    /// The program to run.
+    /// The path of the alert agent's executable.
     pub path: &'d str,
-    /// Text for people.
+    /// Free-form description for administrators.
     pub description: Option<&'d str>,
     /// Meta-attributes: options of the alert for the cluster, such as `timeout`.
     pub meta: Vec<ValueSet<'d>>,
-    /// What the program finds in its environment.
+    /// Instance attributes, which are passed to the alert agent as environment variables.
     pub parameters: Vec<ValueSet<'d>>,
-    /// What it is told of; absent means everything but attributes.
+    /// The event types to report; `None` means all except attribute changes.
     pub selection: Option<AlertSelection<'d>>,
-    /// Who is told, each by a run of its own.
+    /// The recipients. The alert agent runs once for each.
     pub recipients: Vec<Recipient<'d>>,
 }
 
 /// One receiver of an alert (`recipient`).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Recipient<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
-    /// `id`; empty if the element has none.
+    /// The `id` attribute; empty if the element has none.
     pub id: &'d str,
-    /// What the program makes of it: an address, a file.
+    /// The recipient as passed to the alert agent, such as an email address or a file name.
     pub value: &'d str,
-    /// Text for people.
+    /// Free-form description for administrators.
     pub description: Option<&'d str>,
-    /// Options that come before those of the alert.
+    /// Meta-attributes for this recipient, which override those of the alert.
     pub meta: Vec<ValueSet<'d>>,
-    /// Environment that comes before that of the alert.
+    /// Instance attributes for this recipient, which override those of the alert.
     pub parameters: Vec<ValueSet<'d>>,
 }
 
-/// The `select` of an alert.
+/// The `select` element of an alert: the event types to report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AlertSelection<'d> {
-    /// The program is told when a node is fenced (`select_fencing`).
+    /// Whether to report fencing events (`select_fencing`).
     pub fencing: bool,
-    /// The program is told when nodes join or leave (`select_nodes`).
+    /// Whether to report nodes joining and leaving (`select_nodes`).
     pub nodes: bool,
-    /// The program is told the results of resource actions (`select_resources`).
+    /// Whether to report the results of resource actions (`select_resources`).
     pub resources: bool,
-    /// Node attributes: these, or all when the list is empty.
+    /// The node attributes whose changes are reported. An empty list means all attributes; `None` means none.
     pub attributes: Option<Vec<&'d str>>,
 }
 

@@ -9,27 +9,27 @@ use crate::elements;
 /// Replicas of a container, with a resource inside if one is configured (`bundle`).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Bundle<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
-    /// `id`; empty if the element has none.
+    /// The `id` attribute; empty if the element has none.
     pub id: &'d str,
-    /// Text for people.
+    /// Free-form description for administrators.
     pub description: Option<&'d str>,
-    /// The image, how many containers run, and the tool that runs them.
+    /// The container runtime, image and replica counts.
     pub container: Container<'d>,
-    /// How it is reached.
+    /// The network settings of the containers.
     pub network: Option<Network<'d>>,
-    /// What it sees of its host's files.
+    /// Host directories to mount in the containers.
     pub storage: Vec<StorageMapping<'d>>,
     /// Instance attributes.
     pub parameters: Vec<ValueSet<'d>>,
     /// Meta-attributes: options of the bundle for the cluster.
     pub meta: Vec<ValueSet<'d>>,
-    /// What runs in the container.
+    /// The resource that runs inside the containers.
     pub primitive: Option<Primitive<'d>>,
 }
 
-/// The technology of a container.
+/// The container runtime of a bundle.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum ContainerKind {
     /// The container is written as a `docker` element.
@@ -43,51 +43,51 @@ pub enum ContainerKind {
 /// The `docker` or `podman` of a bundle.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Container<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
-    /// The technology, which the name of the element tells.
+    /// The container runtime, given by the element's tag name.
     pub kind: ContainerKind,
     /// The image to run.
     pub image: &'d str,
     /// How many containers run.
     pub replicas: Option<i32>,
-    /// How many of them on one host.
+    /// The maximum number of containers on one node.
     pub replicas_per_host: Option<i32>,
-    /// How many of them are promoted (`promoted-max`, or legacy `masters`).
+    /// The maximum number of promoted instances (`promoted-max`, or legacy `masters`).
     pub promoted_max: Option<i32>,
     /// The command to run in the container.
     pub run_command: Option<&'d str>,
-    /// The network to attach it to.
+    /// The network that the container runtime attaches the container to.
     pub network: Option<&'d str>,
-    /// More options for the tool that starts it.
+    /// Extra command-line options for the container runtime.
     pub options: Option<&'d str>,
 }
 
 /// The `network` of a bundle.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Network<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
     /// The first address given to the containers.
     pub ip_range_start: Option<&'d str>,
-    /// The port of the executor inside.
+    /// The TCP port of Pacemaker Remote inside the container.
     pub control_port: Option<u16>,
     /// The interface of the host that gets the addresses.
     pub host_interface: Option<&'d str>,
-    /// The length of their network prefix.
+    /// The prefix length of the containers' IP addresses.
     pub host_netmask: Option<u8>,
-    /// Whether the containers know each other's names.
+    /// Whether each container's `/etc/hosts` lists the names of all replicas.
     pub add_host: Option<bool>,
-    /// Ports of the host that lead into the container.
+    /// Host ports that are forwarded to the container.
     pub ports: Vec<PortMapping<'d>>,
 }
 
-/// A port of the host, or a range of them, that leads into a container (`port-mapping`).
+/// A host port or port range that is forwarded to a container (`port-mapping`).
 #[derive(Clone, Debug, PartialEq)]
 pub struct PortMapping<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
-    /// `id`; empty if the element has none.
+    /// The `id` attribute; empty if the element has none.
     pub id: &'d str,
     /// One port or a range.
     pub ports: Ports<'d>,
@@ -96,29 +96,29 @@ pub struct PortMapping<'d> {
 /// The ports of a mapping.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Ports<'d> {
-    /// One port, to a port inside.
+    /// A single host port, forwarded to a container port.
     One {
         /// The port on the host.
         port: u16,
-        /// The port inside; absent means the same.
+        /// The port in the container; `None` means the same as the host port.
         internal_port: Option<u16>,
     },
-    /// A range of ports, each to the same port inside.
+    /// A range of host ports, each forwarded to the same port in the container.
     Range(&'d str),
 }
 
-/// A directory of the host that the containers see (`storage-mapping`).
+/// A host directory that is mounted in the containers (`storage-mapping`).
 #[derive(Clone, Debug, PartialEq)]
 pub struct StorageMapping<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
-    /// `id`; empty if the element has none.
+    /// The `id` attribute; empty if the element has none.
     pub id: &'d str,
     /// The directory on the host, or the one that holds a directory for each container.
     pub source_dir: &'d str,
     /// Whether the source holds a directory for each container (`source-dir-root`).
     pub per_container: bool,
-    /// Where the container sees it.
+    /// The mount point in the container.
     pub target_dir: &'d str,
     /// Options of the mount.
     pub options: Option<&'d str>,

@@ -14,57 +14,56 @@ use crate::elements::{self, NodeKind};
 use crate::scalar::{Score, Version};
 use crate::schema::Schema;
 
-/// A CIB as it was read, and what in it was not understood.
+/// The result of [`Cib::read`]: the typed CIB, and the errors found while reading it.
 #[derive(Clone, Debug)]
 pub struct Reading<'d> {
-    /// What was understood; what was not has its default or is left out.
+    /// The typed CIB. Invalid parts are omitted or have their default values.
     pub cib: Cib<'d>,
-    /// What was left out, in the order of reading.
+    /// The errors for the invalid parts, in the order in which they were found.
     pub errors: Vec<ModelError>,
 }
 
 /// The root element `cib`, with the configuration and the status.
 #[derive(Clone, Debug)]
 pub struct Cib<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
-    /// Its version; what is absent is 0.
+    /// The CIB version. An absent field counts as 0.
     pub version: CibVersion,
-    /// The schema it claims; nothing when it claims none that is known.
+    /// The schema named by `validate-with`; `None` if that is absent or unknown.
     pub schema: Option<Schema>,
-    /// The feature set of the cluster that wrote it last.
+    /// The CRM feature set of the cluster that last wrote the CIB.
     pub feature_set: Option<Version<'d>>,
-    /// Whether the partition that wrote it had quorum.
+    /// Whether the partition that wrote the CIB had quorum.
     pub have_quorum: Option<bool>,
     /// The id of the node that was the designated controller.
     pub dc_uuid: Option<&'d str>,
-    /// When the configuration was changed last, as local time for people.
+    /// The time of the last configuration change, as human-readable local time.
     pub last_written: Option<&'d str>,
     /// On which node the configuration was changed last.
     pub update_origin: Option<&'d str>,
-    /// The program that changed the configuration last.
+    /// The client that last changed the configuration.
     pub update_client: Option<&'d str>,
     /// The user who changed the configuration last.
     pub update_user: Option<&'d str>,
-    /// The time a scheduler is to take for now, in seconds since the epoch.
+    /// The time that the scheduler should use as the current time, in seconds since the epoch.
     pub execution_date: Option<i64>,
     /// Legacy: panic when quorum is lost.
     pub no_quorum_panic: Option<bool>,
-    /// Where remote clients connect with encryption; 0 for nowhere.
+    /// The TCP port for remote CIB clients using TLS; 0 disables it.
     pub remote_tls_port: Option<u16>,
-    /// Where remote clients connect without encryption; 0 for nowhere.
+    /// The TCP port for unencrypted remote CIB clients; 0 disables it.
     pub remote_clear_port: Option<u16>,
-    /// What the administrator has set; empty if the document has no `configuration`.
+    /// The `configuration` section; empty if the document has none.
     pub configuration: Configuration<'d>,
-    /// What the cluster knows of nodes, resources and tickets; empty if the document has no
-    /// `status`.
+    /// The `status` section, with the state of nodes, resources and tickets; empty if the document has none.
     pub status: Status<'d>,
 }
 
 /// The sections of `configuration`; a section that is absent is empty here.
 #[derive(Clone, Debug, Default)]
 pub struct Configuration<'d> {
-    /// Options of the cluster.
+    /// Cluster options (`crm_config`).
     pub options: Vec<ValueSet<'d>>,
     /// Nodes in document order, remote ones included if they are listed.
     pub nodes: Vec<Node<'d>>,
@@ -72,64 +71,64 @@ pub struct Configuration<'d> {
     pub resources: Vec<Resource<'d>>,
     /// Constraints of all kinds in document order.
     pub constraints: Vec<Constraint<'d>>,
-    /// Meta-attributes of resources that do not set them.
+    /// Default meta-attributes for resources (`rsc_defaults`).
     pub resource_defaults: Vec<ValueSet<'d>>,
-    /// Meta-attributes of operations that do not set them.
+    /// Default meta-attributes for operations (`op_defaults`).
     pub operation_defaults: Vec<ValueSet<'d>>,
-    /// Which devices fence which nodes, and in which order.
+    /// The fencing topology: which devices fence which nodes, and in which order.
     pub fencing_levels: Vec<FencingLevel<'d>>,
-    /// Who may see and change what; absent when there is no such section.
+    /// The access control lists; `None` if there is no `acls` section.
     pub acls: Option<AccessControl<'d>>,
-    /// Names for several objects.
+    /// Tags: named lists of configuration objects.
     pub tags: Vec<Tag<'d>>,
-    /// Programs that are told of events.
+    /// Alert agents, which are run on cluster events.
     pub alerts: Vec<Alert<'d>>,
 }
 
 /// A node as it is configured (`node`).
 #[derive(Clone, Debug)]
 pub struct Node<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
-    /// `id`; empty if the element has none.
+    /// The `id` attribute; empty if the element has none.
     pub id: &'d str,
     /// The name of the node, such as `node1`.
     pub uname: &'d str,
-    /// Its type; a member of the cluster if none is given.
+    /// The node type; a full cluster member by default.
     pub kind: NodeKind,
-    /// Text for people.
+    /// Free-form description for administrators.
     pub description: Option<&'d str>,
-    /// How much every resource wants to run on it.
+    /// The base score that every resource gets on this node.
     pub score: Option<Score>,
-    /// Its permanent attributes (`instance_attributes`).
+    /// The node's permanent attributes (`instance_attributes`).
     pub attributes: Vec<ValueSet<'d>>,
-    /// How much of each resource it offers, such as memory or processors (`utilization`).
+    /// The node's capacity, such as memory or CPUs (`utilization`).
     pub utilization: Vec<ValueSet<'d>>,
 }
 
 /// Devices that are used together to fence a node (`fencing-level`).
 #[derive(Clone, Debug)]
 pub struct FencingLevel<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
-    /// `id`; empty if the element has none.
+    /// The `id` attribute; empty if the element has none.
     pub id: &'d str,
-    /// The nodes it is about.
+    /// The nodes that this level applies to.
     pub target: FencingTarget<'d>,
-    /// Its place among the levels of a node, from 1.
+    /// The level number, starting at 1. Levels are tried in ascending order.
     pub index: u32,
-    /// The ids of its devices, all of which must succeed.
+    /// The ids of the level's fence devices, all of which must succeed.
     pub devices: Vec<&'d str>,
 }
 
-/// The nodes a fencing level is about.
+/// The nodes that a fencing level applies to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FencingTarget<'d> {
     /// The node of this name.
     Node(&'d str),
     /// Nodes whose name matches this regular expression.
     Pattern(&'d str),
-    /// Nodes with this attribute.
+    /// Nodes on which a node attribute has a given value.
     Attribute {
         /// The name of the attribute.
         name: &'d str,
@@ -138,19 +137,19 @@ pub enum FencingTarget<'d> {
     },
 }
 
-/// One name for several objects of the configuration (`tag`).
+/// A named list of configuration objects (`tag`).
 #[derive(Clone, Debug)]
 pub struct Tag<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
     /// `id`, by which constraints refer to all of the objects.
     pub id: &'d str,
-    /// The ids of what it names.
+    /// The ids of the tagged objects.
     pub objects: Vec<&'d str>,
 }
 
 impl<'d> Cib<'d> {
-    /// Reads a document. What is not understood is left out and reported.
+    /// Reads a document into the typed model. Invalid parts are omitted and reported as errors.
     pub fn read(document: &'d Document) -> Reading<'d> {
         let element = document.root();
         let xml = elements::Cib(element);

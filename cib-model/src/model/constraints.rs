@@ -21,22 +21,22 @@ pub enum Constraint<'d> {
     Ticket(Ticket<'d>),
 }
 
-/// Scores of nodes for resources (`rsc_location`).
+/// A location constraint (`rsc_location`), which gives resources a score on some nodes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Location<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
     /// `id`, unique in the configuration.
     pub id: &'d str,
-    /// The resources to which it applies.
+    /// The resources that the constraint applies to.
     pub subject: ConstraintSubject<'d>,
-    /// The role to which it applies; none for all.
+    /// The role that the constraint is limited to; `None` for all roles.
     pub role: Option<Role>,
-    /// The scores of nodes.
+    /// The node and score, or the rules that select nodes.
     pub placement: Placement<'d>,
     /// Whether the resource is probed on these nodes.
     pub discovery: Option<Discovery>,
-    /// Rules that say when it applies; legacy.
+    /// Legacy `lifetime` rules, which limit when the constraint applies.
     pub lifetime: Vec<Rule<'d>>,
 }
 
@@ -58,54 +58,54 @@ pub enum Placement<'d> {
     Node {
         /// Name of the node.
         node: &'d str,
-        /// INFINITY: only there; −INFINITY: never there.
+        /// The score. INFINITY means that the resource runs on this node if it can; −INFINITY bans it.
         score: Score,
     },
-    /// Scores given by rules, of which only the first counts.
+    /// Rules that select nodes and give the score. Only the first rule is used.
     Rules(Vec<Rule<'d>>),
 }
 
-/// How much resources want to be on the same node or on different ones (`rsc_colocation`).
+/// A colocation constraint (`rsc_colocation`), which keeps resources together or apart.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Colocation<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
     /// `id`, unique in the configuration.
     pub id: &'d str,
     /// Positive: on the same node; negative: on different nodes. ±INFINITY is mandatory.
     pub score: Option<Score>,
-    /// Whether the dependent resource can make the other one move, as written.
+    /// The unparsed `influence` attribute: whether the dependent resource affects the primary's placement.
     pub influence: Option<&'d str>,
     /// The node attribute that must have the same value, instead of the same node.
     pub node_attribute: Option<&'d str>,
     /// The dependent resource and the one it depends on.
     pub pair: Pair<'d, Role>,
-    /// Rules that say when it applies; legacy.
+    /// Legacy `lifetime` rules, which limit when the constraint applies.
     pub lifetime: Vec<Rule<'d>>,
 }
 
 /// The two sides of a colocation or ordering.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Pair<'d, Detail> {
-    /// One resource and another, each with a role or an action.
+    /// Two resources, each with an optional role or action.
     Resources {
-        /// The dependent resource (`rsc`), or the one with the earlier action.
+        /// The dependent resource (`rsc`) of a colocation, or the `first` resource of an ordering.
         first: (&'d str, Option<Detail>),
-        /// The resource to which it refers (`with-rsc`), or the one with the later action.
+        /// The primary resource (`with-rsc`) of a colocation, or the `then` resource of an ordering.
         second: (&'d str, Option<Detail>),
     },
-    /// The members of sets.
+    /// Resource sets, used instead of two single resources.
     Sets(Vec<ResourceSet<'d>>),
 }
 
 /// The order in which the actions of resources are carried out (`rsc_order`).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Order<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
     /// `id`, unique in the configuration.
     pub id: &'d str,
-    /// Whether it is mandatory.
+    /// Whether the ordering is mandatory, as given by `kind` or `score`.
     pub strength: OrderStrength,
     /// Whether the opposite actions are ordered the other way round.
     pub symmetrical: Option<bool>,
@@ -113,7 +113,7 @@ pub struct Order<'d> {
     pub require_all: Option<bool>,
     /// The earlier and the later action.
     pub pair: Pair<'d, Action>,
-    /// Rules that say when it applies; legacy.
+    /// Legacy `lifetime` rules, which limit when the constraint applies.
     pub lifetime: Vec<Rule<'d>>,
 }
 
@@ -122,16 +122,16 @@ pub struct Order<'d> {
 pub enum OrderStrength {
     /// Neither `kind` nor `score` is given.
     Default,
-    /// `kind`, which counts if `score` is given, too.
+    /// The `kind` attribute, which takes precedence over `score`.
     Kind(OrderKind),
-    /// `score`, which is older than `kind`: a positive one means mandatory.
+    /// The legacy `score` attribute. A positive score means mandatory.
     Score(Score),
 }
 
 /// Resources that may run only while a ticket is granted to this site (`rsc_ticket`).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Ticket<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
     /// `id`, unique in the configuration.
     pub id: &'d str,
@@ -139,9 +139,9 @@ pub struct Ticket<'d> {
     pub ticket: &'d str,
     /// What happens to the resources if the ticket is lost.
     pub loss_policy: Option<LossPolicy>,
-    /// The resources that depend on it.
+    /// The resources that depend on the ticket.
     pub subject: ConstraintSubject<'d>,
-    /// Only this role depends on it; none for all.
+    /// The role that depends on the ticket; `None` for all roles.
     pub role: Option<Role>,
 }
 
@@ -150,19 +150,19 @@ pub struct Ticket<'d> {
 pub enum ResourceSet<'d> {
     /// A reference to another set.
     Reference {
-        /// The element that it was read from.
+        /// The source XML element.
         element: Element<'d>,
-        /// Id of that set.
+        /// The id of the referenced set.
         id_ref: &'d str,
     },
-    /// A set with members of its own.
+    /// A set that is defined in place.
     Definition(ResourceSetBody<'d>),
 }
 
-/// A resource set with members of its own.
+/// The members and options of a resource set that is defined in place.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ResourceSetBody<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
     /// `id`, unique in the configuration.
     pub id: &'d str,
@@ -170,15 +170,15 @@ pub struct ResourceSetBody<'d> {
     pub sequential: Option<bool>,
     /// Whether all of its members are needed by the next set.
     pub require_all: Option<bool>,
-    /// How its members are colocated.
+    /// The direction in which the members of a colocation set depend on each other.
     pub ordering: Option<SetOrdering>,
-    /// The action of its members.
+    /// The members' action that an ordering constraint applies to.
     pub action: Option<Action>,
-    /// The role of its members.
+    /// The members' role that the constraint applies to.
     pub role: Option<Role>,
     /// Whether the order of its members is mandatory.
     pub strength: OrderStrength,
-    /// The ids of its members.
+    /// The ids of the resources in the set.
     pub members: Vec<&'d str>,
 }
 

@@ -1,10 +1,10 @@
-//! What could not be understood.
+//! Errors found while reading the typed model.
 
 use thiserror::Error;
 
 use crate::document::Element;
 
-/// Something in a document that the model cannot hold.
+/// An invalid element or attribute found while reading the typed model.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("line {line}: <{element}{}>: {problem}", id.as_ref().map(|id| format!(" id={id:?}")).unwrap_or_default())]
 pub struct ModelError {
@@ -14,11 +14,11 @@ pub struct ModelError {
     pub element: String,
     /// Its `id` attribute, if it has one.
     pub id: Option<String>,
-    /// What is wrong, and what would be accepted.
+    /// The problem, with the accepted alternatives.
     pub problem: ModelProblem,
 }
 
-/// What is wrong with an element.
+/// The cause of a [`ModelError`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ModelProblem {
     /// A mandatory attribute is absent.
@@ -27,28 +27,28 @@ pub enum ModelProblem {
         /// The name of the attribute.
         attribute: &'static str,
     },
-    /// An attribute holds something that is not understood.
-    #[error("{attribute}={value:?} is not understood: expected {accepted}")]
+    /// An attribute has an invalid value.
+    #[error("{attribute}={value:?} is invalid: expected {accepted}")]
     Value {
         /// The name of the attribute.
         attribute: &'static str,
-        /// The text that it holds.
+        /// The invalid value.
         value: String,
-        /// What would be accepted.
+        /// A description of the accepted values.
         accepted: String,
     },
-    /// The parts of the element do not make one of the forms it can have.
+    /// The element has an invalid combination of attributes or children.
     #[error("expected {accepted}")]
     Form {
-        /// The forms it can have.
+        /// A description of the valid combinations.
         accepted: &'static str,
     },
-    /// An element the model does not know in this place.
-    #[error("not known in <{parent}>, which takes {accepted}")]
+    /// The element is not allowed in its parent.
+    #[error("not allowed in <{parent}>, which takes {accepted}")]
     Unknown {
         /// Name of the parent.
         parent: String,
-        /// What the parent takes.
+        /// The child elements that the parent allows.
         accepted: &'static str,
     },
 }

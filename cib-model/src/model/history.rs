@@ -10,55 +10,55 @@ use crate::scalar::Version;
 /// The result of one operation of a resource on a node (`lrm_rsc_op`).
 #[derive(Clone, Debug)]
 pub struct HistoryEntry<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
-    /// Its id, such as `RSC_last_0`.
+    /// The id of the history entry, such as `RSC_last_0`.
     pub id: &'d str,
     /// Resource, task and interval in milliseconds, as `RSC_TASK_INTERVAL`.
     pub operation_key: Option<&'d str>,
     /// The name of the task, such as `monitor`.
     pub operation: &'d str,
-    /// Which part of the software wrote this.
+    /// The component that wrote this entry (`crm-debug-origin`).
     pub origin: Option<&'d str>,
     /// The feature set of the cluster that asked for the operation.
     pub feature_set: Option<Version<'d>>,
-    /// The action of a transition that asked for it.
+    /// The transition key, which identifies the transition and action that requested the operation.
     pub transition_key: Option<TransitionKey>,
-    /// The result, with the action that asked for it.
+    /// The transition magic: the operation's result combined with its transition key.
     pub transition_magic: Option<TransitionMagic>,
-    /// Why it failed, in the words of the agent.
+    /// The agent's explanation of a failure (`exit-reason`).
     pub exit_reason: Option<&'d str>,
-    /// The node on which it was done.
+    /// The node on which the operation ran.
     pub on_node: Option<&'d str>,
-    /// Its number among the operations of the executor.
+    /// The executor's sequence number for the operation.
     pub call_id: i32,
     /// The exit code of the agent; -1 when absent.
     pub rc_code: i32,
-    /// The status of the execution; -1, pending, when absent.
+    /// The execution status (`op-status`); -1 (pending) if the attribute is absent.
     pub op_status: i32,
-    /// Its interval; zero when it is not repeated.
+    /// The operation's interval; zero if it is not recurring.
     pub interval: Duration,
     /// When the exit code changed last, in seconds since the epoch.
     pub last_rc_change: Option<i64>,
-    /// How long it took.
+    /// How long the operation ran.
     pub exec_time: Duration,
-    /// How long it waited before.
+    /// How long the operation was queued before it ran.
     pub queue_time: Duration,
-    /// Digest of its parameters.
+    /// The digest of all parameters of the operation.
     pub op_digest: Option<&'d str>,
     /// Parameters that need a restart when they change, separated and surrounded by spaces.
     pub op_force_restart: Option<&'d str>,
-    /// Digest of those parameters.
+    /// The digest of the parameters listed in `op_force_restart`.
     pub op_restart_digest: Option<&'d str>,
     /// Parameters that are secret, separated and surrounded by spaces.
     pub op_secure_params: Option<&'d str>,
-    /// Digest of the other parameters.
+    /// The digest of the parameters not listed in `op_secure_params`.
     pub op_secure_digest: Option<&'d str>,
     /// The node from which the resource migrated.
     pub migrate_source: Option<&'d str>,
     /// The node to which the resource migrated.
     pub migrate_target: Option<&'d str>,
-    /// Legacy: when it was done, in seconds since the epoch.
+    /// Legacy: when the operation last ran, in seconds since the epoch.
     pub last_run: Option<i64>,
 }
 

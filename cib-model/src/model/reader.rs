@@ -1,4 +1,4 @@
-//! Reading attributes as typed values, noting what is not understood.
+//! Reads attributes as typed values and collects the errors.
 
 use super::error::{ModelError, ModelProblem};
 use crate::document::Element;

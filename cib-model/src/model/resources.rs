@@ -8,12 +8,12 @@ use super::sets::ValueSet;
 use crate::document::Element;
 use crate::elements::{self, OnFail, ResourceClass, Role};
 
-/// A resource at the top of the section.
+/// A top-level entry of the `resources` section.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Resource<'d> {
     /// A single resource with an agent.
     Primitive(Primitive<'d>),
-    /// Settings that several primitives have in common.
+    /// A resource template, with settings that primitives can inherit.
     Template(Template<'d>),
     /// Primitives that run on one node and start in order.
     Group(Group<'d>),
@@ -26,34 +26,34 @@ pub enum Resource<'d> {
 /// A single resource with its agent and operations (`primitive`).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Primitive<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
     /// `id`, unique in the configuration.
     pub id: &'d str,
     /// The agent, or the template that names it.
     pub agent: AgentSource<'d>,
-    /// `description`, for administrators.
+    /// Free-form description for administrators.
     pub description: Option<&'d str>,
     /// Parameters of the agent.
     pub parameters: Vec<ValueSet<'d>>,
     /// Meta-attributes: options of the resource for the cluster.
     pub meta: Vec<ValueSet<'d>>,
-    /// How much of a node's capacity it uses.
+    /// The node capacity that the resource needs.
     pub utilization: Vec<ValueSet<'d>>,
-    /// Settings of its operations.
+    /// The resource's configured operations.
     pub operations: Option<Operations<'d>>,
 }
 
 /// Where the agent of a primitive is named.
 #[derive(Clone, Debug, PartialEq)]
 pub enum AgentSource<'d> {
-    /// In the primitive itself.
+    /// The primitive specifies its own agent.
     Agent(Agent<'d>),
-    /// In the template with this id.
+    /// The primitive inherits its agent from the template with this id.
     Template(&'d str),
 }
 
-/// A program that starts, stops and checks a resource, by its standard, provider and name.
+/// A resource agent, identified by standard, provider and name.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Agent<'d> {
     /// Standard, such as `ocf`.
@@ -67,28 +67,28 @@ pub struct Agent<'d> {
 /// A definition that several primitives share (`template`).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Template<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
     /// `id`, unique in the configuration.
     pub id: &'d str,
     /// The agent of the primitives that use the template.
     pub agent: Agent<'d>,
-    /// `description`, for administrators.
+    /// Free-form description for administrators.
     pub description: Option<&'d str>,
     /// Parameters of the agent.
     pub parameters: Vec<ValueSet<'d>>,
     /// Meta-attributes: options of the resources for the cluster.
     pub meta: Vec<ValueSet<'d>>,
-    /// How much of a node's capacity each uses.
+    /// The node capacity that each resource using the template needs.
     pub utilization: Vec<ValueSet<'d>>,
-    /// Settings of their operations.
+    /// The operations of the resources that use the template.
     pub operations: Option<Operations<'d>>,
 }
 
 /// The `operations` of a resource.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Operations<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
     /// `id`, unique in the configuration.
     pub id: Option<&'d str>,
@@ -101,7 +101,7 @@ pub struct Operations<'d> {
 /// An operation with its interval and timeout (`op`).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Operation<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
     /// `id`, unique in the configuration.
     pub id: &'d str,
@@ -109,17 +109,17 @@ pub struct Operation<'d> {
     pub name: &'d str,
     /// Time between two runs; zero if it does not recur.
     pub interval: Duration,
-    /// `description`, for administrators.
+    /// Free-form description for administrators.
     pub description: Option<&'d str>,
-    /// Time to wait before it starts.
+    /// The delay before the operation first runs.
     pub start_delay: Option<Duration>,
-    /// The instant from which intervals are counted, as written.
+    /// The unparsed date and time to which the recurring interval is aligned.
     pub interval_origin: Option<&'d str>,
-    /// Time after which it counts as failed.
+    /// How long the operation may run before it counts as failed.
     pub timeout: Option<Duration>,
-    /// Whether it is used at all.
+    /// Whether the operation is enabled.
     pub enabled: Option<bool>,
-    /// Whether the history also records its start.
+    /// Whether the operation is recorded in the CIB as pending while it runs.
     pub record_pending: Option<bool>,
     /// The role in which a recurring operation runs.
     pub role: Option<Role>,
@@ -134,11 +134,11 @@ pub struct Operation<'d> {
 /// Resources that run on the same node and start in their order (`group`).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Group<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
     /// `id`, unique in the configuration.
     pub id: &'d str,
-    /// `description`, for administrators.
+    /// Free-form description for administrators.
     pub description: Option<&'d str>,
     /// Parameters of all members.
     pub parameters: Vec<ValueSet<'d>>,
@@ -151,13 +151,13 @@ pub struct Group<'d> {
 /// A `clone`, or a legacy `master`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Clone<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
     /// `id`, unique in the configuration.
     pub id: &'d str,
-    /// It is a legacy `master` element, which makes it promotable.
+    /// Whether the element is a legacy `master`, which is always promotable.
     pub is_master: bool,
-    /// `description`, for administrators.
+    /// Free-form description for administrators.
     pub description: Option<&'d str>,
     /// Parameters of the cloned resource.
     pub parameters: Vec<ValueSet<'d>>,

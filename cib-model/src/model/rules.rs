@@ -6,34 +6,34 @@ use crate::elements::{self, BooleanOp, Comparison, ComparisonType, DateOperation
 use crate::scalar::Score;
 use std::time::Duration;
 
-/// Conditions under which something applies (`rule`).
+/// A `rule` element: either a definition or a reference to another rule.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Rule<'d> {
-    /// It stands for the rule with this id.
+    /// A reference (`id-ref`) to another rule.
     Reference {
-        /// The element that it was read from.
+        /// The source XML element.
         element: Element<'d>,
-        /// The id of that rule.
+        /// The id of the referenced rule.
         id_ref: &'d str,
     },
-    /// It is written out.
+    /// A rule that is defined in place.
     Definition(RuleBody<'d>),
 }
 
-/// A rule that is written out.
+/// The conditions and attributes of a rule that is defined in place.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RuleBody<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
-    /// `id`; empty if the element has none.
+    /// The `id` attribute; empty if the element has none.
     pub id: &'d str,
-    /// How its conditions combine.
+    /// Whether the conditions are combined with `and` or `or`.
     pub boolean_op: BooleanOp,
-    /// The role it is limited to, as written; for location constraints only.
+    /// The unparsed role that the rule is limited to; for location constraints only.
     pub role: Option<&'d str>,
-    /// The score it gives; for location constraints only.
+    /// The score for nodes that match the rule; for location constraints only.
     pub score: Option<RuleScore<'d>>,
-    /// Its conditions in document order.
+    /// The rule's conditions in document order.
     pub conditions: Vec<Condition<'d>>,
 }
 
@@ -49,36 +49,36 @@ pub enum RuleScore<'d> {
 /// One condition of a rule.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Condition<'d> {
-    /// A rule within the rule.
+    /// A nested rule.
     Rule(Rule<'d>),
     /// An `expression` over a node attribute.
     NodeAttribute {
-        /// The element that it was read from.
+        /// The source XML element.
         element: Element<'d>,
-        /// `id`; empty if the element has none.
+        /// The `id` attribute; empty if the element has none.
         id: &'d str,
         /// The name of the node attribute.
         attribute: &'d str,
-        /// How it is compared.
+        /// The comparison operator.
         operation: Comparison,
-        /// What it is compared with, as written; absent in a test for presence.
+        /// The unparsed value to compare with; `None` for `defined` and `not_defined`.
         value: Option<&'d str>,
-        /// As what; absent means by the operation and the operands.
+        /// The data type used for the comparison; `None` means that it is inferred from the operator and the operands.
         value_type: Option<ComparisonType>,
         /// Where the value comes from.
         value_source: ValueSource,
     },
     /// The current time is compared (`date_expression`).
     Date {
-        /// The element that it was read from.
+        /// The source XML element.
         element: Element<'d>,
-        /// `id`; empty if the element has none.
+        /// The `id` attribute; empty if the element has none.
         id: &'d str,
         /// How dates are compared.
         operation: DateOperation,
-        /// The start, as written.
+        /// The unparsed start date.
         start: Option<&'d str>,
-        /// The end, as written.
+        /// The unparsed end date.
         end: Option<&'d str>,
         /// A length of time from the start.
         duration: Option<DateFields<'d>>,
@@ -87,9 +87,9 @@ pub enum Condition<'d> {
     },
     /// The agent of the resource is compared (`rsc_expression`).
     Resource {
-        /// The element that it was read from.
+        /// The source XML element.
         element: Element<'d>,
-        /// `id`; empty if the element has none.
+        /// The `id` attribute; empty if the element has none.
         id: &'d str,
         /// The standard, such as `ocf`; absent means any.
         class: Option<&'d str>,
@@ -100,9 +100,9 @@ pub enum Condition<'d> {
     },
     /// The operation is compared (`op_expression`).
     Operation {
-        /// The element that it was read from.
+        /// The source XML element.
         element: Element<'d>,
-        /// `id`; empty if the element has none.
+        /// The `id` attribute; empty if the element has none.
         id: &'d str,
         /// The name of the operation.
         name: &'d str,
@@ -114,9 +114,9 @@ pub enum Condition<'d> {
 /// The fields of a `date_spec` (ranges) or `duration` (numbers), as written, in document order.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DateFields<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
-    /// `id`; empty if the element has none.
+    /// The `id` attribute; empty if the element has none.
     pub id: &'d str,
     /// The name of each field, such as `hours`, and its text.
     pub fields: Vec<(&'d str, &'d str)>,

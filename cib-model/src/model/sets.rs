@@ -9,26 +9,26 @@ use crate::scalar::Score;
 /// A `cluster_property_set`, `instance_attributes`, `meta_attributes` or `utilization`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ValueSet<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
-    /// Its id; empty for a reference.
+    /// The `id` attribute; empty if the element is an `id-ref` reference.
     pub id: &'d str,
     /// Id of the set that is used instead of this one.
     pub id_ref: Option<&'d str>,
-    /// Precedence among the sets of one element, highest first; absent counts as 0.
+    /// The set's precedence among sibling sets, highest first; `None` counts as 0.
     pub score: Option<Score>,
-    /// The condition under which it applies.
+    /// The rule that must be satisfied for the set to apply.
     pub rule: Option<Rule<'d>>,
-    /// Its pairs in document order.
+    /// The name/value pairs in document order.
     pub pairs: Vec<NameValue<'d>>,
 }
 
 /// A name with a value (`nvpair`).
 #[derive(Clone, Debug, PartialEq)]
 pub struct NameValue<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
-    /// Its id; empty for a reference.
+    /// The `id` attribute; empty if the element is an `id-ref` reference.
     pub id: &'d str,
     /// Id of the pair that is used instead of this one.
     pub id_ref: Option<&'d str>,
@@ -58,7 +58,7 @@ impl<'d> ValueSet<'d> {
         parent.children_named(name).map(|set| ValueSet::read(reader, set)).collect()
     }
 
-    /// The value of the first pair with this name, whatever rules and references say.
+    /// The value of the first pair with this name. Rules are not evaluated, and references are not followed.
     pub fn get(&self, name: &str) -> Option<&'d str> {
         self.pairs.iter().find(|pair| pair.name == Some(name))?.value
     }

@@ -6,7 +6,7 @@ use super::sets::ValueSet;
 use crate::document::Element;
 use crate::elements::{self, Presence};
 
-/// What the cluster has recorded of its nodes and tickets (`status`).
+/// The `status` section: the recorded state of nodes and tickets.
 #[derive(Clone, Debug, Default)]
 pub struct Status<'d> {
     /// State of the nodes.
@@ -18,27 +18,27 @@ pub struct Status<'d> {
 /// The state of one node, with the history of its resources (`node_state`).
 #[derive(Clone, Debug)]
 pub struct NodeState<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
     /// The id of the node; for a remote node its name.
     pub id: &'d str,
     /// The name of the node.
     pub uname: Option<&'d str>,
-    /// Membership in the messaging layer.
+    /// The node's membership at the cluster (corosync) layer.
     pub in_ccm: Option<Presence>,
-    /// Membership of its controller in the process group.
+    /// The membership of the node's controller in the process group (CPG).
     pub crmd: Option<Presence>,
     /// Progress of joining the cluster: `down`, `pending`, `member` or `banned`.
     pub join: Option<&'d str>,
     /// Expected state: `member` or `down`; other words mean neither.
     pub expected: Option<&'d str>,
-    /// The part of the software that wrote this last, for debugging.
+    /// The component that last wrote this entry (`crm-debug-origin`).
     pub origin: Option<&'d str>,
-    /// It is a Pacemaker Remote node.
+    /// Whether the node is a Pacemaker Remote node.
     pub remote: Option<bool>,
-    /// A remote node was fenced since it was last connected.
+    /// The unparsed flag that a remote node has been fenced since it was last connected.
     pub fenced: Option<&'d str>,
-    /// A remote node is in maintenance.
+    /// The unparsed flag that a remote node is in maintenance mode.
     pub in_maintenance: Option<&'d str>,
     /// Legacy, not used.
     pub ha: Option<&'d str>,
@@ -46,7 +46,7 @@ pub struct NodeState<'d> {
     pub shutdown: Option<&'d str>,
     /// Attributes that last until the node leaves the cluster (`transient_attributes`).
     pub attributes: Vec<ValueSet<'d>>,
-    /// Capacities that last until the node leaves the cluster, from the same element.
+    /// Transient utilization attributes, which last until the node leaves the cluster.
     pub utilization: Vec<ValueSet<'d>>,
     /// History of the resources on the node.
     pub resources: Vec<ResourceHistory<'d>>,
@@ -55,35 +55,35 @@ pub struct NodeState<'d> {
 /// An `lrm_resource`: the history of a resource on a node.
 #[derive(Clone, Debug)]
 pub struct ResourceHistory<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
-    /// Id of the resource as the executor has it.
+    /// The id of the resource as known to the executor.
     pub id: &'d str,
-    /// The standard of its agent.
+    /// The resource agent's standard, such as `ocf`.
     pub class: Option<&'d str>,
-    /// The provider of its agent.
+    /// The resource agent's provider.
     pub provider: Option<&'d str>,
-    /// The name of its agent.
+    /// The resource agent's name.
     pub agent: Option<&'d str>,
-    /// Id of the resource that launches it.
+    /// The id of the container resource that this resource runs in.
     pub container: Option<&'d str>,
     /// Time at which the resource was locked to the node because the node shut down, in seconds
     /// since the epoch.
     pub shutdown_lock: Option<i64>,
-    /// Results, in no particular order.
+    /// The operation history entries, in no particular order.
     pub entries: Vec<HistoryEntry<'d>>,
 }
 
 /// The state of one ticket (`ticket_state`).
 #[derive(Clone, Debug)]
 pub struct TicketState<'d> {
-    /// The element that it was read from.
+    /// The source XML element.
     pub element: Element<'d>,
     /// Id of the ticket.
     pub id: &'d str,
-    /// This site may run the resources that depend on it.
+    /// Whether the ticket is granted to this site, so that dependent resources may run.
     pub granted: Option<bool>,
-    /// The site gives the ticket up: its resources are stopped.
+    /// Whether the ticket is in standby, which stops its dependent resources.
     pub standby: Option<bool>,
     /// Time of the last grant, in seconds since the epoch.
     pub last_granted: Option<i64>,

@@ -142,14 +142,14 @@ fn what_is_not_understood_is_named_with_what_would_be() {
     assert_eq!(
         errors(sections),
         [
-            "line 3: <primitive id=\"p\">: class=\"foo\" is not understood: expected ocf, lsb, \
+            "line 3: <primitive id=\"p\">: class=\"foo\" is invalid: expected ocf, lsb, \
              heartbeat, stonith, service, systemd, upstart, nagios",
-            "line 5: <op id=\"o\">: interval=\"soon\" is not understood: expected a length of time \
+            "line 5: <op id=\"o\">: interval=\"soon\" is invalid: expected a duration \
              such as 10s, 500ms, 1min or PT5M",
-            "line 5: <op id=\"o\">: enabled=\"maybe\" is not understood: expected true, on, yes, y, \
+            "line 5: <op id=\"o\">: enabled=\"maybe\" is invalid: expected true, on, yes, y, \
              1, false, off, no, n or 0",
             "line 6: <group id=\"g\">: expected at least one primitive in the group",
-            "line 6: <nonsense id=\"n\">: not known in <resources>, which takes primitive, \
+            "line 6: <nonsense id=\"n\">: not allowed in <resources>, which takes primitive, \
              template, group, clone and bundle",
             "line 7: <rsc_location id=\"l\">: expected either node and score or a rule",
         ]

@@ -1,8 +1,8 @@
-//! Name/value blocks: which value counts if several `instance_attributes`, `meta_attributes`,
-//! `utilization` or `cluster_property_set` elements have the name.
+//! Evaluates sets of name/value pairs ("blocks"): decides which value applies when several `instance_attributes`,
+//! `meta_attributes`, `utilization` or `cluster_property_set` elements define the same name.
 //!
-//! [`Blocks`] is read once per owner, with references resolved and blocks in order of precedence; it
-//! then fills a table of [`NameValues`] as often as there are contexts, for example once per node.
+//! Read [`Blocks`] once per parent element, which resolves references and sorts the blocks by precedence. Then fill a
+//! [`NameValues`] table for each rule context, for example once per node.
 //!
 //! ```
 //! use cib_model::date::DateTime;
@@ -36,18 +36,18 @@ use crate::elements;
 use crate::rule::{NextChange, Rule, RuleError, RuleInput};
 use crate::scalar::Score;
 
-/// Something in a block that is left out because it is wrong.
+/// An error that causes a block or a name/value pair to be ignored.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum BlockError {
-    /// A block or a pair refers to nothing.
+    /// The `id-ref` of a block or pair cannot be resolved.
     #[error(transparent)]
     Reference(#[from] ReferenceError),
-    /// The rule of a block is unusable, so the block never applies.
+    /// The block's rule is invalid, so the block never applies.
     #[error(transparent)]
     Rule(#[from] RuleError),
 }
 
-/// The blocks of one owner and one kind, in order of precedence.
+/// The name/value sets of one type (such as `meta_attributes`) under one parent element, sorted by precedence.
 #[derive(Debug, Clone, Default)]
 pub struct Blocks<'d> {
     blocks: Vec<Block<'d>>,
@@ -62,7 +62,7 @@ struct Block<'d> {
     pairs: Range<usize>,
 }
 
-/// The block of cluster options that precedes all others.
+/// The id of the cluster option set that takes precedence over all others.
 pub const BOOTSTRAP_OPTIONS: &str = "cib-bootstrap-options";
 
 impl<'d> Blocks<'d> {
@@ -139,8 +139,8 @@ impl<'d> Blocks<'d> {
         }
     }
 
-    /// Adds the values of all blocks that apply in the opposite order, each replacing what is in the
-    /// table: for callers that build a table from the least important source upward.
+    /// Applies all matching blocks in reverse order of precedence, overwriting existing values. Use it to build a table
+    /// from the lowest-priority source upwards.
     pub fn overwrite(
         &self,
         input: &RuleInput<'_>,
@@ -173,7 +173,7 @@ impl<'d> Blocks<'d> {
         self.blocks.iter().map(|block| block.element)
     }
 
-    /// What was left out because it is wrong.
+    /// The errors for blocks and pairs that were ignored.
     pub fn problems(&self) -> &[BlockError] {
         &self.problems
     }
@@ -190,7 +190,7 @@ fn is_default(value: &str) -> bool {
     value.eq_ignore_ascii_case("#default")
 }
 
-/// Reads the blocks of one owner and fills a table, in one go (see [`Blocks::fill`]).
+/// Reads the blocks under one parent element and fills a table in a single call (see [`Blocks::fill`]).
 pub fn collect<'d>(
     parent: Element<'d>,
     block_name: &str,

@@ -1,6 +1,6 @@
-//! Who asks for an operation: what they may see and change, and how their changes are signed.
+//! The requester of an operation: ACL checks, and the `update-*` attributes that record who made a change.
 //!
-//! Operations on files and on the replicas of a cluster both go through here.
+//! Used for operations on both CIB files and live replicas.
 
 use std::borrow::Cow;
 

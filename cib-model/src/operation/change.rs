@@ -11,16 +11,16 @@ use crate::operation::section_element;
 use crate::patch::Patch;
 use crate::schema::Schema;
 
-/// What a change applies to.
+/// The part of the CIB that a change applies to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place<'a> {
     /// A section by name; none, `cib` and `all` mean the whole CIB.
     Section(Option<&'a str>),
-    /// What an XPath expression selects.
+    /// The elements that match an XPath expression.
     XPath {
         /// The expression, such as `//primitive[@id='web']`.
         expression: &'a str,
-        /// All matches instead of the first.
+        /// Whether to use all matches instead of only the first.
         multiple: bool,
     },
 }
@@ -45,36 +45,37 @@ impl Place<'_> {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Change<'a> {
-    /// Adds objects that are not there.
+    /// Adds objects that do not exist yet.
     Create {
         /// The section to which the objects are added.
         place: Place<'a>,
-        /// The objects, as they are or within their section.
+        /// The objects to add, with or without their enclosing section element.
         data: &'a Document,
-        /// Where the place is the whole CIB, data are merged: whether that may add objects.
+        /// Whether missing objects may be created when `place` is the whole CIB, in which case `data` is merged.
         create: bool,
     },
-    /// Sets attributes and adds children, matching what is there by element and id.
+    /// Merges attributes and children into existing elements, matched by tag name and id.
     Modify {
-        /// The element below which they are.
+        /// The part of the CIB that contains the elements to modify.
         place: Place<'a>,
         /// The elements with their new attributes.
         data: &'a Document,
-        /// Add what is not there.
+        /// Whether to create elements that do not exist.
         create: bool,
-        /// Compute values of the forms `name++` and `name+=score`.
+        /// Whether to evaluate values of the forms `name++` and `name+=score` as score increments.
         compute: bool,
     },
     /// Replaces an object, or the whole CIB.
     Replace {
-        /// Below which element, or which.
+        /// The section that contains the object, or an XPath expression that selects it.
         place: Place<'a>,
-        /// What takes its place.
+        /// The replacement XML.
         data: &'a Document,
     },
-    /// Removes the first object that matches the data, or what an expression selects. It is no error if there is none.
+    /// Removes the first object that matches `data`, or the elements that an XPath expression selects. Succeeds if
+    /// nothing matches.
     Delete {
-        /// Below which element, or which.
+        /// The section that contains the object, or an XPath expression that selects it.
         place: Place<'a>,
         /// Name, id and attributes to match; unused with an expression.
         data: Option<&'a Document>,
@@ -83,9 +84,9 @@ pub enum Change<'a> {
     Erase,
     /// Raises `epoch`.
     Bump,
-    /// Brings the configuration as near to a schema as it gets.
+    /// Upgrades the configuration as far as possible, up to the given schema.
     Upgrade(Schema),
-    /// Applies a patch, if it was made for this version.
+    /// Applies a patch, provided that its source version is the CIB's current version.
     Patch(&'a Patch),
 }
 
@@ -93,17 +94,17 @@ pub enum Change<'a> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{error}: {about}")]
 pub struct ChangeError {
-    /// The kind, with the number by which clients know it.
+    /// The error kind, which determines the error code sent to clients.
     pub error: OperationError,
-    /// The object, the place or the detail it is about.
+    /// The object, section or other detail that the error refers to.
     pub about: String,
 }
 
 impl Change<'_> {
-    /// Makes the change.
+    /// Applies the change to `document`.
     ///
     /// # Errors
-    /// When it cannot be made. The document may be changed in part then.
+    /// Fails if the change cannot be applied. The document may then be partly modified.
     pub fn apply(&self, document: &mut Document) -> Result<(), ChangeError> {
         self.perform(document).map_err(|failure| ChangeError {
             error: failure.error,

@@ -1,4 +1,4 @@
-//! Why an operation fails, with the numbers by which clients and tools know it.
+//! Errors of CIB operations, with Pacemaker's error codes.
 
 use thiserror::Error;
 
@@ -31,22 +31,22 @@ impl From<PatchError> for Failure {
     }
 }
 
-/// Why an operation fails.
+/// Why a CIB operation failed.
 #[derive(Copy, Clone, Debug, PartialEq, Eq, Error)]
 pub enum OperationError {
     /// There is no such object.
     #[error("No such device or address")]
     NotFound,
-    /// There is such an object already.
+    /// The object already exists.
     #[error("File exists")]
     Exists,
-    /// The request makes no sense.
+    /// The request is malformed or has invalid arguments.
     #[error("Invalid argument")]
     Invalid,
-    /// The user may not do this.
+    /// The user's ACLs deny the operation.
     #[error("Permission denied")]
     Denied,
-    /// The result would be older than what there is.
+    /// The update is older than the current CIB.
     #[error("Update was older than existing configuration")]
     OldData,
     /// The result would not conform to its schema.
@@ -58,31 +58,31 @@ pub enum OperationError {
     /// The schema is the newest already.
     #[error("Schema is already the latest available")]
     SchemaUnchanged,
-    /// A patch does not fit.
+    /// The patch could not be applied to the current CIB.
     #[error("Application of update diff failed")]
     DiffFailed,
-    /// The data are not what their digest says.
+    /// The data does not match the digest in the request.
     #[error("Update digest does not match")]
     DigestMismatch,
-    /// The update comes from a cluster that is too new.
+    /// The update has a newer feature set than this software supports.
     #[error("Protocol not supported")]
     ProtocolNotSupported,
-    /// The operation does not exist, or not here.
+    /// The operation is unknown, or not supported in this context.
     #[error("Operation not supported")]
     NotSupported,
-    /// There is no transaction.
+    /// No transaction is active.
     #[error("No transaction")]
     NoTransaction,
     /// The stored configuration is damaged.
     #[error("Local copy of the configuration is corrupt")]
     Corrupt,
-    /// The manager does not have the role this needs.
+    /// The CIB manager does not have the role (primary or secondary) that the operation requires.
     #[error("Operation not permitted")]
     NotPermitted,
 }
 
 impl OperationError {
-    /// The number in replies: negative.
+    /// The negative Pacemaker error code that is sent in replies.
     pub fn code(self) -> i32 {
         -match self {
             OperationError::NotPermitted => 1,
@@ -102,7 +102,7 @@ impl OperationError {
         }
     }
 
-    /// The exit code of a tool.
+    /// The exit status that a CLI tool uses for this error.
     pub fn exit_code(self) -> u8 {
         match self {
             OperationError::DiffFailed => 1,

@@ -1,9 +1,8 @@
 //! Operations on a CIB: query, create, modify, replace, delete and others.
 //!
-//! [`process`] carries out an operation with all that belongs to it: access control, version,
-//! patch, validation. It is deterministic: managers that start with the same CIB and process the
-//! same requests in the same order have the same CIB afterwards.
-//! [`Change::apply`] makes the change alone, as [`crate::manager`] does for each part of a transaction.
+//! [`process`] performs a complete operation, including ACL checks, version updates, patch creation and validation. It
+//! is deterministic: the same requests applied in the same order to the same CIB give the same result.
+//! [`Change::apply`] performs only the modification; [`crate::manager`] uses it for each part of a transaction.
 //!
 //! ```
 //! use cib_model::Document;

@@ -1,8 +1,8 @@
-//! Options of a call, as the bits that travel with it.
+//! The option flags of a CIB request.
 
 use std::fmt;
 
-/// Options of a call. Bits that have no meaning are kept, as they are echoed in replies.
+/// The option flags of a CIB request, as a bit mask. Unknown bits are preserved, because replies echo them.
 #[derive(Copy, Clone, Default, PartialEq, Eq, Hash)]
 pub struct CallOptions(pub u32);
 

@@ -19,7 +19,7 @@ use crate::scalar::Version;
 use crate::schema::{Schema, claimed};
 use crate::validate::conforms;
 
-/// Inputs of an operation besides CIB and request.
+/// The inputs of an operation other than the CIB and the request.
 #[derive(Clone, Debug)]
 pub struct Context<'c> {
     /// The time by which rules are evaluated.
@@ -48,7 +48,7 @@ pub struct Outcome {
     pub result: Result<(), OperationError>,
     /// The new CIB; none if it has not changed.
     pub document: Option<Document>,
-    /// The changes. A request that failed because its data were older than the CIB has them, too.
+    /// The diff of the change. Also set if the request failed because its data was older than the CIB.
     pub patch: Option<Patch>,
     /// The configuration has changed, not only the status.
     pub configuration_changed: bool,
@@ -66,7 +66,7 @@ impl Outcome {
     }
 }
 
-/// A CIB without content. `epoch` is 0, or 1 if the CIB is printed to be edited.
+/// Creates an empty CIB. Pass an `epoch` of 0, or 1 for a CIB that is printed for the user to edit.
 pub fn empty_cib(schema: Schema, feature_set: &str, epoch: u32) -> Document {
     let mut document = Document::new("cib");
     let root = document.root_id();

@@ -9,10 +9,11 @@ use crate::document::{Document, Element};
 use crate::patch::path_of;
 use crate::xpath::{Match, XPath};
 
-/// The part of a CIB at a place, as a document of its own; several matches of an expression are below `xpath-query`.
+/// Copies the selected part of a CIB into a new document. Multiple XPath matches are wrapped in an `xpath-query`
+/// element.
 ///
 /// # Errors
-/// When there is none.
+/// Fails if nothing matches.
 pub fn part_at(
     document: &Document,
     place: Place<'_>,

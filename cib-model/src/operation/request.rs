@@ -1,4 +1,4 @@
-//! What is asked for.
+//! Requests for CIB operations.
 
 use super::change::Place;
 use super::options::CallOptions;
@@ -10,11 +10,11 @@ use crate::schema::Schema;
 pub enum Operation {
     /// Return a section or the whole CIB.
     Query,
-    /// Add objects that are not there yet.
+    /// Add objects that do not exist yet.
     Create,
-    /// Merge into what there is.
+    /// Merge attributes and children into existing objects.
     Modify,
-    /// Replace what there is.
+    /// Replace an existing object, or the whole CIB.
     Replace,
     /// Remove the objects that match.
     Delete,
@@ -22,7 +22,7 @@ pub enum Operation {
     Erase,
     /// Raise `epoch` and change nothing else.
     Bump,
-    /// Bring the configuration to a newer schema.
+    /// Upgrade the configuration to a newer schema.
     Upgrade,
     /// Apply a patch that was made for this version of the CIB.
     ApplyPatch,
@@ -33,12 +33,12 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// Whether it can change the CIB.
+    /// Whether the operation can modify the CIB.
     pub fn modifies(self) -> bool {
         !matches!(self, Operation::Query | Operation::Noop)
     }
 
-    /// Whether a transaction may contain it.
+    /// Whether the operation may be part of a transaction.
     pub fn is_allowed_in_transaction(self) -> bool {
         self.modifies() && self != Operation::CommitTransaction
     }
@@ -47,30 +47,30 @@ impl Operation {
 /// A request for an operation.
 #[derive(Clone, Debug)]
 pub struct Request {
-    /// What is to be done.
+    /// The operation to perform.
     pub operation: Operation,
-    /// The section, or an XPath expression with [`CallOptions::XPATH`]; nothing for the whole CIB.
+    /// The section name, or an XPath expression if [`CallOptions::XPATH`] is set; `None` for the whole CIB.
     pub section: Option<String>,
-    /// How it is to be done, as bits.
+    /// The option flags of the request.
     pub options: CallOptions,
-    /// What the operation works with.
+    /// The XML input of the operation.
     pub data: Option<Document>,
     /// The digest the data must have, when a whole CIB is replaced.
     pub digest: Option<String>,
-    /// Whether the data come from another copy of the CIB, so that version numbers stay as they are.
+    /// Whether the data is a synchronisation from another replica, in which case its version numbers are kept.
     pub is_sync: bool,
     /// The newest schema an upgrade may lead to.
     pub max_schema: Option<Schema>,
     /// The user on whose behalf it is done.
     pub user: Option<String>,
-    /// The node it comes from.
+    /// The name of the requesting node.
     pub origin: Option<String>,
-    /// The program it comes from.
+    /// The name of the requesting client.
     pub client: Option<String>,
 }
 
 impl Request {
-    /// A request with nothing but an operation.
+    /// Creates a request for `operation` with all other fields unset.
     pub fn new(operation: Operation) -> Request {
         Request {
             operation,
@@ -123,12 +123,12 @@ const WIRE_NAMES: [(Operation, &str); 11] = [
 ];
 
 impl Operation {
-    /// The operation that travels by this name.
+    /// Looks up an operation by its protocol name, such as `cib_modify`.
     pub fn from_wire(name: &str) -> Option<Operation> {
         WIRE_NAMES.into_iter().find(|(_, known)| *known == name).map(|(operation, _)| operation)
     }
 
-    /// The name by which it travels.
+    /// The operation's protocol name, such as `cib_modify`.
     pub fn wire_name(self) -> &'static str {
         WIRE_NAMES.into_iter().find(|(known, _)| *known == self).map_or("", |(_, name)| name)
     }

@@ -1,4 +1,4 @@
-//! Sections by name, and what an expression selects.
+//! Finds CIB sections by name or XPath expression.
 
 use super::error::OperationError;
 use crate::document::{Document, Element, ElementId};
@@ -18,8 +18,8 @@ pub const SECTIONS: [&str; 10] = [
     "alerts",
 ];
 
-/// The element of a section; nothing when the name is unknown or the section is not there. No name,
-/// `cib` and `all` mean the root.
+/// Finds a section's element; `None` if the name is unknown or the section is absent. A `name` of `None`, `cib` or
+/// `all` selects the root.
 pub fn section_element<'d>(document: &'d Document, name: Option<&str>) -> Option<Element<'d>> {
     let root = document.root();
     match name {

@@ -8,12 +8,12 @@ use crate::digest;
 use crate::document::{Document, ElementId, NodeId};
 
 impl Patch {
-    /// The document with the patch applied.
+    /// Returns a copy of `document` with the patch applied.
     ///
-    /// Versions are checked when the patch has any, and the digest when it has one.
+    /// The versions and the digest are checked if the patch has them.
     ///
     /// # Errors
-    /// When the patch is older than the document or does not fit it.
+    /// Fails if the patch is older than the document or does not apply to it.
     pub fn applied(&self, document: &Document) -> Result<Document, PatchError> {
         self.check_versions(document)?;
         let mut result = document.clone();
@@ -21,11 +21,10 @@ impl Patch {
         Ok(result)
     }
 
-    /// Applies the patch in place, without a look at versions, and checks the digest when the patch
-    /// has one.
+    /// Applies the patch in place without checking versions. The digest is checked if the patch has one.
     ///
     /// # Errors
-    /// When the patch does not fit. The document may be changed in part then.
+    /// Fails if the patch does not apply. The document may then be partly modified.
     pub fn apply_changes(&self, document: &mut Document) -> Result<(), PatchError> {
         let mut application = Application::default();
         for change in &self.changes {
@@ -41,10 +40,10 @@ impl Patch {
         }
     }
 
-    /// Whether the patch is the next one for a document.
+    /// Checks that the patch applies to the document's current version.
     ///
     /// # Errors
-    /// When it is older, or when something between is missing.
+    /// Fails if the patch is outdated, or if the document has missed earlier patches.
     pub fn check_versions(&self, document: &Document) -> Result<(), PatchError> {
         let Some(Versions { source, target }) = self.versions else { return Ok(()) };
         let current = CibVersion::of(document.root(), 0);
@@ -127,7 +126,7 @@ impl<'p> Application<'p> {
             }
             Change::Create { parent: path, position, content } => {
                 let parent = path::resolve(document, path, None).and_then(|node| node.as_element());
-                let parent = parent.ok_or_else(|| missing(path, "create something in"))?.id();
+                let parent = parent.ok_or_else(|| missing(path, "create a child of"))?.id();
                 self.places.push(Place::Create { parent, position: *position, content, path });
             }
             Change::Move { path, position } => {
@@ -153,7 +152,7 @@ impl<'p> Application<'p> {
         let removed = std::mem::take(&mut self.removed);
         places.retain(|place| {
             let (node, path, operation) = match place {
-                Place::Create { parent, path, .. } => (parent, path, "create something in"),
+                Place::Create { parent, path, .. } => (parent, path, "create a child of"),
                 Place::Move { node, path, .. } => (node, path, "move"),
             };
             let gone = removed.contains(node);

@@ -10,17 +10,17 @@ use crate::document::{Document, Element, Kinship, Node, NodeId, NodeKind};
 /// Whether the order of attributes counts as a difference.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum AttributeOrder {
-    /// It does, as it does for digests.
+    /// A different attribute order is a change, as it is for digests.
     Significant,
-    /// It does not.
+    /// The order of attributes is ignored.
     Ignored,
 }
 
 impl Patch {
-    /// The patch that leads from `old` to `new`; nothing when there is no difference.
+    /// Creates the patch from `old` to `new`; `None` if they are equal.
     ///
-    /// Versions are those of the documents, 1 where a document has none. There is no digest: set
-    /// [`Patch::digest`] to that of the new document where it is wanted.
+    /// The patch takes its versions from the documents, with 1 for a missing field. It has no digest: set
+    /// [`Patch::digest`] to the new document's digest if one is needed.
     pub fn between(old: &Document, new: &Document, order: AttributeOrder) -> Option<Patch> {
         let (old, new) = (&*old.unpacked_against(new), &*new.unpacked_against(old));
         let mut comparison = Comparison::of(old, new, order);

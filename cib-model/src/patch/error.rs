@@ -7,61 +7,61 @@ use crate::cib_version::CibVersion;
 /// Why a patch cannot be read or applied.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum PatchError {
-    /// Not a patch, or one of another format.
+    /// The XML is not a `diff` element of format 2.
     #[error("line {line}: expected <diff format=\"2\">, found <{element}> with format {format}")]
     Format {
         /// The line of the root element; 0 if it was not read from a text.
         line: u32,
         /// The name of the root element.
         element: String,
-        /// Its attribute `format`; `1` if it has none.
+        /// The value of the `format` attribute; `1` if it is absent.
         format: String,
     },
-    /// Something in the patch is missing or not a number.
+    /// A required attribute or child is missing, or a number is invalid.
     #[error("line {line}: <{element}> of a patch needs {needed}")]
     Malformed {
         /// The line of the element; 0 if it was not read from a text.
         line: u32,
         /// The name of the element.
         element: String,
-        /// The attribute or child that is missing, or what it has to be.
+        /// A description of the required attribute or child.
         needed: &'static str,
     },
-    /// The document is newer than what the patch applies to, or the patch makes nothing newer.
-    #[error("the patch leads from {source_version} to {target}, but the CIB is at {current}")]
+    /// The document is newer than the patch's source version, or the patch would not raise the version.
+    #[error("outdated patch from {source_version} to {target}: the CIB is at {current}")]
     OldData {
         /// The version of the document.
         current: CibVersion,
         /// The version the patch applies to.
         source_version: CibVersion,
-        /// The version it makes.
+        /// The version that the patch produces.
         target: CibVersion,
     },
-    /// The document is older than what the patch applies to: something was missed.
-    #[error("the patch applies to {source_version}, but the CIB is at {current} only")]
+    /// The document is older than the patch's source version, so an earlier patch was missed.
+    #[error("the patch applies to {source_version}, but the CIB is at the older version {current}")]
     Ahead {
         /// The version of the document.
         current: CibVersion,
         /// The version the patch applies to.
         source_version: CibVersion,
     },
-    /// The patch speaks of something that is not there.
-    #[error("no {path} to {operation}")]
+    /// The patch refers to a node that does not exist.
+    #[error("cannot {operation} {path}: no matching element")]
     NotFound {
-        /// What it speaks of.
+        /// The path of the missing node.
         path: String,
-        /// What was to be done.
+        /// The patch operation that failed.
         operation: &'static str,
     },
-    /// A node could not be put where the patch wants it.
+    /// A node could not be moved to the position given in the patch.
     #[error("{path} cannot be moved to position {position}")]
     Misplaced {
         /// The path of the node that was to be moved.
         path: String,
-        /// Where it was to go.
+        /// The requested position among the node's siblings.
         position: usize,
     },
-    /// An operation this format does not have.
+    /// The patch contains an unknown operation.
     #[error(
         "line {line}: unknown operation {operation:?}: expected delete, modify, create or move"
     )]
@@ -71,8 +71,8 @@ pub enum PatchError {
         /// The line of the change; 0 if it was not read from a text.
         line: u32,
     },
-    /// The result is not what the patch was made for.
-    #[error("the result has digest {actual} instead of {expected}")]
+    /// The patched document does not match the digest in the patch.
+    #[error("digest mismatch after patching: got {actual}, expected {expected}")]
     Digest {
         /// The digest of the result.
         actual: String,
@@ -81,14 +81,14 @@ pub enum PatchError {
     },
 }
 
-/// What a failure means to whoever keeps a CIB up to date by patches.
+/// The category of a [`PatchError`], which determines how a replica recovers.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum PatchFailure {
-    /// The patch is no patch.
+    /// The patch is malformed.
     Invalid,
-    /// The patch is already contained: it can be ignored.
+    /// The CIB already includes the patch, which can be ignored.
     OldData,
-    /// The patch does not fit: the whole CIB is needed.
+    /// The patch does not apply, so the replica needs a full copy of the CIB.
     DiffFailed,
 }
 

@@ -39,7 +39,7 @@ use crate::document::Document;
 /// The changes that lead from one version of a CIB to another.
 #[derive(Clone, Debug, Default)]
 pub struct Patch {
-    /// The version to which it applies, and the version of the result, if given.
+    /// The source and target versions, if the patch has them.
     pub versions: Option<Versions>,
     /// The on-wire digest of the result.
     pub digest: Option<String>,
@@ -47,7 +47,7 @@ pub struct Patch {
     pub changes: Vec<Change>,
 }
 
-/// The versions of a patch.
+/// The source and target CIB versions of a patch.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub struct Versions {
     /// The version to which the patch applies; none if it applies to any.
@@ -94,7 +94,7 @@ pub enum Change {
         /// Position among the siblings after the change.
         position: usize,
     },
-    /// An operation that this format does not have. A patch that contains one cannot be applied.
+    /// An unknown operation. A patch that contains one cannot be applied.
     Unknown {
         /// Name of the operation.
         operation: String,
@@ -135,8 +135,7 @@ impl Change {
 }
 
 impl Patch {
-    /// Returns true if it changes the element with this path, such as
-    /// `/cib/configuration/resources`, or a descendant.
+    /// Whether the patch changes the element with this path, such as `/cib/configuration/resources`, or a descendant.
     pub fn touches(&self, path: &str) -> bool {
         self.changes.iter().any(|change| {
             if path::is_at_or_below(change.path(), path) {
@@ -152,7 +151,7 @@ impl Patch {
         })
     }
 
-    /// Returns true if it changes the `configuration` element or a descendant.
+    /// Whether the patch changes the `configuration` element or a descendant.
     pub fn touches_configuration(&self) -> bool {
         self.touches("/cib/configuration")
     }

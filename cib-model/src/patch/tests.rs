@@ -179,10 +179,13 @@ fn a_patch_that_does_not_fit_fails_and_says_where() {
     let cases = [
         ("<change operation='delete' path='/cib/status/x[@id=\"a\"]'/>", None),
         ("<change operation='delete' path=\"/cib/status/x[@id='z']\"/>", None),
-        ("<change operation='delete' path='/cib'/>", Some("no /cib to delete")),
+        (
+            "<change operation='delete' path='/cib'/>",
+            Some("cannot delete /cib: no matching element"),
+        ),
         (
             "<change operation='move' path=\"/cib/status/x[@id='z']\" position='0'/>",
-            Some("no /cib/status/x[@id='z'] to move"),
+            Some("cannot move /cib/status/x[@id='z']: no matching element"),
         ),
         (
             "<change operation='move' path=\"/cib/status/x[@id='a']\" position='7'/>",
@@ -190,17 +193,17 @@ fn a_patch_that_does_not_fit_fails_and_says_where() {
         ),
         (
             "<change operation='create' path='/cib/nowhere' position='0'><y/></change>",
-            Some("no /cib/nowhere to create something in"),
+            Some("cannot create a child of /cib/nowhere: no matching element"),
         ),
         (
             "<change operation='create' path=\"/cib/status/x[@id='a']\" position='0'><y/></change>\
              <change operation='delete' path=\"/cib/status/x[@id='a']\"/>",
-            Some("no /cib/status/x[@id='a'] to create something in"),
+            Some("cannot create a child of /cib/status/x[@id='a']: no matching element"),
         ),
         (
             "<change operation='modify' path='/cib/nowhere'><change-result><x/></change-result>\
              </change>",
-            Some("no /cib/nowhere to modify"),
+            Some("cannot modify /cib/nowhere: no matching element"),
         ),
         (
             "<change operation='modify' path='/cib'/>",

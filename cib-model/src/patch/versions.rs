@@ -43,7 +43,7 @@ pub fn complete(mut patch: Patch, old: &Document, new: &mut Document) -> Option<
     Some(with_versions(patch, old, new))
 }
 
-/// The patch between two documents whose versions stay as they are. None if there is no change.
+/// Creates the patch between two documents without changing their versions; `None` if they are equal.
 pub fn versioned(old: &Document, new: &Document) -> Option<Patch> {
     Some(with_versions(Patch::between(old, new, AttributeOrder::Significant)?, old, new))
 }

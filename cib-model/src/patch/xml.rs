@@ -6,10 +6,10 @@ use crate::document::{Document, Element, ElementId, Node, NodeKind};
 use crate::scalar::parse_integer;
 
 impl Patch {
-    /// Reads a `diff` element.
+    /// Parses a `diff` element.
     ///
     /// # Errors
-    /// When it is no `diff` of format 2, or something in it is missing or not a number.
+    /// Fails if the element is not a `diff` of format 2, a required part is missing, or a number is invalid.
     pub fn read(element: Element<'_>) -> Result<Patch, PatchError> {
         let format = element.attribute("format").unwrap_or("1");
         if element.name() != "diff" || parse_integer(format) != Some(2) {
@@ -26,7 +26,7 @@ impl Patch {
         })
     }
 
-    /// The `diff` element, as a document of its own.
+    /// Serializes the patch as a `diff` document.
     pub fn to_document(&self) -> Document {
         let mut document = Document::new("diff");
         let root = document.root_id();

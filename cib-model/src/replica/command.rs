@@ -9,29 +9,29 @@ use crate::scalar::is_true;
 pub struct Command {
     /// Name of the operation, such as `cib_modify`.
     pub operation: String,
-    /// The operation from which this one follows.
+    /// The operation of the request that caused this command.
     pub original_operation: Option<String>,
     /// Name of a section, or an XPath expression.
     pub section: Option<String>,
-    /// Node that has to process it; none for all.
+    /// The node that must process the command; `None` for all nodes.
     pub host: Option<String>,
-    /// Number by which the client identifies it.
+    /// The client's call id for the request.
     pub call_id: Option<i64>,
     /// Call options, as bits.
     pub options: u32,
-    /// The id under which the client's own replica knows it; the reply is sent there.
+    /// The client's id on its local replica, used to route the reply.
     pub client_id: Option<String>,
-    /// The name of the client's program, such as `cibadmin`.
+    /// The client's name, such as `cibadmin`.
     pub client_name: Option<String>,
-    /// User who requested it, for access control.
+    /// The user whose ACLs apply to the command.
     pub user: Option<String>,
-    /// Node from which it comes.
+    /// The name of the sending node.
     pub source: Option<String>,
     /// The node whose replica answers the client.
     pub delegated_from: Option<String>,
     /// Node to which this is a reply.
     pub reply_to: Option<String>,
-    /// The versions are part of the data and must not be raised.
+    /// Whether the data carries its own version numbers, which must not be incremented.
     pub is_update: bool,
     /// Result code, in a reply.
     pub result: Option<i32>,
@@ -39,18 +39,18 @@ pub struct Command {
     pub schema_max: Option<String>,
     /// Result code of an upgrade that was refused.
     pub upgrade_result: Option<i32>,
-    /// Number of a ping.
+    /// The sequence number of a ping, which requests a digest.
     pub ping_id: Option<i64>,
     /// Digest of the sender's CIB.
     pub digest: Option<String>,
     /// Feature set of the sender.
     pub feature_set: Option<String>,
-    /// The element with the data.
+    /// The XML payload.
     pub data: Option<Document>,
 }
 
 impl Command {
-    /// A command with only an operation.
+    /// Creates a command for `operation` with all other fields unset.
     pub fn new(operation: &str) -> Command {
         Command {
             operation: operation.to_owned(),

@@ -1,4 +1,4 @@
-//! The state machine: what comes in, what goes out, and requests of clients.
+//! The replica's state machine: inputs, outputs and client requests.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -9,17 +9,17 @@ use crate::document::Document;
 use crate::operation::{CallOptions, Context, OperationError, Outcome, empty_cib, process};
 use crate::schema::Schema;
 
-/// How a replica is set up.
+/// Configuration of a [`Replica`].
 pub struct Settings {
     /// The name of the local node.
     pub local: String,
-    /// Whether there is no cluster.
+    /// Whether to run stand-alone, without a cluster.
     pub stand_alone: bool,
-    /// The feature set that this program writes into a CIB, such as `3.20.5`.
+    /// The feature set to write into the CIB, such as `3.20.5`.
     pub feature_set: String,
     /// The schema of a new CIB.
     pub new_schema: Schema,
-    /// The groups of the operating system a user belongs to.
+    /// Callback that returns a user's operating system groups, for ACLs.
     pub groups_of: GroupLookup,
 }
 
@@ -27,7 +27,7 @@ pub struct Settings {
 pub type GroupLookup = Box<dyn Fn(&str) -> Vec<String> + Send>;
 
 impl Settings {
-    /// The usual set-up for a node. Users belong to no groups.
+    /// Default settings for the node named `local`. The default group lookup returns no groups.
     pub fn new(local: &str, feature_set: &str) -> Settings {
         Settings {
             local: local.to_owned(),
@@ -39,16 +39,16 @@ impl Settings {
     }
 }
 
-/// One instant by both clocks.
+/// The current time on the monotonic clock and the wall clock.
 #[derive(Copy, Clone, Debug)]
 pub struct Now {
-    /// From any fixed instant on.
+    /// Monotonic time since any fixed instant.
     pub monotonic: Duration,
-    /// By the clock, in the local zone.
+    /// Wall-clock time in the local time zone.
     pub wall: DateTime,
 }
 
-/// How a client is connected.
+/// The access level of a client's connection.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum Channel {
     /// Only queries are accepted.
@@ -57,7 +57,7 @@ pub enum Channel {
     ReadWrite,
 }
 
-/// The part a replica plays. It is assigned by the local controller.
+/// Whether a replica is the primary or a secondary. The local controller assigns the role.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum Role {
     /// The replica of the designated controller.
@@ -66,94 +66,94 @@ pub enum Role {
     Secondary,
 }
 
-/// What the caller tells the replica.
+/// An event passed to [`Replica::handle`].
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// The stored CIB was read; nothing when none was found.
+    /// The stored CIB was loaded from disk.
     Loaded {
-        /// The CIB as it was stored.
+        /// The stored CIB; `None` if none was found.
         document: Option<Document>,
     },
-    /// What is stored cannot be used.
+    /// The stored CIB could not be loaded.
     Unloadable {
-        /// Why it cannot be used.
+        /// The reason why loading failed.
         error: OperationError,
     },
-    /// A client asks for something. Its name and user are in the command.
+    /// A request from a local client. The command includes the client's name and user.
     Request {
-        /// Its id.
+        /// The id of the client.
         client: String,
-        /// How it is connected.
+        /// The access level of the client's connection.
         channel: Channel,
-        /// What it asks for.
+        /// The request.
         command: Command,
     },
-    /// A client wants to be told of changes, or no more.
+    /// A client subscribes to change notifications, or unsubscribes.
     Subscribe {
-        /// Its id.
+        /// The id of the client.
         client: String,
-        /// Whether it wants to.
+        /// `true` to subscribe, `false` to unsubscribe.
         active: bool,
     },
-    /// A client has disconnected; it is told of no more changes.
+    /// A client disconnected, which cancels its subscription.
     ClientGone {
-        /// Its id.
+        /// The id of the client.
         client: String,
     },
     /// A command was delivered by the process group, perhaps our own.
     Peer {
         /// The name of the node that sent it.
         from: String,
-        /// The command as it was read from the wire.
+        /// The decoded command.
         command: Command,
     },
     /// The number of nodes in the process group changed.
     Members {
-        /// The number, this node included.
+        /// The number of nodes in the group, including this node.
         active: usize,
     },
-    /// The CIB was stored.
+    /// A disk write requested by [`Output::Store`] completed.
     Stored {
-        /// Whether it is on the disk; if not, nothing more is stored until `EnableStoring`.
+        /// Whether the write succeeded. After a failure, disk writes are disabled until [`Input::EnableStoring`].
         ok: bool,
     },
-    /// The administrator wants failed storing to be tried again.
+    /// Re-enable disk writes after a failed write.
     EnableStoring,
-    /// The time given by `poll_timeout` has come.
+    /// The deadline returned by [`Replica::poll_timeout`] has passed.
     Timeout,
     /// The replica is asked to stop.
     Shutdown,
 }
 
-/// What is to be done.
+/// An action for the caller to perform, returned by [`Replica::poll_output`].
 #[derive(Clone, Debug)]
 pub enum Output {
     /// Send to all replicas, this one included, in total order.
     Broadcast(Command),
-    /// Send to one replica, in the same order.
+    /// Send to one replica, in the same total order as broadcasts.
     Send {
         /// The name of the node.
         to: String,
-        /// The command to put on the wire.
+        /// The command to send.
         command: Command,
     },
-    /// Answer a client of ours.
+    /// Reply to a local client.
     Reply {
-        /// Its id.
+        /// The id of the client.
         client: String,
         /// The result, with the data that were asked for.
         reply: Command,
     },
-    /// Tell clients of a change.
+    /// Notify subscribers of a change.
     Notify {
         /// The ids of the clients that have subscribed.
         clients: Vec<String>,
-        /// What to tell them.
+        /// The notification to send.
         notification: Box<Notification>,
     },
-    /// Store the configuration. Only the last one counts that is not stored yet.
+    /// Write the configuration to disk. If several writes are pending, only the latest is needed.
     Store {
-        /// What to store: without status, as it is written to a file.
+        /// The CIB to write, without status, in its on-disk form.
         document: Document,
         /// The digest that is stored with it.
         digest: String,
@@ -162,14 +162,14 @@ pub enum Output {
     Exit(u8),
 }
 
-/// What clients are told of a change.
+/// A change notification for subscribed clients.
 #[derive(Clone, Debug)]
 pub struct Notification {
-    /// The request that led to it.
+    /// The request that caused the change.
     pub command: Command,
-    /// Its result: 0, or negative.
+    /// The request's result: 0 for success, or a negative error code.
     pub result: i32,
-    /// What changed, as a `diff` element.
+    /// The change, as a `diff` element.
     pub patch: Document,
 }
 
@@ -248,17 +248,17 @@ impl Replica {
         }
     }
 
-    /// The CIB as it is.
+    /// The current CIB.
     pub fn cib(&self) -> &Document {
         &self.cib
     }
 
-    /// The part this replica plays.
+    /// Whether this replica is the primary or a secondary.
     pub fn role(&self) -> Role {
         self.role
     }
 
-    /// Takes in what happened.
+    /// Processes one input. Drain [`Replica::poll_output`] afterwards.
     pub fn handle(&mut self, now: Now, input: Input) {
         self.now = now;
         match input {
@@ -282,7 +282,7 @@ impl Replica {
             }
             Input::Stored { ok } => {
                 if !ok {
-                    log::error!("the configuration could not be stored: not trying again");
+                    log::error!("failed to write the CIB to disk; disk writes are disabled");
                     self.storing = false;
                 }
             }
@@ -293,12 +293,12 @@ impl Replica {
         self.expire();
     }
 
-    /// The next thing to be done.
+    /// Returns the next action for the caller to perform, if any.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
 
-    /// When to call [`Replica::handle`] again at the latest, in monotonic time.
+    /// The deadline for the next call of [`Replica::handle`], in monotonic time.
     pub fn poll_timeout(&self) -> Option<Duration> {
         self.ping_at.into_iter().chain(self.exit_at).min()
     }
@@ -322,7 +322,7 @@ impl Replica {
             return self.answer(&command, Err(OperationError::Denied), None);
         }
         if command.has(CallOptions::TRANSACTION) {
-            log::warn!("a part of a transaction came outside of one: ignored");
+            log::warn!("ignoring a transaction request outside a transaction");
             return;
         }
         let elsewhere = command.host.as_ref().is_some_and(|host| *host != self.settings.local);

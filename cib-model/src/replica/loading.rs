@@ -19,7 +19,7 @@ impl Replica {
     pub(super) fn loaded(&mut self, document: Option<Document>) {
         self.fault = None;
         match document {
-            None => log::warn!("no usable CIB is stored: starting with an empty one"),
+            None => log::warn!("no usable CIB found on disk; starting with an empty one"),
             Some(document) => self.cib = document,
         }
         if !self.settings.stand_alone {

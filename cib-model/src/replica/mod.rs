@@ -1,14 +1,13 @@
-//! Deprecated: a replica of the CIB that exchanges XML commands. Use [`crate::manager`], which is what
-//! a node runs. This one answers a client before its change is durable, and the two cannot share a group.
+//! Deprecated: a CIB replica that exchanges XML commands. Use [`crate::manager`], which the daemon runs. This replica
+//! acknowledges a change before it is durable, and the two cannot share a process group.
 //!
-//! [`Replica`] is a state machine without I/O. The driver feeds it [`Input`]s with the current time,
-//! drains [`Output`]s with [`Replica::poll_output`] until there is none, and calls again at
-//! [`Replica::poll_timeout`]; spurious calls are harmless. Requests that change something go to the
-//! process group and take effect, on every node alike, when they come back in total order; the
-//! replica that sent one answers its client then.
+//! [`Replica`] is a state machine without I/O. The caller passes it [`Input`]s with the current time, drains
+//! [`Output`]s with [`Replica::poll_output`], and calls it again at [`Replica::poll_timeout`]; spurious calls are
+//! harmless. Modifying requests are broadcast to the process group and take effect on every node when they are
+//! delivered in total order. The originating replica then answers its client.
 //!
-//! Bounds: outputs of one input are at most one for each client that is notified, and a few more. A
-//! replica keeps nothing of a request while it travels.
+//! Limits: one input produces at most one output per notified client, plus a few more. A replica holds no state for
+//! requests in flight.
 
 #![allow(deprecated, reason = "the module uses its own items")]
 

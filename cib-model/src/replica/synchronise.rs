@@ -87,7 +87,7 @@ impl Replica {
         if theirs.eq_ignore_ascii_case(&self.own_digest()) {
             return;
         }
-        log::warn!("the CIB of {from} differs from ours: sending it ours");
+        log::warn!("CIB replica on {from} has diverged; resynchronising it");
         let request = Command { source: Some(from.to_owned()), ..Command::new("cib_sync_one") };
         self.push_cib(&request);
     }

@@ -1,4 +1,4 @@
-//! What can be wrong with a rule.
+//! Errors in rules.
 
 use thiserror::Error;
 
@@ -14,64 +14,64 @@ pub struct RuleError {
     pub line: u32,
     /// Tag name of the element.
     pub element: String,
-    /// Its id, if it has one.
+    /// The element's id, if it has one.
     pub id: String,
-    /// What is wrong, and what would be right.
+    /// The cause of the error.
     pub kind: RuleErrorKind,
 }
 
-/// The ways in which a rule can be wrong.
+/// The cause of a [`RuleError`].
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RuleErrorKind {
     /// A mandatory attribute is absent.
     #[error("attribute '{0}' is missing")]
     Missing(&'static str),
-    /// An attribute has a value that is not in its list.
+    /// An attribute's value is not one of the accepted keywords.
     #[error("unknown {attribute} '{value}'; use {accepted}")]
     Unknown {
         /// The name of the attribute.
         attribute: &'static str,
-        /// The text that it holds.
+        /// The invalid value.
         value: String,
-        /// What it may say.
+        /// The accepted values.
         accepted: &'static str,
     },
-    /// `value` is given for a test of presence, or not given for a comparison.
-    #[error("'value' belongs to comparisons, and only to them, not to 'defined' or 'not_defined'")]
+    /// `value` is set for `defined` or `not_defined`, or is missing for a comparison.
+    #[error("'value' is required for comparisons and not allowed with 'defined' or 'not_defined'")]
     Value,
-    /// A reference leads nowhere.
+    /// An `id-ref` cannot be resolved.
     #[error(transparent)]
     Reference(#[from] ReferenceError),
-    /// A start or end is no date, or a duration is none.
+    /// A start date, end date or duration is invalid.
     #[error(transparent)]
     Date(#[from] DateError),
-    /// An operation interval is no length of time.
+    /// An operation interval is invalid.
     #[error(transparent)]
     Interval(#[from] IntervalError),
-    /// A date expression lacks what its operation needs.
+    /// A date expression lacks an attribute or child that its operation requires.
     #[error("this operation needs {0}")]
     Needs(&'static str),
-    /// A field of `date_spec` is no range.
+    /// A `date_spec` field is not a valid range.
     #[error("'{value}' is not a range of {field}; write N, N-M, N- or -M")]
     Range {
         /// The name of the field, such as `hours`.
         field: &'static str,
-        /// The text that it holds.
+        /// The invalid value.
         value: String,
     },
-    /// A field of `duration` is no number.
+    /// A `duration` field is not a valid integer.
     #[error("'{value}' is not a number of {field}; write an integer of at most 32 bits")]
     Amount {
         /// The name of the field, such as `hours`.
         field: &'static str,
-        /// The text that it holds.
+        /// The invalid value.
         value: String,
     },
-    /// Rules nested, or referring to each other, without end.
-    #[error("more than {0} rules within each other; a rule must not contain itself")]
+    /// Rules are nested deeper than the given limit, or refer to each other in a cycle.
+    #[error("rules are nested more than {0} deep; a rule must not contain itself")]
     TooDeep(usize),
-    /// Too many conditions, usually by references to references.
+    /// The rule expands to more conditions than the given limit, usually through nested references.
     #[error("more than {0} conditions; split the rule")]
     TooLarge(usize),
 }

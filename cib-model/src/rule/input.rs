@@ -31,17 +31,16 @@ impl<const N: usize> Lookup for [(&str, &str); N] {
     }
 }
 
-/// The matched groups of the pattern that selected a resource, `%0` first; a group that took no part
-/// is `None`.
+/// The capture groups of the `rsc-pattern` that selected a resource, `%0` first. A group that did not participate is
+/// `None`.
 pub type Submatches<'a> = &'a [Option<&'a str>];
 
-/// Everything that a rule may look at. Where a rule has no access to something, that field is
-/// `None`, and conditions see it as undefined.
+/// The context in which a rule is evaluated. Conditions treat a field that is `None` as undefined.
 #[derive(Clone, Copy)]
 pub struct RuleInput<'a> {
-    /// The current time; calendar fields are taken in its own offset.
+    /// The current time. Calendar fields are evaluated in this value's UTC offset.
     pub now: DateTime,
-    /// Node attributes, the `#…` ones included.
+    /// Node attributes, including built-in ones such as `#uname`.
     pub node_attributes: Option<&'a dyn Lookup>,
     /// Resource parameters (`value-source="param"`).
     pub parameters: Option<&'a dyn Lookup>,
@@ -56,7 +55,7 @@ pub struct RuleInput<'a> {
 }
 
 impl RuleInput<'_> {
-    /// Only the time is known; everything else is `None`.
+    /// Creates a context with only the current time; all other fields are `None`.
     pub fn at(now: DateTime) -> RuleInput<'static> {
         RuleInput {
             now,
@@ -90,17 +89,17 @@ pub struct OperationInput<'a> {
     pub interval_ms: u64,
 }
 
-/// The earliest instant at which a rule may come out differently, as far as dates go.
+/// The earliest time at which a date expression may change its result, so that rules must be re-evaluated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct NextChange(Option<i64>);
 
 impl NextChange {
-    /// Seconds since 1970, if any date expression said so.
+    /// The time of the next change in seconds since the epoch; `None` if no date expression recorded one.
     pub fn epoch(self) -> Option<i64> {
         self.0
     }
 
-    /// Remembers an instant if it is the earliest so far.
+    /// Records `epoch` as the next change if it is the earliest so far.
     pub fn note(&mut self, epoch: i64) {
         self.0 = Some(self.0.map_or(epoch, |earliest| earliest.min(epoch)));
     }

@@ -1,8 +1,7 @@
 //! Rules: conditions on time, node attributes, resources and operations.
 //!
-//! A [`Rule`] is read once from its element and evaluated as often as wanted, for example for each
-//! node. A condition that is wrong in itself does not make the rule unreadable: it simply never passes,
-//! and short-circuit evaluation may never reach it.
+//! A [`Rule`] is parsed once and can be evaluated many times, for example for each node. An invalid condition does not
+//! make parsing fail: the condition never passes, and short-circuit evaluation may never reach it.
 //!
 //! ```
 //! use cib_model::date::DateTime;
@@ -68,10 +67,10 @@ enum Condition<'d> {
     Invalid(RuleError),
 }
 
-/// How one condition came out.
+/// The result of evaluating one condition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// All that the rule demands is met.
+    /// The condition is satisfied.
     Pass,
     /// Not satisfied: too early, or the actual value is too small.
     BeforeRange,
@@ -94,12 +93,11 @@ const MAX_CONDITIONS: usize = 10_000;
 const MAX_DEPTH: usize = 100;
 
 impl<'d> Rule<'d> {
-    /// Reads a `rule` element, resolving `id-ref`. A time of day or a date without offset in it is
-    /// understood as seen from `now`.
+    /// Parses a `rule` element, resolving `id-ref`. `now` supplies the date or UTC offset for times that lack one.
     ///
     /// # Errors
-    /// When the rule itself cannot be used: its reference names nothing, it has no id, or its
-    /// `boolean-op` is unknown. Such a rule counts as not satisfied.
+    /// Fails if the rule's reference cannot be resolved, the rule has no id, or its `boolean-op` is unknown. Treat such
+    /// a rule as not satisfied.
     pub fn read(
         element: Element<'d>,
         references: &References<'d>,
@@ -108,8 +106,8 @@ impl<'d> Rule<'d> {
         Reader { references, now, conditions: 0 }.rule(element, 0)
     }
 
-    /// Whether the rule is satisfied. Instants at which date expressions it looked at will change are
-    /// noted in `next_change`. A rule without conditions is satisfied.
+    /// Whether the rule is satisfied. The earliest time at which an evaluated date expression will change is recorded
+    /// in `next_change`. A rule without conditions is satisfied.
     pub fn passes(&self, input: &RuleInput<'_>, next_change: &mut NextChange) -> bool {
         let mut outcomes =
             self.conditions.iter().map(|condition| condition.evaluate(input, next_change));
@@ -121,8 +119,8 @@ impl<'d> Rule<'d> {
         }
     }
 
-    /// The outcome of the only condition of a rule with one condition, which tells more than
-    /// [`Rule::passes`]; `None` for other rules.
+    /// Evaluates a rule that has exactly one condition, with a more detailed result than [`Rule::passes`]. Returns
+    /// `None` for other rules.
     pub fn outcome_of_single(
         &self,
         input: &RuleInput<'_>,
@@ -134,7 +132,7 @@ impl<'d> Rule<'d> {
         }
     }
 
-    /// The first condition, in document order, that is wrong in itself.
+    /// The error of the first invalid condition, in document order.
     pub fn first_problem(&self) -> Option<&RuleError> {
         self.conditions.iter().find_map(|condition| match condition {
             Condition::Invalid(error) => Some(error),
@@ -143,7 +141,7 @@ impl<'d> Rule<'d> {
         })
     }
 
-    /// Whether there is no condition at all (worth a warning).
+    /// Whether the rule has no conditions. Such a rule always passes, so callers should warn about it.
     pub fn is_empty(&self) -> bool {
         self.conditions.is_empty()
     }

@@ -232,7 +232,7 @@ fn a_rule_that_cannot_be_used_says_why() {
         ),
         (
             "<rule id='r'><rule id-ref='r'/></rule>",
-            "line 1: <rule> 'r': more than 100 rules within each other; a rule must not contain itself",
+            "line 1: <rule> 'r': rules are nested more than 100 deep; a rule must not contain itself",
         ),
     ] {
         assert_eq!(passes_in(document, &RuleInput::at(now())).0, Err(message.to_owned()));

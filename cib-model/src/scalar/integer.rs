@@ -2,14 +2,14 @@
 
 use super::skip_spaces;
 
-/// What reading an integer from the front of a text gave.
+/// The result of [`scan_integer`]: a leading integer and the remaining text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Scan<'t> {
     /// The number, clipped to the 64-bit range.
     pub value: i64,
-    /// Whether it had to be clipped.
+    /// Whether the number was out of range and was clamped.
     pub clipped: bool,
-    /// The text behind the digits.
+    /// The text after the digits.
     pub rest: &'t str,
 }
 
@@ -60,14 +60,13 @@ fn scan_any(text: &str) -> Option<Scan<'_>> {
 /// So many digits always fit into 64 bits.
 const SAFE_DIGITS: usize = 18;
 
-/// An integer with anything behind it ignored (`12abc` is 12), clipped to the 64-bit range; `None`
-/// without digits.
+/// Parses a leading integer and ignores trailing text (`12abc` is 12). The result is clamped to the 64-bit range;
+/// `None` if there are no digits.
 pub fn parse_integer(text: &str) -> Option<i64> {
     scan_integer(text).map(|scan| scan.value)
 }
 
-/// An integer with a minimum: absent, invalid and smaller values count as `minimum`; larger ones than
-/// an `i32` holds as `i32::MAX`.
+/// Parses an integer and clamps it between `minimum` and `i32::MAX`. Absent or invalid text gives `minimum`.
 pub fn integer_at_least(minimum: i32, text: Option<&str>) -> i32 {
     let value = text.and_then(parse_integer).unwrap_or(i64::from(minimum));
     i32::try_from(value.max(i64::from(minimum))).unwrap_or(i32::MAX)

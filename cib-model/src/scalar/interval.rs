@@ -8,19 +8,19 @@ use crate::date::Duration;
 /// The largest interval, 2³²−1 ms.
 pub const MAX_INTERVAL_MS: u64 = u32::MAX as u64;
 
-/// A text that is no length of time. The reference uses 0 in its place.
+/// Error for an invalid interval or timeout. Pacemaker 3.0 uses 0 for such a value.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum IntervalError {
     /// No number, or an unknown unit, or a malformed ISO 8601 duration.
-    #[error("'{0}' is not a length of time; write for example 10s, 500ms, 1min, 2h or PT5M")]
+    #[error("'{0}' is not a duration; write for example 10s, 500ms, 1min, 2h or PT5M")]
     Malformed(String),
-    /// Below zero.
-    #[error("'{0}' is negative; a length of time is 0 or more")]
+    /// The duration is negative.
+    #[error("'{0}' is negative; a duration must be 0 or more")]
     Negative(String),
 }
 
-/// The interval form, in milliseconds: an ISO 8601 duration if it starts with `P` (365-day years,
-/// 30-day months), else the timeout form. Clipped to [`MAX_INTERVAL_MS`].
+/// Parses an interval into milliseconds. Text that starts with `P` is an ISO 8601 duration (with 365-day years and
+/// 30-day months); other text is parsed like [`parse_timeout_ms`]. The result is capped at [`MAX_INTERVAL_MS`].
 pub fn parse_interval_ms(text: &str) -> Result<u64, IntervalError> {
     let ms = if text.starts_with('P') {
         let duration =
@@ -34,9 +34,9 @@ pub fn parse_interval_ms(text: &str) -> Result<u64, IntervalError> {
         .map_err(|_| IntervalError::Negative(text.to_owned()))
 }
 
-/// The timeout form, in milliseconds: an integer, decimals that are ignored, white space, and a unit of
-/// which only the beginning counts (none and `s` seconds, `ms`, `us`, `m` minutes, `h` hours, in any
-/// case). May be negative.
+/// Parses a timeout into milliseconds: an integer, an ignored fraction, optional white space and a unit. Units are
+/// matched by case-insensitive prefix: `s` or none for seconds, `ms`, `us`, `m` for minutes, and `h` for hours. The
+/// result may be negative.
 pub fn parse_timeout_ms(text: &str) -> Result<i64, IntervalError> {
     let malformed = || IntervalError::Malformed(text.to_owned());
     let scan = scan_integer(text).ok_or_else(malformed)?;

@@ -38,7 +38,7 @@ pub fn parse_boolean(text: &str) -> Option<bool> {
     }
 }
 
-/// Whether the value is present and a word for true: how almost every flag is read.
+/// Whether the value is present and [parses](parse_boolean) as true. Most CIB flags are read this way.
 pub fn is_true(text: Option<&str>) -> bool {
     text.and_then(parse_boolean) == Some(true)
 }

@@ -12,12 +12,12 @@ use super::parse_integer;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Score(i32);
 
-/// A text that is no score.
+/// Error for text that is not a valid score.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("'{0}' is not a score; write an integer, INFINITY or -INFINITY")]
 pub struct ScoreError(pub String);
 
-/// What the words `red`, `yellow` and `green` stand for (cluster options `node-health-*`).
+/// The scores for the node health values `red`, `yellow` and `green` (cluster options `node-health-*`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HealthScores {
     /// `node-health-red`, −INFINITY by default.
@@ -53,13 +53,13 @@ impl Score {
         }
     }
 
-    /// Reads `INFINITY`, `+INFINITY`, `-INFINITY` (in this case), `red`, `yellow`, `green` (with their
-    /// default values), or an integer with anything behind it ignored.
+    /// Parses `INFINITY`, `+INFINITY`, `-INFINITY` (case-sensitive), `red`, `yellow`, `green` (with their default
+    /// scores), or an integer. Text after an integer is ignored.
     pub fn parse(text: &str) -> Result<Score, ScoreError> {
         Score::parse_with(text, &HealthScores::default())
     }
 
-    /// Like [`Score::parse`], with the configured values of the health words.
+    /// Like [`Score::parse`], with the configured scores for `red`, `yellow` and `green`.
     pub fn parse_with(text: &str, health: &HealthScores) -> Result<Score, ScoreError> {
         match text {
             "INFINITY" | "+INFINITY" => Ok(Score::INFINITY),

@@ -5,8 +5,8 @@ use std::fmt;
 
 use super::skip_spaces;
 
-/// A dotted version, compared number by number; missing numbers count as 0 and what is not
-/// `digits(.digits)*` at the front is ignored, so `1.2` equals `1.2.0` and `x` equals `0`.
+/// A dotted version, compared component by component. Missing components count as 0, and only a leading
+/// `digits(.digits)*` is considered, so `1.2` equals `1.2.0` and `x` equals `0`.
 #[derive(Debug, Clone, Copy)]
 pub struct Version<'t>(pub &'t str);
 

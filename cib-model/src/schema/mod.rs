@@ -1,9 +1,8 @@
-//! Schema versions and the upgrade of documents to newer ones, in code.
+//! CIB schema versions, and upgrades to newer schemas (implemented in Rust, without XSLT).
 //!
-//! A document says in `validate-with` which schema it was written for. [`upgrade`] makes it
-//! acceptable to the scheduler; [`upgrade_to`] is the walk behind it, for callers with a maximum.
-//! Most documents conform to newer schemas as they are and are only relabelled; three steps
-//! (2.0, 3.0, 4.0) convert content, each in a module of its own.
+//! A document declares its schema in `validate-with`. [`upgrade`] upgrades it to a schema that the scheduler accepts;
+//! [`upgrade_to`] takes an explicit maximum. Most steps only change `validate-with`; the steps to 2.0, 3.0 and 4.0 also
+//! transform the content.
 
 mod to_2_0;
 mod to_3_0;

@@ -1,38 +1,39 @@
-//! Upgrades a document, schema by schema, from the one that it claims to a newer one.
+//! Upgrades a document one schema version at a time.
 
 use super::too_large::TooLarge;
 use super::{Schema, SchemaSet, to_2_0, to_3_0, to_4_0};
 use crate::document::Document;
 use crate::validate::conforming;
 
-/// What tools print on standard error when a document claims `none`.
+/// The warning that CLI tools print on standard error when `validate-with` is `none`.
 pub const VALIDATION_DISABLED: &str = "Schema validation of configuration is disabled (support for \
      validate-with set to \"none\" is deprecated and will be removed in a future release)";
 
-/// What an upgrade did.
+/// The result of a schema upgrade.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpgradeReport {
-    /// The schema the document claimed.
+    /// The schema in `validate-with` before the upgrade.
     pub from: Schema,
-    /// The schema it claims now.
+    /// The schema in `validate-with` after the upgrade.
     pub to: Schema,
-    /// Whether content changed, and not only the claim.
+    /// Whether the content was transformed, in addition to changing `validate-with`.
     pub transformed: bool,
-    /// What was dropped or rewritten in a way an administrator should know, one sentence each.
+    /// Notes for the administrator on settings that were dropped or rewritten, one sentence each.
     pub notes: Vec<String>,
 }
 
 impl UpgradeReport {
-    /// The warning that goes with the document's claim, if there is one: [`VALIDATION_DISABLED`].
+    /// Returns [`VALIDATION_DISABLED`] if `validate-with` is `none`.
     pub fn warning(&self) -> Option<&'static str> {
         (self.to == Schema::None).then_some(VALIDATION_DISABLED)
     }
 }
 
-/// Why a document cannot be brought to an acceptable schema. All of them end a tool with exit 78.
+/// Why a document cannot be upgraded to a schema that the scheduler accepts. CLI tools exit with status 78 for every
+/// variant.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UpgradeError {
-    /// `validate-with` is missing, or names no schema. Tools print nothing for this one.
+    /// `validate-with` is missing or names an unknown schema. CLI tools print no message for this error.
     #[error(
         "the configuration claims {}: validate-with must be pacemaker-1.0 to {newest} or none",
         claim.as_ref().map_or("no schema".to_owned(), |claim| format!("the unknown schema {claim:?}")),
@@ -42,7 +43,7 @@ pub enum UpgradeError {
         /// The text of `validate-with`; absent if there is none.
         claim: Option<String>,
     },
-    /// The document conforms neither to the schema it claims nor to a newer one.
+    /// The document validates against neither its declared schema nor any newer one.
     #[error(
         "Cannot upgrade configuration (claiming {claim} schema) to at least {required} because it \
          does not validate with any schema from {claim} to the latest"
@@ -50,10 +51,10 @@ pub enum UpgradeError {
     Invalid {
         /// The schema that `validate-with` names.
         claim: Schema,
-        /// The schema that was to be reached.
+        /// The minimum schema that the upgrade had to reach.
         required: Schema,
     },
-    /// The document conforms to `reached`, but cannot be brought beyond.
+    /// The document validates against `reached`, but cannot be upgraded further.
     #[error(
         "Cannot upgrade configuration (claiming {claim} schema) to at least {required} because it \
          would not upgrade past {reached}"
@@ -61,7 +62,7 @@ pub enum UpgradeError {
     Stuck {
         /// The schema that `validate-with` names.
         claim: Schema,
-        /// The schema that was to be reached.
+        /// The minimum schema that the upgrade had to reach.
         required: Schema,
         /// The newest schema reached.
         reached: Schema,
@@ -69,35 +70,35 @@ pub enum UpgradeError {
 }
 
 impl UpgradeError {
-    /// Whether tools print this error; an unknown claim fails silently.
+    /// Whether CLI tools print this error. They fail silently if `validate-with` is missing or unknown.
     pub fn is_printed(&self) -> bool {
         !matches!(self, UpgradeError::UnknownSchema { .. })
     }
 }
 
-/// Why the walk of [`upgrade_to`] did not end at its maximum.
+/// Why [`upgrade_to`] stopped before the requested schema.
 #[derive(Copy, Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WalkError {
-    /// The document does not conform to any schema from its claim on.
+    /// The document validates against neither its declared schema nor any newer one.
     #[error("the configuration does not conform to its schema or a newer one")]
     Validation,
-    /// Converted to the successor of this schema, the document would not conform.
+    /// The transformation from this schema to the next would produce an invalid document.
     #[error("the configuration cannot be converted from {0} to its successor")]
     Transform(Schema),
 }
 
-/// What [`upgrade_to`] did, and what stopped it.
+/// The result of [`upgrade_to`]: how far the upgrade got, and why it stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Walk {
-    /// Which schema was claimed, and which was reached.
+    /// The original schema, the schema reached, and notes on the changes.
     pub report: UpgradeReport,
-    /// The newest schema the document conforms to on the way; none if it conforms to none.
+    /// The newest schema that the document validated against during the upgrade, if any.
     pub best: Option<Schema>,
-    /// Why the walk stopped short.
+    /// The reason why the upgrade stopped early, if it did.
     pub error: Option<WalkError>,
 }
 
-/// The schema a document claims in `validate-with`.
+/// The schema that a document declares in `validate-with`.
 pub fn claimed(document: &Document) -> Result<Schema, UpgradeError> {
     let claim = document.root().attribute("validate-with");
     claim
@@ -105,11 +106,10 @@ pub fn claimed(document: &Document) -> Result<Schema, UpgradeError> {
         .ok_or_else(|| UpgradeError::UnknownSchema { claim: claim.map(str::to_owned) })
 }
 
-/// Makes a document acceptable to the scheduler: brings it to at least the first schema of the
-/// newest major series.
+/// Upgrades a document to a schema that the scheduler accepts: at least the first schema of the newest major version.
 ///
-/// A document already there, or claiming `none`, stays as it is. Version numbers of the CIB are not
-/// touched. On error the document is unchanged.
+/// The document is unchanged if it already has such a schema, if `validate-with` is `none`, or on error. The CIB's
+/// version numbers are never changed.
 pub fn upgrade(document: &mut Document) -> Result<UpgradeReport, UpgradeError> {
     let claim = claimed(document)?;
     let required = Schema::OLDEST_ACCEPTED;
@@ -137,9 +137,9 @@ pub fn upgrade(document: &mut Document) -> Result<UpgradeReport, UpgradeError> {
     }
 }
 
-/// Walks a document from the schema it claims towards `max`, schema by schema, as a pure relabelling
-/// wherever it already conforms to the next, and through a conversion only where it does not and
-/// `transforms` allows it. The document claims the newest schema reached afterwards.
+/// Upgrades a document one schema at a time, up to `max`. A step only changes `validate-with` if the document already
+/// validates against the next schema; otherwise it transforms the content, if `transforms` is set. Afterwards
+/// `validate-with` names the newest schema reached.
 pub fn upgrade_to(
     document: &mut Document,
     max: Schema,

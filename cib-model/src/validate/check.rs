@@ -1,4 +1,4 @@
-//! The walk that holds a document against the grammar, for all schemas of interest at once.
+//! Validates a document against the grammar of all requested schemas in one traversal.
 
 use super::finding::{Finding, Problem};
 use super::grammar::{Alternative, AttributeRule, ChildRule, Choice, ElementRule, When};

@@ -1,24 +1,24 @@
-//! What a validation found.
+//! Schema violations.
 
 use std::fmt;
 
 use crate::document::{Element, ElementId};
 use crate::schema_version::SchemaSet;
 
-/// One violation of the grammar or of id integrity.
+/// One validation error: a schema violation, a duplicate id or a dangling reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// Line of the element in the text it was read from.
     pub line: u32,
     /// The element at fault.
     pub element: ElementId,
-    /// Name of that element.
+    /// The tag name of the invalid element.
     pub name: String,
-    /// Its `id` attribute; absent if it has none.
+    /// The element's `id` attribute, if it has one.
     pub xml_id: Option<String>,
-    /// What is wrong and what would be right.
+    /// The problem, with the accepted alternatives.
     pub problem: Problem,
-    /// The schemas, of those asked for, that are violated.
+    /// The requested schemas that the element violates.
     pub schemas: SchemaSet,
 }
 
@@ -45,18 +45,18 @@ impl fmt::Display for Finding {
     }
 }
 
-/// What is wrong with an element.
+/// The kind of schema violation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Problem {
     /// The document's root element is not `cib`.
     #[error("the root element must be <cib>")]
     WrongRoot,
-    /// The element may not stand in its parent.
+    /// The element is not allowed in its parent.
     #[error("not allowed in <{parent}>, which takes {}", list(accepted))]
     UnknownElement {
         /// Name of the parent.
         parent: String,
-        /// The children the parent takes.
+        /// The child elements that the parent allows.
         accepted: Vec<&'static str>,
     },
     /// The attribute does not exist on this element.
@@ -64,17 +64,17 @@ pub enum Problem {
     UnknownAttribute {
         /// The name of the attribute.
         attribute: String,
-        /// The attributes the element takes.
+        /// The attributes that the element allows.
         accepted: Vec<&'static str>,
     },
-    /// An attribute holds something it may not hold.
+    /// An attribute has an invalid value.
     #[error("{attribute}={value:?} is not accepted: expected {accepted}")]
     WrongValue {
         /// The name of the attribute.
         attribute: String,
-        /// The text that it holds.
+        /// The invalid value.
         value: String,
-        /// What would be accepted.
+        /// A description of the accepted values.
         accepted: String,
     },
     /// A mandatory attribute is missing.
@@ -89,7 +89,7 @@ pub enum Problem {
         /// The name of the missing element.
         child: &'static str,
     },
-    /// A second element where one is the limit.
+    /// An element that may occur only once is repeated.
     #[error("only one <{child}> is allowed in <{parent}>")]
     SecondElement {
         /// Name of the parent.
@@ -100,21 +100,21 @@ pub enum Problem {
     /// The element must come before an earlier sibling.
     #[error("must come before <{sibling}>")]
     OutOfOrder {
-        /// The sibling that came first.
+        /// The earlier sibling that the element must precede.
         sibling: String,
     },
-    /// None of the ways to write this element fits what is there.
+    /// The element matches none of the alternative forms that the schema allows.
     #[error("must have exactly one of: {}", accepted.join(" | "))]
     NoAlternative {
-        /// The ways to write it.
+        /// Descriptions of the allowed forms.
         accepted: Vec<String>,
     },
-    /// A name that this schema does not allow.
+    /// A name/value pair that this schema no longer allows.
     #[error("the name {name:?} with value {value:?} is no longer accepted here")]
     BannedName {
         /// The text of the attribute `name`.
         name: String,
-        /// The value that goes with it.
+        /// The text of the attribute `value`.
         value: String,
     },
     /// Another element has the same id.
@@ -122,13 +122,13 @@ pub enum Problem {
     DuplicateId {
         /// The id that both elements have.
         id: String,
-        /// Line of the element that has it first.
+        /// The line of the first element with this id.
         first_line: u32,
     },
     /// A reference names an id that does not exist.
     #[error("{attribute}={target:?} does not name the id of any element of the configuration")]
     DanglingReference {
-        /// The attribute that refers.
+        /// The attribute that holds the reference.
         attribute: String,
         /// The id that was not found.
         target: String,

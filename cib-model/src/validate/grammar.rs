@@ -1,7 +1,7 @@
-//! The vocabulary in which the grammar of the configuration is written down.
+//! The types used to define the configuration grammar.
 //!
-//! One table serves every schema: each rule says in which schemas it holds, so a single walk over
-//! a document answers for all of them at once.
+//! One table covers every schema: each rule lists the schemas that it applies to, so one traversal validates a document
+//! against all of them.
 
 use super::value::Value;
 use crate::schema_version::{Schema, SchemaSet};

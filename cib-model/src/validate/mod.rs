@@ -18,7 +18,7 @@ pub use patched::validate_patched;
 use crate::document::Document;
 use crate::schema_version::{Schema, SchemaSet};
 
-/// The schemas to which `document` conforms, whatever schema it claims.
+/// The schemas that `document` validates against, regardless of its `validate-with`.
 pub fn conforming(document: &Document) -> SchemaSet {
     SchemaSet::ALL.without(run(document, SchemaSet::ALL, false).violated)
 }

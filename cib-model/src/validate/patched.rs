@@ -1,8 +1,7 @@
-//! Validation of a document that a patch has made of one that conformed.
+//! Incremental validation of a previously valid document after a patch.
 //!
-//! New values of attributes can only violate what their own element is held against. Whatever can have its
-//! consequence elsewhere (an id, a reference, an element that comes, goes or moves) has the whole document
-//! looked at.
+//! A changed attribute value can only violate the rules of its own element. Changes that can affect other elements
+//! (ids, references, and added, removed or moved elements) trigger a full validation.
 
 use super::check::Checker;
 use super::finding::Finding;
@@ -12,8 +11,8 @@ use crate::document::{Document, Element, Node};
 use crate::patch::{self, Change, Patch};
 use crate::schema_version::{Schema, SchemaSet};
 
-/// As [`validate`], for a document that `patch` has made of one that conformed to the same schema. What it costs
-/// follows the size of most patches, not that of the document.
+/// Like [`validate`], for a document that was valid against `schema` before `patch` was applied. For most patches the
+/// cost is proportional to the size of the patch, not of the document.
 pub fn validate_patched(document: &Document, schema: Schema, patch: &Patch) -> Vec<Finding> {
     let mut checker = Checker::new(SchemaSet::only(schema), true);
     checker.itself(document.root(), &sections::CIB);

@@ -1,4 +1,4 @@
-//! What an attribute may hold, and since which schema.
+//! The allowed values of attributes in each schema.
 
 use crate::schema_version::SchemaSet;
 

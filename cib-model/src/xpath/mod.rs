@@ -1,8 +1,8 @@
-//! XPath 1.0 over a [`Document`]: how clients, tools and access rules name parts of a CIB.
+//! XPath 1.0 over a [`Document`], which clients, CLI tools and ACLs use to select parts of a CIB.
 //!
-//! All of XPath 1.0 but variables and namespaces. A CIB holds no text, so `text()` matches nothing and
-//! the string value of an element is empty. An evaluation visits a limited number of nodes
-//! ([`MAX_VISITS`]), so no expression can keep a process busy for long.
+//! All of XPath 1.0 is supported except variables and namespaces. A CIB has no text nodes, so `text()` matches nothing
+//! and the string value of an element is empty. An evaluation visits at most [`MAX_VISITS`] nodes, which bounds its run
+//! time.
 //!
 //! ```
 //! use cib_model::Document;
@@ -43,7 +43,7 @@ pub struct XPath {
 /// One node an expression selects.
 #[derive(Copy, Clone, Debug, PartialEq)]
 pub enum Match<'d> {
-    /// The invisible parent of the outermost element (`/`).
+    /// The document node (`/`), which is the parent of the root element.
     Root,
     /// An element, the outermost one included.
     Element(Element<'d>),
@@ -63,12 +63,12 @@ pub enum Match<'d> {
 /// Why an expression cannot be read or evaluated.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum XPathError {
-    /// It is no expression.
+    /// The expression has a syntax error.
     #[error("at character {at}: expected {expected}")]
     Syntax {
-        /// Where, counted from 1.
+        /// The character position of the error, starting at 1.
         at: usize,
-        /// What would be right.
+        /// A description of the syntax expected at that position.
         expected: &'static str,
     },
     /// A function that does not exist.
@@ -79,30 +79,30 @@ pub enum XPathError {
     Arguments {
         /// The name of the function, such as `count`.
         function: &'static str,
-        /// The arguments that it takes.
+        /// A description of the arguments that the function takes.
         takes: &'static str,
     },
-    /// Something else than nodes where nodes are needed.
+    /// The expression gives a string, number or boolean where a node set is required.
     #[error("expected an expression that selects nodes")]
     NotNodes,
-    /// It would take too long.
+    /// The evaluation exceeded the limit of [`MAX_VISITS`] node visits.
     #[error("the expression visits more than {MAX_VISITS} nodes")]
     TooExpensive,
 }
 
 impl XPath {
-    /// Reads an expression.
+    /// Parses an XPath expression.
     ///
     /// # Errors
-    /// With the place at which it cannot be read.
+    /// Fails if the expression is invalid. A syntax error includes its position.
     pub fn parse(text: &str) -> Result<XPath, XPathError> {
         Ok(XPath { expression: parser::parse(text)? })
     }
 
-    /// The nodes it selects in a document, in document order.
+    /// Returns the nodes that the expression selects, in document order.
     ///
     /// # Errors
-    /// When it gives something else than nodes, misuses a function, or takes too long.
+    /// Fails if the result is not a node set, a function has invalid arguments, or [`MAX_VISITS`] is exceeded.
     pub fn select<'d>(&self, document: &'d Document) -> Result<Vec<Match<'d>>, XPathError> {
         match evaluate::evaluate(&self.expression, document, MAX_VISITS)? {
             Value::Nodes(nodes) => Ok(nodes.into_iter().map(Match::from).collect()),
@@ -110,10 +110,10 @@ impl XPath {
         }
     }
 
-    /// The elements it selects in a document, in document order; other nodes are left out.
+    /// Returns the elements that the expression selects, in document order. Other kinds of node are skipped.
     ///
     /// # Errors
-    /// As [`XPath::select`].
+    /// The same as for [`XPath::select`].
     pub fn elements<'d>(&self, document: &'d Document) -> Result<Vec<Element<'d>>, XPathError> {
         let matches = self.select(document)?;
         let element = |one: Match<'d>| match one {
@@ -123,10 +123,11 @@ impl XPath {
         Ok(matches.into_iter().filter_map(element).collect())
     }
 
-    /// Its value as text: the number, the boolean, the string, or the string value of the first node.
+    /// Evaluates the expression and converts the result to a string. A node set gives the string value of its first
+    /// node.
     ///
     /// # Errors
-    /// When it misuses a function or takes too long.
+    /// Fails if a function has invalid arguments or [`MAX_VISITS`] is exceeded.
     pub fn text(&self, document: &Document) -> Result<String, XPathError> {
         Ok(evaluate::evaluate(&self.expression, document, MAX_VISITS)?.to_text())
     }

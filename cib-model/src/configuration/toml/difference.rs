@@ -18,13 +18,14 @@ use crate::{Document, Element};
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum DifferenceKind {
-    /// Only the new configuration has it.
+    /// The key exists only in the new configuration.
     Added,
-    /// Only the old configuration has it.
+    /// The key exists only in the old configuration.
     Removed,
-    /// It has another value.
+    /// The key's value changed.
     Changed,
-    /// Its entries have another order, which can break ties differently. The values list those that are affected.
+    /// The entries were reordered, which can change how ties are broken. `before` and `after` list the affected
+    /// entries.
     Reordered,
 }
 
@@ -34,7 +35,7 @@ pub enum DifferenceKind {
 pub struct Difference {
     /// How the value differs.
     pub kind: DifferenceKind,
-    /// Its dotted key, such as `resource.web.params.port`. Constraints are keyed by id.
+    /// The dotted key of the value, such as `resource.web.params.port`. Constraints are keyed by id.
     pub key: String,
     /// The old value, as TOML.
     pub before: Option<String>,
@@ -58,11 +59,11 @@ impl fmt::Display for Difference {
 }
 
 impl Difference {
-    /// Compares what [`Configuration::from_cib`] reads. [Passwords](is_secret_name) and the values of `secret_names`
-    /// are replaced by numbers.
+    /// Compares the configurations of two CIBs, as read by [`Configuration::from_cib`]. [Passwords](is_secret_name) and
+    /// the values of `secret_names` are masked with numbered placeholders.
     ///
     /// # Errors
-    /// When a CIB is invalid.
+    /// Fails if either CIB is invalid.
     pub fn between(
         before: &Document,
         after: &Document,

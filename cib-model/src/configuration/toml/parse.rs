@@ -34,10 +34,10 @@ impl Configuration {
         Ok(configuration)
     }
 
-    /// The text of a file in UTF-8, or in UTF-16 with a byte order mark.
+    /// Decodes a file that is UTF-8, or UTF-16 with a byte order mark.
     ///
     /// # Errors
-    /// When it has another encoding.
+    /// Fails for any other encoding.
     pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Error> {
         let (text, _, has_errors) = encoding_rs::UTF_8.decode(bytes);
         match text.find(['\u{fffd}', '\0']).filter(|_| has_errors || text.contains('\0')) {
@@ -49,7 +49,7 @@ impl Configuration {
     }
 }
 
-/// Finds values in the text of a configuration.
+/// Maps key paths to line and column numbers in a TOML configuration.
 #[derive(Debug)]
 pub struct Positions<'t> {
     text: &'t str,
@@ -57,10 +57,10 @@ pub struct Positions<'t> {
 }
 
 impl<'t> Positions<'t> {
-    /// Indexes a text.
+    /// Parses `text` and indexes the positions of its values.
     ///
     /// # Errors
-    /// When it is not TOML.
+    /// Fails if `text` is not valid TOML.
     pub fn new(text: &'t str) -> Result<Positions<'t>, Error> {
         if text.len() > MAX_BYTES {
             return Err(Error::new(format!("the file is larger than {} MiB", MAX_BYTES >> 20)));
@@ -71,7 +71,7 @@ impl<'t> Positions<'t> {
         Ok(Positions { text, table })
     }
 
-    /// The position of the value at a path, or of the nearest table around it that the text has.
+    /// The position of the value at `path`, or of the nearest enclosing table if the value is absent.
     pub fn of(&self, path: &KeyPath) -> Option<Position> {
         let (mut table, mut list, mut offset) = (Some(self.table.get_ref()), None, None);
         for step in &path.0 {
@@ -91,7 +91,7 @@ impl<'t> Positions<'t> {
         offset.map(|offset| position(self.text, offset))
     }
 
-    /// Adds its position to an error.
+    /// Adds the line and column to an error, based on its key path.
     pub fn locate(&self, error: Error) -> Error {
         Error { position: self.of(&error.path), ..error }
     }

@@ -8,7 +8,7 @@ use crate::configuration::Configuration;
 const WIDTH: usize = 100;
 
 impl Configuration {
-    /// The TOML form.
+    /// Serializes the configuration as TOML.
     pub fn to_toml(&self) -> String {
         let (sections, settings): (Vec<_>, Vec<_>) =
             tree(self).into_iter().partition(|(_, value)| is_section(value));

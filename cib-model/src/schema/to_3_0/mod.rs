@@ -89,7 +89,7 @@ fn colocations(document: &mut Document, notes: &mut Vec<String>) {
         for name in ["score-attribute", "score-attribute-mangle"] {
             if document.remove_attribute(id, name).is_some() {
                 let colocation = document.element(id).xml_id().unwrap_or_default();
-                notes.push(format!("colocation {colocation}: {name}, never in effect, is dropped"));
+                notes.push(format!("colocation {colocation}: dropped {name}, which had no effect"));
             }
         }
     }

@@ -105,7 +105,7 @@ fn meta(document: &mut Document, set: ElementId, notes: &mut Vec<String>) {
         let name = name_of(document, pair);
         let replacement = if is_isolation(&name) {
             notes.push(format!(
-                "meta-attribute {name}: isolation is gone, the resource is disabled"
+                "meta-attribute {name}: isolation is no longer supported; the resource is disabled"
             ));
             Some(("target-role", "Stopped"))
         } else if is_failure_stickiness(&name) {

@@ -19,7 +19,7 @@ pub(super) fn remove(document: &mut Document, notes: &mut Vec<String>) {
         .map(str::to_owned)
         .collect();
     for id in &lost {
-        notes.push(format!("resource {id}, whose kind is no longer supported, is dropped"));
+        notes.push(format!("resource {id} is dropped: its type is no longer supported"));
     }
     remove_rescuing(document, &gone);
     constraints(document, &lost, notes);
@@ -103,7 +103,7 @@ fn constraints(document: &mut Document, lost: &BTreeSet<String>, notes: &mut Vec
     }
     for &constraint in &gone {
         notes.push(format!(
-            "constraint {}, whose resources are gone, is dropped",
+            "constraint {} is dropped: its resources were dropped",
             id_of(document, constraint)
         ));
     }

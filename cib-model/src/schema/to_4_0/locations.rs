@@ -175,7 +175,7 @@ pub(super) fn drop_lifetimes(document: &mut Document, notes: &mut Vec<String>) {
     for &lifetime in &lifetimes {
         let owner = document.element(lifetime).parent();
         let id = owner.and_then(Element::xml_id).unwrap_or_default();
-        notes.push(format!("the lifetime of constraint {id}, never in effect, is dropped"));
+        notes.push(format!("the lifetime of constraint {id} is dropped: it had no effect"));
     }
     keep_rules(document, &used);
     remove_rescuing(document, &lifetimes);

@@ -82,7 +82,7 @@ impl Pair {
 pub(super) fn rewrite_values(document: &mut Document, targets: &Targets, notes: &mut Vec<String>) {
     for spec in ids_where(document, |e| matches!(e.name(), "date_spec" | "duration")) {
         if document.remove_attribute(spec, "moon").is_some() {
-            notes.push("the moon, never in effect in date expressions, is dropped".to_owned());
+            notes.push("the moon attribute of date_spec is dropped: it had no effect".to_owned());
         }
     }
     // First everything is read, as one pair can be the target of others.

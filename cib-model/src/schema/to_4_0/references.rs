@@ -1,4 +1,4 @@
-//! What references refer to, and what becomes of them when that goes away.
+//! Resolves references during the upgrade, and handles references whose target is removed.
 
 use std::collections::{BTreeMap, BTreeSet};
 

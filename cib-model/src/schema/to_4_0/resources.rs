@@ -12,7 +12,10 @@ pub(super) fn drop_high_fencing_levels(document: &mut Document, notes: &mut Vec<
                 .is_some_and(|index| index.trim().trim_start_matches(['+', '0']).len() > 1)
     });
     for level in high {
-        notes.push(format!("fencing level {}, beyond 9, is dropped", id_of(document, level)));
+        notes.push(format!(
+            "fencing level {} is dropped: its index is greater than 9",
+            id_of(document, level)
+        ));
         document.remove(level);
     }
 }

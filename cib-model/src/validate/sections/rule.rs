@@ -1,7 +1,7 @@
-//! Rules and their conditions.
+//! The grammar of rules and their conditions.
 //!
-//! What a condition may use came to the places where rules stand in different versions; hence one
-//! grammar per place, made from one pattern.
+//! The allowed conditions depend on the rule's context and on the schema version, so each context has its own grammar,
+//! generated from one pattern.
 
 use super::super::grammar::{Alternative, Choice, ElementRule, When, many, maybe, one, opt, req};
 use super::super::value::Value;
