@@ -476,5 +476,5 @@ fn crm_verify_advises_on_a_cluster_that_lacks_fence_devices() {
         .map(|id| format!("<primitive id='{id}' class='ocf' provider='none' type='None'/>"));
     let orders = "<rsc_order id='ab' first='a' then='b'/><rsc_order id='ba' first='b' then='a'/>";
     let told = verify(&cib(&resources.concat(), orders, "").replace("false", "true"), "--advice");
-    assert!(told.contains("ab, ba form a circle"), "{told}");
+    assert!(told.contains("ab, ba form a cycle"), "{told}");
 }

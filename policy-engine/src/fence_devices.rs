@@ -38,16 +38,16 @@ impl fmt::Debug for FenceDevice {
 pub struct FenceDevices {
     /// The devices, in the order in which resources are scheduled.
     pub devices: Vec<FenceDevice>,
-    /// Epoch seconds at which rules may change the result.
+    /// The time at which date-based rules may change the result, in seconds since the epoch.
     pub recheck_by: Option<i64>,
 }
 
-/// Which fence devices the node of this name may use: those not disabled whose score there is not
-/// negative by location constraints and node health.
+/// Returns the fence devices that the named node may use: those that are not disabled, and whose score on the node from
+/// location constraints and node health is not negative.
 ///
-/// Pure, like [`plan`](crate::plan()), and as forgiving of what it reads. It reads the configuration alone:
-/// `document` may be a CIB or its `configuration`. Whether the resource runs, and where, does not matter. A
-/// node that is not configured has no devices.
+/// Like [`plan`](crate::plan()), this function is pure and skips invalid configuration. It reads only the
+/// configuration, so `document` may be a whole CIB or its `configuration` element, and it does not matter whether or
+/// where the device's resource is running. A node that is not configured has no devices.
 ///
 /// ```
 /// use cib_model::{DateTime, Document};

@@ -1,19 +1,21 @@
-//! From a CIB snapshot to a transition: placement, actions, ordering, graph, and offline simulation.
+//! The scheduler: computes a transition from a CIB snapshot, and simulates transitions offline.
 //!
-//! [`plan`] is the heart: a pure function from a CIB (a [`cib_model::Document`]) and a time to a [`Plan`]:
-//! what has to be started, stopped, moved, promoted, fenced, and in which order. It takes the decisions of
-//! Pacemaker 3.0 (feature set [`FEATURE_SET`](transition::FEATURE_SET)) down to the numbering of actions.
-//! [`simulate()`] lets events happen and the cluster react until it comes to rest; the module of that name
-//! has the classic simulator with its reports as well. [`explain`] tells why a plan is as it is,
-//! and [`survey()`] what would come of every failure. [`lint`] finds mistakes in a configuration,
-//! [`forecast`] predicts what a change will do, and [`expect`] checks what must hold under failures.
-//! [`fence_devices()`] tells which fence devices a node may use.
-//! [`transition::executor`] is the state machine that executes a transition, for the simulator as for a
-//! live controller.
+//! [`plan()`] is the main entry point: a pure function from a CIB (a [`cib_model::Document`]) and a time to a [`Plan`],
+//! which lists the resources to start, stop, move or promote, the nodes to fence, and the order of those actions. It
+//! makes the same decisions as Pacemaker 3.0 (feature set [`FEATURE_SET`](transition::FEATURE_SET)), down to the
+//! numbering of actions.
+//!
+//! - [`simulate()`] applies events and runs transitions until the cluster is stable. The module of that name also has
+//!   the equivalent of `crm_simulate`.
+//! - [`explain`] gives the reasons for the scheduler's decisions.
+//! - [`survey()`] simulates every failure, and [`expect`] checks assertions under failures.
+//! - [`lint`] finds mistakes in a configuration, and [`forecast`] predicts the effect of a change.
+//! - [`fence_devices()`] lists the fence devices that a node may use.
+//! - [`transition::executor`] executes a transition, in both the simulator and the live controller.
 //!
 //! # Stages
 //!
-//! Each stage is a folder of `src`. It gets the earlier results by shared reference and owns what it makes.
+//! Each stage is a folder of `src`. It borrows the results of the earlier stages and owns its own.
 //!
 //! | folder | from | makes | has the rules for |
 //! |---|---|---|---|
@@ -23,7 +25,7 @@
 //! | `ordering` | `Graph` | `Settled`, `Selected` | the fixed point over relations: blocking, interleaving, probes |
 //! | [`transition`] | `&Selected` | [`Transition`](transition::Transition) | steps and their attributes |
 //!
-//! [`report`] and [`explain`] read these results. `model` has the words that all of them share.
+//! [`report`] and [`explain`] read these results. `model` has the types that all stages share.
 
 mod actions;
 mod cluster;

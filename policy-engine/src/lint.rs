@@ -1,4 +1,4 @@
-//! Mistakes in a configuration that its schema allows.
+//! Finds configuration mistakes that schema validation does not catch.
 //!
 //! ```
 //! use cib_model::{DateTime, Document};

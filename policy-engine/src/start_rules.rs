@@ -1,4 +1,5 @@
-//! What the configuration requires before a resource may start or be promoted, whatever a transition says.
+//! The limits and requirements that the configuration places on starting or promoting a resource, independent of any
+//! transition.
 
 use crate::cluster::options::NoQuorumPolicy;
 use crate::cluster::resource::Resource;
@@ -6,17 +7,17 @@ use crate::cluster::{Cluster, input};
 use cib_model::{DateTime, Document, schema};
 use std::collections::BTreeMap;
 
-/// The limits and requirements of one resource.
+/// The limits and requirements for starting or promoting one resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StartRule {
-    /// On how many nodes it may be active under one name; `None` for an anonymous clone.
+    /// The maximum number of nodes on which the resource may be active under one id; `None` for an anonymous clone.
     pub max_active: Option<u32>,
-    /// How many of its instances may be promoted.
+    /// The maximum number of promoted instances.
     pub max_promoted: u32,
-    /// Whether the partition must have quorum.
+    /// Whether the resource may start only in a partition with quorum.
     pub needs_quorum: bool,
-    /// Whether lost nodes must have been fenced.
+    /// Whether the resource may start only after lost nodes have been fenced.
     pub needs_fencing: bool,
 }
 
@@ -51,7 +52,7 @@ impl StartRules {
         }
     }
 
-    /// The option `fencing-enabled`.
+    /// The value of the cluster option `fencing-enabled`.
     pub fn fencing_enabled(&self) -> bool {
         self.fencing_enabled
     }

@@ -76,8 +76,8 @@ fn how_much_of_what_a_node_lacks() {
     let resources = primitive("big", &capacity("u1", 3)) + &primitive("more", &capacity("u2", 2));
     let options = "<nvpair id='o1' name='placement-strategy' value='utilization'/>";
     let answer = answer(options, [&a, &b], [&resources, ""], "more");
-    assert_says(&answer, "a has not the capacity (cpu: needs 2, 1 of 4 left)");
-    assert_says(&answer, "b has not the capacity (cpu: needs 2, 1 of 1 left)");
+    assert_says(&answer, "a lacks capacity (cpu: needs 2, 1 of 4 left)");
+    assert_says(&answer, "b lacks capacity (cpu: needs 2, 1 of 1 left)");
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn that_a_constraint_has_expired() {
         )
     };
     let ask = |rule: String| answer("", ["", ""], [&primitive("r", ""), &rule], "r");
-    let wanted = "cli-prefer-r has no effect any more: its rule held until 2026-03-01 12:00:00Z";
+    let wanted = "cli-prefer-r no longer has any effect: its rule expired at 2026-03-01 12:00:00Z";
     assert_says(&ask(rule("and", "2026-03-01 12:00:00Z")), wanted);
     assert!(!ask(rule("and", "2030-03-01 12:00:00Z")).contains("no effect"));
     assert!(!ask(rule("or", "2026-03-01 12:00:00Z")).contains("no effect"));
@@ -161,7 +161,7 @@ fn that_a_colocation_is_not_kept() {
         )
     };
     let ask = |score| answer("", ["", ""], [&resources, &constraints(score)], "web");
-    let wanted = "colocation together is not kept: its score 50 is a wish, and others weigh more";
+    let wanted = "colocation together is not satisfied: its score 50 is only a preference, and other scores outweigh it";
     assert_says(&ask("50"), wanted);
     assert!(!ask("500").contains("not kept"));
 }
@@ -188,7 +188,7 @@ fn which_ordering_restarts_what_is_elsewhere() {
     assert_says(&whole, "(ordering base-then-app)");
     assert_says(
         &whole,
-        "with interleave=true, app-clone would follow only what is on the same node",
+        "with interleave=true, app-clone would depend only on the instance on the same node",
     );
     assert_says(&by_node, "(ordering base-then-app)");
     assert!(!by_node.contains("interleave"), "{by_node}");
@@ -201,7 +201,7 @@ fn a_start_behind_a_circle_of_orderings_names_the_circle() {
         <rsc_order id='yz' first='y' then='z'/>";
     let told = answer("", ["", ""], [&resources, orders], "z");
     assert!(
-        told.contains("stays, since z_start_0 waits for a circle of orderings: xy, yx\n"),
+        told.contains("stays, since z_start_0 is blocked by an ordering cycle: xy, yx\n"),
         "{told}"
     );
     assert!(!answer("", ["", ""], [&resources, orders], "free").contains("circle"));

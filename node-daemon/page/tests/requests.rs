@@ -85,7 +85,7 @@ fn advice_tells_what_will_not_work() {
     let resources = primitive("a") + &primitive("b");
     board.show(cluster(&[("anna", String::new())], &resources, order), now());
     let address = serve(Arc::new(board), Access::default());
-    assert!(get(address, "/api/advice").1.contains("orderings o1, o2 form a circle"));
+    assert!(get(address, "/api/advice").1.contains("orderings o1, o2 form a cycle"));
 }
 
 #[test]

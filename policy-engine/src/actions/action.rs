@@ -16,7 +16,7 @@ pub struct Relation {
     pub other: ActionId,
     /// Kinds of the relation. Propagation may clear them in `before` lists, never in `after` lists.
     pub flags: Order,
-    /// The graph has the other action among what this one waits for.
+    /// Whether the other action is an input of this one in the transition graph.
     pub in_graph: bool,
     /// The other action does not belong to a collective.
     pub other_is_plain: bool,
@@ -35,7 +35,7 @@ impl Relation {
 /// A before or after list. Most actions of a large cluster are probes, which have one relation or two.
 pub type Relations = SmallVec<[Relation; 2]>;
 
-/// What must be true before a start or a promotion may run; other actions need nothing.
+/// The precondition for a start or promotion. Other actions have none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Needs {
     #[default]
@@ -53,19 +53,19 @@ pub struct Action<'d> {
     pub number: u32,
     /// Identity among the resource's actions.
     pub key: Key,
-    /// What it does; differs from the key's task for cancel and notify.
+    /// The operation to perform; differs from the key's task for cancel and notify.
     pub task: Task,
     /// The resource; none for actions of a node, such as fencing.
     pub resource: Option<ResourceId>,
-    /// Where it is executed; none as long as that is not known.
+    /// The node on which the action runs; `None` until that is known.
     pub node: Option<NodeId>,
     pub(super) flags: Flags,
     /// Stop on the source of a migration that succeeded there and was not completed on the target.
     pub migration_abort: bool,
-    /// Recurring action that has to be started anew because its parameters changed.
+    /// Whether this recurring action must be rescheduled because its parameters changed.
     pub reschedule: bool,
     pub needs: Needs,
-    /// Why it is done or cannot be done, for summaries.
+    /// Why the action is required or unrunnable, for the transition summary.
     pub reason: Option<Cow<'d, str>>,
     /// 0, or INFINITY for actions that mark the completion of a collective's actions.
     pub priority: Score,
@@ -84,7 +84,7 @@ pub struct Action<'d> {
     /// The task under which the operation's definition is looked up (a cancel that took over a
     /// monitor keeps `Monitor`).
     pub definition_task: Task,
-    /// Is no action of a collective.
+    /// Whether the action does not belong to a group, clone or bundle.
     pub plain: bool,
     /// Selected for the transition.
     pub in_graph: bool,
@@ -226,13 +226,13 @@ impl<'d> Actions<'d> {
         (0..self.list.len()).map(ActionId::from)
     }
 
-    /// How often actions were made or borrowed for changing them: what was derived from actions holds
-    /// as long as this stays the same.
+    /// A counter that increases whenever an action is created or mutably borrowed. Cached results are valid while it is
+    /// unchanged.
     pub fn changes(&self) -> u64 {
         self.changes
     }
 
-    /// What [`Actions::changes`] was after the last change of an action of this resource.
+    /// The value of [`Actions::changes`] after the last change to an action of this resource.
     pub fn last_change(&self, resource: ResourceId) -> u64 {
         self.changed.get(resource.index()).copied().unwrap_or(0)
     }
@@ -247,8 +247,8 @@ impl<'d> Actions<'d> {
         }
     }
 
-    /// How often it changed which actions there are, what they do, or where: what was found among them
-    /// holds as long as this stays the same.
+    /// A counter that increases whenever an action is added or changes its task or node. Cached lookups are valid while
+    /// it is unchanged.
     pub fn arrangements(&self) -> u64 {
         self.arrangements
     }
@@ -353,7 +353,7 @@ impl<'d> Actions<'d> {
         })
     }
 
-    /// Gives an action without node a node.
+    /// Assigns a node to an action that has none.
     pub fn place(&mut self, id: ActionId, node: NodeId) {
         self.note_change(self.list[id.index()].resource);
         self.arrangements += 1;
@@ -366,7 +366,7 @@ impl<'d> Actions<'d> {
         }
     }
 
-    /// Has an action do something else.
+    /// Changes the task of an action.
     pub fn assign_task(&mut self, id: ActionId, task: Task) {
         self.arrangements += 1;
         self[id].task = task;

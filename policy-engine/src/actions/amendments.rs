@@ -1,7 +1,7 @@
-//! All points in which the graph departs from the cluster and its placement.
+//! Corrections to the placement that become necessary while actions are created.
 //!
-//! Some things show only once there are actions: a stop that no node can execute, an instance whose
-//! partner in an ordering is missing. Each such fact has one method here that sets it.
+//! Examples are a stop that no node can execute, or an instance without an interleaved partner. Each correction has one
+//! method here.
 
 use crate::actions::Graph;
 use crate::cluster::Cluster;
@@ -78,7 +78,7 @@ impl Graph<'_, '_> {
         }
     }
 
-    /// Takes a primitive off its node, because what it is interleaved with does not run there.
+    /// Unassigns a primitive because the clone that it is interleaved with does not run on its node.
     pub fn withdraw(&mut self, r: ResourceId) {
         if let Some(node) = self.assigned(r) {
             let load = &mut self.amendments.loads[node.index()];

@@ -10,7 +10,7 @@ use crate::cluster::situation::Situation;
 use crate::model::ids::ActionId;
 use crate::model::task::{Key, Task};
 
-/// Meets the cluster's demands, in their order.
+/// Creates the actions that history and constraints require, in the order of the cluster's demands.
 pub fn create(graph: &mut Graph<'_, '_>) {
     let cluster = graph.cluster;
     for demand in &cluster.demands {

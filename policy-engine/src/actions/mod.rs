@@ -47,7 +47,7 @@ pub struct Graph<'c, 'd> {
     pub cluster: &'c Cluster<'d>,
     pub placement: &'c Placement<'c, 'd>,
     pub actions: Actions<'d>,
-    /// Probes that are no actions of their own.
+    /// Initial probes, stored as a table instead of as individual actions.
     pub sweeps: Sweeps,
     /// Relations that are declared and not applied yet, in order of creation.
     pub deferred: Vec<Deferred>,

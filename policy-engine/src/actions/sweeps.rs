@@ -1,12 +1,11 @@
-//! Probes of what no node has seen yet: too many, and too much alike, to be actions of their own.
+//! Compact storage for the initial probes of resources that no node has probed yet.
 //!
-//! Nearly all actions of a new cluster are probes, one of each resource on each node. Such a probe can be
-//! executed, waits for nothing, and only precedes others; all that tells it from the next one is its node
-//! and its number. So they are kept as a table of numbers, with a row for each node and a column for each
-//! resource.
+//! Nearly all actions of a new cluster are probes, one per resource and node. These probes are runnable, have no
+//! inputs, and differ only in node and action number. They are therefore stored as a table of action numbers, with a
+//! row per node and a column per resource.
 //!
-//! Without the table, the plan of a new cluster of 32 nodes and 1000 resources takes 2.3 times the
-//! instructions. `tests/random` holds that the transition is the same either way.
+//! Without the table, scheduling a new cluster of 32 nodes and 1000 resources takes 2.3 times the instructions.
+//! `tests/random` checks that the transition is the same either way.
 
 use crate::actions::action::Action;
 use crate::actions::order::Order;
@@ -16,7 +15,7 @@ use crate::model::task::{Key, Task};
 use foldhash::HashMap;
 use smallvec::SmallVec;
 
-/// Probes that are kept together.
+/// The table of initial probes, by node and resource.
 #[derive(Debug, Clone, Default)]
 pub struct Sweeps {
     /// The column of each resource, if it has one.
@@ -89,12 +88,12 @@ impl Sweeps {
         }
     }
 
-    /// What each of a resource's probes precedes, oldest entry first.
+    /// The actions that are ordered after each of a resource's probes, oldest entry first.
     pub fn after(&self, resource: ResourceId) -> &[ActionId] {
         self.column(resource).map_or(&[], |column| &self.after[column])
     }
 
-    /// Whose probes, as far as they are kept together, precede an action, sorted by resource.
+    /// The resources whose tabled probes are ordered before an action, sorted by resource.
     pub fn before(&self, then: ActionId) -> &[(ResourceId, Order)] {
         self.before.get(&then).map_or(&[], |before| before)
     }

@@ -1,4 +1,4 @@
-//! What made actions required or impossible; kept only for explanations.
+//! Records why actions became required or unrunnable, for explanations.
 
 use super::flags::Flags;
 use crate::actions::order::Order;
@@ -7,22 +7,22 @@ use crate::placement::trace::Placed;
 use std::collections::HashMap;
 use std::ops::Range;
 
-/// What became of an action.
+/// A change of an action's flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Became {
-    /// It is needed now.
+    /// The action became required.
     Required,
-    /// Not needed any more.
+    /// The action became optional.
     Optional,
-    /// Nothing keeps it from being executed any more.
+    /// The action became runnable.
     Runnable,
-    /// It cannot be executed any more.
+    /// The action became unrunnable.
     Unrunnable,
     /// Part of the graph though not needed.
     Forced,
 }
 
-/// What made it so.
+/// The cause of a change of an action's flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum By {
     /// A relation with another action.
@@ -38,13 +38,13 @@ pub enum By {
 pub struct Change {
     /// The action that changes.
     pub action: ActionId,
-    /// What it is from now on.
+    /// The action's new state.
     pub became: Became,
-    /// What made the change.
+    /// The cause of the change.
     pub by: By,
 }
 
-/// The record; empty unless switched on.
+/// The trace of changes to actions; empty unless explanations are enabled.
 #[derive(Debug, Default)]
 pub struct Trace {
     pub enabled: bool,
@@ -52,7 +52,7 @@ pub struct Trace {
     pub changes: Vec<Change>,
     /// Deferred relations made by a configured ordering, with its id.
     pub orderings: Vec<(Range<usize>, String)>,
-    /// Resources that run with another definition, with the history entry that tells.
+    /// Resources whose definition has changed, with the id of the history entry that shows it.
     pub redefined: HashMap<ResourceId, String>,
     /// The deferred relation a relation was made from.
     pub relations: HashMap<(ActionId, ActionId), usize>,

@@ -1,4 +1,4 @@
-//! Which probes are kept together instead of becoming actions of their own: see [`crate::actions::sweeps`].
+//! Selects the probes that are stored as a table instead of as individual actions: see [`crate::actions::sweeps`].
 
 use crate::actions::Graph;
 use crate::actions::relations::End;

@@ -1,4 +1,4 @@
-//! What history and constraints ask of the actions of a transition.
+//! Actions and orderings that history and constraints require.
 
 use super::constraint::Ordering;
 use super::fencing::can_fence;
@@ -10,8 +10,7 @@ use crate::model::notes::Notes;
 use crate::model::task::Task;
 use std::ops::Range;
 
-/// Something that has to be done, or kept in order, wherever resources are placed. Actions are
-/// numbered in the order of the demands.
+/// An action or ordering that is required regardless of placement. Actions are numbered in the order of the demands.
 #[derive(Debug, Clone)]
 pub enum Demand<'d> {
     /// An operation that has to be done once, such as the stop after a failure.
@@ -76,7 +75,7 @@ impl Clearing {
     }
 }
 
-/// The node of an operation, and how things stand there at the moment when it is asked for.
+/// The node of an operation, and its state when the operation is requested.
 #[derive(Debug, Clone, Copy)]
 pub struct Site {
     pub node: NodeId,
@@ -110,8 +109,8 @@ impl Site {
         Site { node, reach, managed: at.is_managed(resource) }
     }
 
-    /// Why asking for the task here has the node fenced, if it does: only fencing ends a resource
-    /// on a node that is down.
+    /// The reason to fence the node if this task is requested on it: only fencing can stop a resource on a node that is
+    /// down.
     pub fn fencing_reason<'d>(self, at: &impl Situation<'d>, task: Task) -> Option<&'static str> {
         let needed = task == Task::Stop && self.managed && self.reach == Reach::Down;
         (needed && !at.presence(self.node).unclean).then_some("stop is unrunnable")

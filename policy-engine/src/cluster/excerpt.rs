@@ -6,7 +6,7 @@ use crate::cluster::{Cluster, FailedOperation};
 use crate::model::ids::{NodeId, ResourceId};
 use std::collections::BTreeSet;
 
-/// What a filter makes of listings.
+/// The effect of a filter on status listings.
 #[derive(Debug, Clone, Default)]
 pub struct Filtered {
     /// Parts of listed resources that are left out themselves.
@@ -15,7 +15,7 @@ pub struct Filtered {
     pub named: BTreeSet<ResourceId>,
 }
 
-/// What is kept of a cluster.
+/// The part of a cluster that a filter selects.
 #[derive(Debug)]
 pub struct Excerpt<'d> {
     pub nodes: Vec<NodeId>,
@@ -27,7 +27,7 @@ pub struct Excerpt<'d> {
 }
 
 impl<'d> Cluster<'d> {
-    /// The cluster that lists only this. It cannot be planned for.
+    /// Limits the cluster to an excerpt, for listings. The result cannot be scheduled.
     pub fn limited_to(self, excerpt: Excerpt<'d>) -> Cluster<'d> {
         let Excerpt { nodes, resources, filtered, failed_operations, locations } = excerpt;
         let node_index = NodeIndex::of(&self.nodes, &nodes);

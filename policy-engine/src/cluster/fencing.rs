@@ -51,7 +51,7 @@ fn lost_hosts<'d>(at: &impl Situation<'d>, guest: NodeId) -> impl Iterator<Item 
     lost.into_iter().filter(|node| !at.cluster().is_guest(*node))
 }
 
-/// What follows when a node is no longer trusted.
+/// The recovery required when a node is lost or failed.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Recovery {
     /// The node is unclean, and is to be fenced.

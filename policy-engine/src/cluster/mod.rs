@@ -54,7 +54,7 @@ pub struct FailedOperation<'d> {
     pub resource: ResourceId,
 }
 
-/// Caller's switches that reach the model.
+/// Options from the caller that affect how the cluster is read.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Switches {
     /// Values of private parameters may be masked in the input, so a digest that differs only in
@@ -66,8 +66,7 @@ pub struct Switches {
     pub utilization: bool,
     /// Record score changes for explanations.
     pub trace: bool,
-    /// Somebody looks at single actions once all is decided: none is kept as part of a
-    /// sweep of probes.
+    /// The caller inspects individual actions afterwards, so probes must not be stored in a compact table.
     pub all_actions: bool,
 }
 
@@ -83,7 +82,7 @@ impl Switches {
     }
 }
 
-/// The cluster as it was found.
+/// The cluster's configuration and current state, as read from the CIB.
 #[derive(Debug)]
 pub struct Cluster<'d> {
     /// The CIB that was given to the scheduler.
@@ -152,10 +151,10 @@ pub struct Cluster<'d> {
     history: history::Memory<'d>,
     /// Indexes over the document and the resources.
     pub lookups: input::Lookups<'d>,
-    /// Some operation, or the operation defaults, have rules: what an operation is may change by
-    /// itself.
+    /// Whether any operation or the operation defaults have rules, so that an operation's settings may change over
+    /// time.
     pub operation_rules: bool,
-    /// What a filter makes of listings.
+    /// The effect of a filter on status listings.
     pub filtered: Filtered,
 }
 

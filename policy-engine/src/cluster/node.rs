@@ -34,11 +34,11 @@ pub struct Node<'d> {
     pub utilization: BTreeMap<Cow<'d, str>, Cow<'d, str>>,
     /// The same as numbers, clamped to 32 bits.
     pub capacity: BTreeMap<Cow<'d, str>, i32>,
-    /// May run resources as far as membership tells.
+    /// Whether the node's membership state allows it to run resources.
     pub online: bool,
     /// Joining: membership seen, not yet a full member.
     pub pending: bool,
-    /// Not to be trusted until fenced.
+    /// Whether the node is unclean: its resources' state is unknown until it is fenced.
     pub unclean: bool,
     /// A state entry was read. Taken back for a remote node whose connection is lost while
     /// resources are active on it: it is clean again, and not fenced, if the connection is assigned
@@ -51,7 +51,7 @@ pub struct Node<'d> {
     pub standby: bool,
     /// Standby comes from an operation's `on-fail="standby"`.
     pub standby_on_fail: bool,
-    /// The cluster leaves the resources on it alone.
+    /// Whether the node is in maintenance mode, so that its resources are not managed.
     pub maintenance: bool,
     /// Its `node_state` records that it was in maintenance (remote nodes).
     pub was_in_maintenance: bool,

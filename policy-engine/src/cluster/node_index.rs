@@ -25,7 +25,7 @@ impl NodeIndex {
         index
     }
 
-    /// Takes in one more node. False if its id or name was there already, so that the order decides.
+    /// Adds a node. Returns false if its id or name is already indexed, in which case node order decides.
     pub fn add(&mut self, node: NodeId, id: &str, name: &str) -> bool {
         let before = [
             self.ids.insert(folded(id).into(), node),

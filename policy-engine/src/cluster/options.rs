@@ -5,46 +5,46 @@ use cib_model::Score;
 /// What happens without quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum NoQuorumPolicy {
-    /// Go on as with quorum.
+    /// Continue managing resources as if there were quorum.
     Ignore,
-    /// Keep what runs, start nothing.
+    /// Leave active resources running, but start no others.
     Freeze,
     /// Stop everything.
     #[default]
     Stop,
     /// Demote what is promoted, stop the rest.
     Demote,
-    /// Fence own partition.
+    /// Fence all nodes in this partition.
     Fence,
 }
 
 /// How node capacity counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum PlacementStrategy {
-    /// It does not count.
+    /// Capacity is ignored.
     #[default]
     Default,
-    /// As a limit.
+    /// Capacity limits which nodes can run a resource.
     Utilization,
-    /// As a limit, on as few nodes as possible.
+    /// Capacity is a limit, and resources are packed onto as few nodes as possible.
     Minimal,
-    /// As a limit and a preference.
+    /// Capacity is a limit, and nodes with more free capacity are preferred.
     Balanced,
 }
 
 /// How node health counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum HealthStrategy {
-    /// It does not count.
+    /// Node health is ignored.
     #[default]
     None,
-    /// Red bans.
+    /// A red health attribute bans resources from the node.
     MigrateOnRed,
-    /// Red and yellow ban.
+    /// A red or yellow health attribute bans resources from the node.
     OnlyGreen,
-    /// Options as scores, with a base.
+    /// The `node-health-*` options give the scores, which are added to `node-health-base`.
     Progressive,
-    /// Options as scores.
+    /// The `node-health-*` options give the scores.
     Custom,
 }
 
@@ -104,7 +104,7 @@ pub struct Options {
     pub health_green: Score,
     /// `placement-strategy`: how the capacity of nodes counts.
     pub placement_strategy: PlacementStrategy,
-    /// `shutdown-lock`: resources of a node that is shut down in order are kept for it.
+    /// `shutdown-lock`: the resources of a cleanly shut down node stay stopped until it returns.
     pub shutdown_lock: bool,
     /// `shutdown-lock-limit` in ms.
     pub shutdown_lock_limit_ms: u64,

@@ -120,14 +120,14 @@ pub struct BundleVariant {
 /// `multiple-active`: what is done with a resource that runs on too many nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum MultipleActive {
-    /// Leave all, block.
+    /// Leave all instances running, and block further actions.
     Block,
     /// Stop all.
     StopOnly,
     /// Stop all, start one.
     #[default]
     StopStart,
-    /// Stop all but the wanted one.
+    /// Stop all instances except the one on the assigned node.
     StopUnexpected,
 }
 
@@ -145,10 +145,10 @@ pub struct Requires {
 /// Yes/no facts of a resource, from its configuration and its history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Flags {
-    /// The cluster may act on it.
+    /// Whether the cluster manages the resource.
     pub managed: bool,
-    /// Nothing may be done with it until a person has stepped in, for example after a failed stop
-    /// with `on-fail=block`.
+    /// Whether all actions are blocked until an administrator intervenes, for example after a failed stop with
+    /// `on-fail=block`.
     pub blocked: bool,
     pub maintenance: bool,
     /// Its failure needs recovery.
@@ -157,7 +157,7 @@ pub struct Flags {
     pub stop_if_failed: bool,
     /// Failures are ignored (`on-fail="ignore"` met).
     pub ignoring_failures: bool,
-    /// History knows it, but the configuration does not, or it is an instance beyond `clone-max`.
+    /// Whether the resource is orphaned: it has history but is not configured, or is an instance beyond `clone-max`.
     pub removed: bool,
     /// Connection of a guest node that was removed from the configuration, with a launcher in its
     /// history.
@@ -205,7 +205,7 @@ pub struct TicketDependency<'d> {
     pub role: Role,
 }
 
-/// The ends of a live migration.
+/// The source and target nodes of a live migration.
 #[derive(Debug, Clone, Copy)]
 pub struct Migration {
     pub source: NodeId,
@@ -265,7 +265,7 @@ pub struct Resource<'d> {
     pub requires: Requires,
     /// Utilization attributes of its own.
     pub utilization: Vec<(Cow<'d, str>, Cow<'d, str>)>,
-    /// The role that history tells.
+    /// The current role, according to the history.
     pub current_role: Role,
     /// The role to which `target-role` or a failure limits it; `Unknown` if nothing does.
     pub next_role: Role,

@@ -1,8 +1,8 @@
-//! The questions about nodes and resources to which each stage has its own answer.
+//! Queries about nodes and resources whose answer depends on the scheduler stage.
 //!
-//! A remote node is offline as it was found, online once its connection is placed, and unclean if
-//! an action shows that nobody can reach it. No stage writes that into an earlier result: it
-//! answers from what it has decided itself, and otherwise as the stage before it does.
+//! For example, a remote node is offline in the input, online once its connection is assigned, and unclean if an action
+//! shows that it is unreachable. A stage never modifies an earlier stage's result: it answers from its own decisions
+//! and otherwise delegates to the previous stage.
 
 use crate::cluster::node::{Node, Presence};
 use crate::cluster::resource::{Migration, Resource, Variant};

@@ -9,9 +9,9 @@ use crate::simulate::read;
 use crate::survey::Scenario;
 use std::collections::BTreeMap;
 
-/// Checks expectations from the end of a forecast. Returns one result for each, in order.
+/// Checks expectations against the final state of a forecast. Returns one result per expectation, in order.
 ///
-/// `progress` is called after each failure scenario, with the numbers of scenarios done and in all.
+/// `progress` is called after each failure scenario with the number of completed scenarios and the total.
 pub fn check(
     forecast: &Forecast,
     expectations: &[Expectation],
@@ -133,7 +133,7 @@ fn reason(state: &Forecast, resources: &[&str]) -> Option<String> {
     // The scheduler expects fencing to succeed, so its reasons would not mention this.
     if let Some(node) = &state.unfenced {
         return Some(format!(
-            "Recovery waits for the fencing of {node}, which no other node can do."
+            "Recovery waits for the fencing of {node}, but no other node can fence it."
         ));
     }
     let sentences: Vec<String> = resources.iter().filter_map(|id| state.reason(id)).collect();

@@ -98,7 +98,7 @@ fn runs<'s>(subject: &'s Subject, state: &Forecast) -> Evidence<'s> {
     }
     match state.end {
         End::Loop { .. } | End::Limit => {
-            let observed = format!("the cluster does not come to rest ({})", state.end);
+            let observed = format!("the cluster does not become stable ({})", state.end);
             Evidence::Broken { observed, resources: Vec::new() }
         }
         _ => Evidence::Holds,

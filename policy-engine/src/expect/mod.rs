@@ -1,7 +1,7 @@
-//! What must hold for a cluster, at rest and after failures.
+//! Assertions about a cluster, checked by simulation in its stable state and after failures.
 //!
-//! [`check`] simulates each failure scenario once for all expectations, smallest first, so a broken
-//! expectation comes with its shortest scenario.
+//! [`check`] simulates each failure scenario once for all expectations, starting with the fewest failures, so a
+//! violated expectation is reported with its smallest counterexample.
 //!
 //! ```
 //! use cib_model::{DateTime, Document};
@@ -36,21 +36,21 @@ pub use check::check;
 use serde::Serialize;
 use std::fmt::{self, Display, Formatter};
 
-/// The failures under which an expectation must hold. It must always hold at rest, too.
+/// The failures under which an expectation must hold. The expectation must also hold without any failure.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Failures {
-    /// Up to so many cluster nodes or remote nodes are lost at once.
+    /// Up to this many cluster nodes or remote nodes fail at the same time.
     Nodes(usize),
     /// All nodes with the same value of this node attribute are lost at once.
     Domain(String),
 }
 
-/// Something that must hold.
+/// An assertion about where resources run, checked by simulation.
 ///
-/// A resource is a primitive, group, clone or bundle. It *runs* if each of its primitives has an active
-/// instance and, if it is promotable, a promoted one.
+/// A resource may be a primitive, group, clone or bundle. It counts as *running* if each of its primitives has an
+/// active instance and, if the resource is promotable, a promoted one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Expectation {
     #[serde(flatten)]
@@ -69,40 +69,39 @@ enum Claim {
 }
 
 impl Expectation {
-    /// The resource runs, and runs again after each of these failures.
+    /// Expects the resource to be running, and to be recovered after each of the given failures.
     pub fn survives(resource: &str, failures: Failures) -> Expectation {
         Expectation { claim: Claim::Survives { resource: resource.to_owned() }, failures }
     }
 
-    /// Whenever both run, the one with fewer nodes is only on nodes of the other. Of a promotable clone
-    /// the promoted instances count. Checked under any one node failure.
+    /// Expects two resources to be colocated: whenever both run, the one on fewer nodes runs only on nodes that also
+    /// run the other. For a promotable clone, only promoted instances count. Checked under every single node failure.
     pub fn together(first: &str, second: &str) -> Expectation {
         let resources = [first.to_owned(), second.to_owned()];
         Expectation { claim: Claim::Together { resources }, failures: Failures::Nodes(1) }
     }
 
-    /// The two never share a node. Of a promotable clone the promoted instances count. Checked under any
-    /// one node failure.
+    /// Expects two resources never to share a node. For a promotable clone, only promoted instances count. Checked
+    /// under every single node failure.
     pub fn apart(first: &str, second: &str) -> Expectation {
         let resources = [first.to_owned(), second.to_owned()];
         Expectation { claim: Claim::Apart { resources }, failures: Failures::Nodes(1) }
     }
 
-    /// The resource runs at rest, and no instance is on another node than these. Checked without
-    /// failures.
+    /// Expects the resource to be running, and only on the given nodes. Checked without failures.
     pub fn runs_on(resource: &str, nodes: impl IntoIterator<Item = impl Into<String>>) -> Self {
         let (resource, nodes) = (resource.to_owned(), nodes.into_iter().map(Into::into).collect());
         Expectation { claim: Claim::RunsOn { resource, nodes }, failures: Failures::Nodes(0) }
     }
 
-    /// The configuration change [interrupts](crate::forecast::ChangeKind::interrupts) nothing but these
-    /// resources and their members. Failures play no part.
+    /// Expects a configuration change to [interrupt](crate::forecast::ChangeKind::interrupts) only these resources and
+    /// their members. No failures are simulated.
     pub fn restarts_only(resources: impl IntoIterator<Item = impl Into<String>>) -> Expectation {
         let resources = resources.into_iter().map(Into::into).collect();
         Expectation { claim: Claim::RestartsOnly { resources }, failures: Failures::Nodes(0) }
     }
 
-    /// Checks it under these failures instead.
+    /// Replaces the failures under which this expectation is checked.
     #[must_use]
     pub fn under(self, failures: Failures) -> Expectation {
         Expectation { failures, ..self }
@@ -113,9 +112,9 @@ impl Expectation {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Checked {
-    /// What was checked.
+    /// The expectation that was checked.
     pub expectation: Expectation,
-    /// What came of it.
+    /// The result of the check.
     #[serde(flatten)]
     pub status: Status,
 }
@@ -125,31 +124,31 @@ pub struct Checked {
 #[serde(tag = "status", rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Status {
-    /// It holds.
+    /// The expectation holds in every scenario.
     Holds {
-        /// The states in which it was checked, including the one at rest.
+        /// The number of scenarios checked, including the one without failures.
         scenarios: usize,
     },
-    /// It does not hold.
+    /// The expectation is violated.
     Broken {
-        /// The fewest failures that break it; empty if it takes none.
+        /// The smallest set of failures that violates the expectation; empty if it is violated without any failure.
         scenario: Vec<Fault>,
-        /// What is the case instead.
+        /// A description of the state that violates the expectation.
         observed: String,
-        /// The deciding reason, as a sentence.
+        /// A one-sentence explanation of why the scheduler produced that state.
         reason: Option<String>,
     },
-    /// Nothing was checked against it, which is an error.
+    /// The expectation could not be checked, which counts as an error.
     Unchecked {
-        /// Why not, such as an unknown name.
+        /// Why the expectation could not be checked, such as an unknown resource name.
         cause: String,
     },
-    /// It is about a configuration change, and the forecast has none.
+    /// The expectation was skipped: it applies to a configuration change, and the forecast contains none.
     NoChange,
 }
 
 impl Checked {
-    /// False if it is broken or unchecked.
+    /// Returns `false` if the expectation is violated or could not be checked.
     pub fn holds(&self) -> bool {
         matches!(self.status, Status::Holds { .. } | Status::NoChange)
     }

@@ -1,8 +1,8 @@
-//! What is valid in a configuration, and will not work as it is meant.
+//! Warnings about configuration that is valid but probably will not work as intended.
 //!
-//! The messages of a [`Plan`](crate::Plan) tell what cannot be used of a configuration. [`advise`] tells what can be
-//! used and has another effect than whoever wrote it will expect. It is the part of [`lint`](crate::lint)
-//! that has a [`Topic`].
+//! The messages of a [`Plan`](crate::Plan) report configuration that the scheduler cannot use. [`advise`] reports
+//! configuration that it can use, but with a surprising effect. It returns the subset of [`lint`](crate::lint) findings
+//! that have a [`Topic`].
 //!
 //! ```
 //! use cib_model::{DateTime, Document};
@@ -25,18 +25,18 @@
 use super::checks::{self, Code};
 use cib_model::{DateTime, Document};
 
-/// Something that will not work as it is meant.
+/// A warning about configuration that is valid but probably will not work as intended.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Advice {
-    /// What it is about.
+    /// The category of the problem.
     pub topic: Topic,
-    /// Id of the element, if it is a single one.
+    /// The id of the configuration element at fault, if there is exactly one.
     pub element: Option<String>,
-    /// What is wrong with it.
+    /// A description of the problem.
     pub text: String,
 }
 
-/// What advice is about.
+/// The category of a piece of [`Advice`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Topic {
@@ -44,18 +44,18 @@ pub enum Topic {
     Placement,
     /// A constraint that never has an effect, or contradicts another one.
     Constraint,
-    /// Orderings that form a circle.
+    /// Ordering constraints that form a dependency cycle.
     Order,
-    /// Nodes that nobody can fence.
+    /// Nodes that no other node can fence.
     Fencing,
-    /// An operation that gets less time than its agent asks for.
+    /// An operation timeout that is shorter than the agent's metadata advises.
     Timeout,
-    /// Something that has another name by now.
+    /// An option or meta-attribute that is set under a deprecated name.
     Name,
 }
 
 impl Topic {
-    /// The topic of a kind of finding, if it has one.
+    /// The topic for a lint finding code; `None` if [`advise`] does not report that code.
     pub fn of(code: Code) -> Option<Topic> {
         Some(match code {
             Code::NoNode => Topic::Placement,
@@ -71,10 +71,10 @@ impl Topic {
     }
 }
 
-/// Looks for everything of that kind in a CIB of the current schema.
+/// Returns all advice for a CIB of the current schema.
 ///
-/// `advised` gives the least time in ms that an agent, such as `ocf:heartbeat:IPaddr2`, asks for an operation, such as
-/// `monitor`; none if that is not known.
+/// `advised` returns the minimum timeout in milliseconds that an agent (such as `ocf:heartbeat:IPaddr2`) advises for an
+/// operation (such as `monitor`), or `None` if it is unknown.
 pub fn advise(
     document: &Document,
     now: DateTime,

@@ -1,4 +1,4 @@
-//! Why an action is in the transition, or why it cannot be: the chain of causes, and what it waits for.
+//! Explains why an action is scheduled or blocked: its chain of causes, and the actions that it waits for.
 
 use super::chain::Chains;
 use super::roots;
@@ -13,73 +13,76 @@ use crate::ordering::belongs;
 use foldhash::{HashMap, HashMapExt};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Explanation of one action.
+/// The explanation of one action: whether it is scheduled, why, and what it waits for.
+#[doc(alias = "action explanation")]
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct ActionStory {
-    /// Number, as in the graph.
+    /// The action's number in the transition graph.
     pub number: u32,
     /// Operation key, like `web_start_0`.
     pub key: String,
-    /// The resource on which it operates; none for actions on nodes.
+    /// The resource that the action operates on; `None` for node actions such as fencing.
     pub resource: Option<String>,
-    /// Name of the node on which it is executed.
+    /// The name of the node on which the action runs.
     pub node: Option<String>,
-    /// Whether it is executed.
+    /// Whether the action is scheduled, and if not, why.
     pub standing: Standing,
     /// The reason as the transition summary gives it.
     pub reason: Option<String>,
-    /// Why it is needed: first the nearest cause, last the configuration element or event from
-    /// which all follows. Empty for an action that is not needed.
+    /// Why the action is required, from the direct cause to the root cause (a configuration element or an event). Empty
+    /// if the action is not required.
     pub because: Vec<Because>,
-    /// Why it cannot be executed, in the same order. Empty for one that can be.
+    /// Why the action is unrunnable, from the direct cause to the root cause. Empty if the action is runnable.
     pub blocked_by: Vec<Because>,
-    /// Actions of the transition that must be done before it.
+    /// The actions in the transition that must complete before this one.
     pub waits_for: Vec<Wait>,
 }
 
 impl ActionStory {
-    /// Is the action part of the transition?
+    /// Whether the action is part of the transition.
     pub fn in_transition(&self) -> bool {
         self.standing == Standing::InTransition
     }
 }
 
-/// Whether an action is executed, and if not, why.
+/// Whether an action is scheduled, and if not, why.
+#[doc(alias = "action status")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
 pub enum Standing {
-    /// It is needed and will be executed.
+    /// The action is required and is part of the transition.
     InTransition,
-    /// The cluster is already as the action would make it.
+    /// The action is optional: the cluster is already in the state that it would produce.
     NotNeeded,
-    /// It is needed, but cannot be executed.
+    /// The action is required but unrunnable.
     Blocked,
-    /// It is needed and could be executed, but the resource is unmanaged or its node is down.
+    /// The action is required and runnable, but is left out because the resource is unmanaged or its node is down.
     Withheld,
 }
 
-/// One step in a chain of causes.
+/// One link in the chain of causes that explains an action.
+#[doc(alias = "cause")]
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Because {
     /// The kind of this cause.
     pub kind: Kind,
-    /// Explanation in a sentence.
+    /// A human-readable description of the cause.
     pub text: String,
-    /// Number of the action that is the cause, if one is.
+    /// The number of the causing action, if the cause is another action.
     pub action: Option<u32>,
     /// Id of the configuration or status element that is the cause, if there is a single one.
     pub element: Option<String>,
 }
 
-/// Kind of cause. A chain ends with any but the first three.
+/// The category of a cause. `Ordering`, `Part` and `Colocation` lead to a further cause; all others are root causes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
 pub enum Kind {
-    /// A relation with another action.
+    /// An ordering, configured or implicit, with another action.
     Ordering,
-    /// An action of a part; this one stands for the whole group, clone or bundle.
+    /// An action of a member or instance, which causes this action of the whole group, clone or bundle.
     Part,
     /// A mandatory colocation with a resource that cannot start.
     Colocation,
-    /// The resource belongs on another node or in another role; its placement says why.
+    /// The resource is assigned to another node or role. Its [`Placement`](super::Placement) explains why.
     Placement,
     /// An operation has failed, according to the history.
     Failure,
@@ -91,7 +94,7 @@ pub enum Kind {
     DefinitionChange,
     /// The state of the resource on the node is not known.
     UnknownState,
-    /// History that is no longer needed.
+    /// Resource history or fail counts that are obsolete and must be cleared.
     CleanUp,
     /// An action of an earlier transition that is still pending, or was interrupted.
     Interrupted,
@@ -102,25 +105,24 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Returns true if nothing further is the cause of this one.
+    /// Whether this is a root cause, which ends a chain of causes.
     pub fn is_root(self) -> bool {
         !matches!(self, Kind::Ordering | Kind::Part | Kind::Colocation)
     }
 }
 
-/// An action that must be done before.
+/// A prerequisite: an action that must complete before the explained action starts.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Wait {
-    /// Number, as in the graph.
+    /// The prerequisite action's number in the transition graph.
     pub action: u32,
     /// Operation key, like `web_start_0`.
     pub key: String,
-    /// Name of the node on which it is executed.
+    /// The name of the node on which the action runs.
     pub node: Option<String>,
-    /// Id of the configured ordering, if there is one; otherwise the order follows from the kinds
-    /// of the resources.
+    /// The id of the ordering constraint; `None` if the ordering is implicit, as within a group.
     pub constraint: Option<String>,
-    /// Names of the kinds of relation, such as `FIRST_REQ`, for those who debug the scheduler.
+    /// The scheduler's internal ordering flags, such as `FIRST_REQ`, for debugging.
     pub relation: Vec<&'static str>,
 }
 
@@ -228,7 +230,7 @@ impl Teller<'_, '_> {
                     {
                         let clone = &self.graph.resource(clone).id;
                         let hint = format!(
-                            "; with interleave=true, {clone} would follow only what is on the same node"
+                            "; with interleave=true, {clone} would depend only on the instance on the same node"
                         );
                         out[step].text.push_str(&hint);
                     }
@@ -241,10 +243,8 @@ impl Teller<'_, '_> {
                         && seen.contains(&(back, false))
                     {
                         last.kind = Kind::Configuration;
-                        last.text = format!(
-                            "orderings lead in a circle back to {}",
-                            name(self.graph, back)
-                        );
+                        last.text =
+                            format!("an ordering cycle leads back to {}", name(self.graph, back));
                     }
                     return out;
                 }
@@ -313,11 +313,11 @@ impl Teller<'_, '_> {
                 (Kind::Ordering, text, constraint)
             }
             By::Part(_) if matches!(c.actions[id].key, Key::Notify { .. }) => {
-                (Kind::Part, format!("it tells of {}", name(c, other)), None)
+                (Kind::Part, format!("it is the notification for {}", name(c, other)), None)
             }
-            By::Part(_) => (Kind::Part, format!("{} is part of it", name(c, other)), None),
+            By::Part(_) => (Kind::Part, format!("it includes {}", name(c, other)), None),
             By::Colocation(r) => {
-                let text = format!("it must be with {}, which cannot start", c.resource(r).id);
+                let text = format!("it is colocated with {}, which cannot start", c.resource(r).id);
                 (Kind::Colocation, text, None)
             }
         };
@@ -381,22 +381,22 @@ impl Teller<'_, '_> {
         let how = match (constraint, a.resource, o.resource) {
             (Some(constraint), _, _) => format!("ordering {constraint}"),
             (None, Some(x), Some(y)) if x == y => {
-                "the order of one resource's own actions".to_owned()
+                "implicit ordering of the resource's own actions".to_owned()
             }
             (None, Some(x), Some(y))
                 if c.cluster.is_ancestor(y, x) || c.cluster.is_ancestor(x, y) =>
             {
-                "part and whole belong together".to_owned()
+                "implicit ordering between a resource and its parent".to_owned()
             }
             (None, Some(x), Some(y)) if c.cluster.top(x) == c.cluster.top(y) => {
                 format!("both are in {}", c.resource(c.cluster.top(x)).id)
             }
-            (None, _, None) | (None, None, _) => "order relative to a node".to_owned(),
+            (None, _, None) | (None, None, _) => "implicit ordering with a node action".to_owned(),
             _ => format!("relation {}", flags.names().join("+")),
         };
         match became {
-            Became::Unrunnable => format!("{other_name} cannot be done ({how})"),
-            _ if a.optional() => format!("{other_name} takes it along ({how})"),
+            Became::Unrunnable => format!("{other_name} is unrunnable ({how})"),
+            _ if a.optional() => format!("{other_name} forces it ({how})"),
             _ => format!("{other_name} is required ({how})"),
         }
     }

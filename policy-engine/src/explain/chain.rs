@@ -1,4 +1,4 @@
-//! The steps that lead to one entry of a node table.
+//! Reconstructs the score changes that lead to a resource's score on one node.
 
 use super::source::{self, Source};
 use crate::actions::Graph;
@@ -7,21 +7,21 @@ use crate::model::score_trace::{Cause, Step};
 use crate::placement::trace::Placed;
 use cib_model::Score;
 
-/// One change of a score.
+/// One change to a resource's score on a node, with its source.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Contribution {
-    /// Score before; none for the first one, which makes the entry.
+    /// The score before the change; `None` for the initial score.
     #[serde(serialize_with = "super::optional_score_as_number")]
     pub before: Option<Score>,
-    /// The score that this change leads to.
+    /// The score after the change.
     #[serde(serialize_with = "super::score_as_number")]
     pub after: Score,
-    /// Where it comes from.
+    /// The constraint, setting or failure that caused the change.
     pub source: Source,
 }
 
 impl Contribution {
-    /// What it adds; for entries set to something, the distance.
+    /// The difference between the score after and before the change.
     pub fn change(&self) -> i64 {
         i64::from(self.after.value()) - i64::from(self.before.map_or(0, Score::value))
     }

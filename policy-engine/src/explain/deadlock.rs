@@ -1,4 +1,4 @@
-//! Actions of a transition that never run, because they wait for a circle of orderings.
+//! Finds actions that can never run because they wait on an ordering cycle.
 
 use super::{ActionStory, Wait};
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +20,7 @@ pub(super) fn by_resource(actions: &[ActionStory]) -> BTreeMap<String, String> {
                 names.extend(circle.iter().map(|wait| wait.key.as_str()));
             }
             let names = Vec::from_iter(names).join(", ");
-            format!("{} waits for a circle of orderings: {names}", action.key)
+            format!("{} is blocked by an ordering cycle: {names}", action.key)
         });
     }
     out

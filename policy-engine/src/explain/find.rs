@@ -1,18 +1,18 @@
-//! Finding what somebody asks about.
+//! Looks up the explanation for a resource or action.
 
 use super::{ActionStory, Placement, Record, Standing};
 
-/// An answer: the resources and actions a question names.
+/// The scheduler's explanation for a requested resource or action.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Explanation {
-    /// Resources: the named one, its instances or parts.
+    /// The placement of the requested resource, and of its instances or members.
     pub placements: Vec<Placement>,
-    /// Actions: those named, or all about the named resources that are in the transition or should be.
+    /// The requested actions, or all scheduled and required actions of the requested resources.
     pub actions: Vec<ActionStory>,
 }
 
 impl Explanation {
-    /// One sentence with the deciding reason: for the place of a resource, or for an action.
+    /// A one-sentence summary of the main reason for the resource's placement, or for the action.
     pub fn reason(&self) -> Option<String> {
         if let Some(placement) = self.placements.first() {
             return placement.reason().map(str::to_owned);
@@ -22,22 +22,22 @@ impl Explanation {
     }
 }
 
-/// Why there is no answer.
+/// Why an explanation is not available.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ExplainError {
-    /// The plan was made without the record from which explanations are made.
-    #[error("the plan was made without a record: plan with the option 'explain'")]
+    /// The plan was computed without [`Options::explain`](crate::Options::explain).
+    #[error("no explanations were recorded: plan with the option 'explain'")]
     NotRecorded,
-    /// No resource or action of that name.
+    /// No resource or action has the requested name.
     #[error(
-        "nothing is called '{id}': give a resource (like {resource}), an action key (like {action}) or an action number"
+        "unknown resource or action '{id}': give a resource (like {resource}), an action key (like {action}) or an action number"
     )]
     Unknown {
         /// The id as the caller gave it.
         id: String,
-        /// A resource there is.
+        /// An example of a valid resource id, for the error message.
         resource: String,
-        /// An action there is.
+        /// An example of a valid action key, for the error message.
         action: String,
     },
 }
@@ -75,8 +75,7 @@ impl Record {
         Ok(Explanation { placements, actions })
     }
 
-    /// One sentence with the deciding reason for the place of a resource; none if there is no such
-    /// resource.
+    /// A one-sentence summary of the main reason for a resource's placement; `None` if there is no such resource.
     pub fn reason(&self, id: &str) -> Option<&str> {
         self.subject(id)?.reason()
     }

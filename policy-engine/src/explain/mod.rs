@@ -1,11 +1,8 @@
-//! Why things are as a plan has them: where every score comes from, why the chosen node won, and what
-//! leads to every action.
+//! Explains the scheduler's decisions: the source of every score, why a node was chosen, and the cause of every action.
 //!
-//! This module reads the results of all stages by shared reference, and changes none.
-//!
-//! Ask for it with [`Options::explain`](crate::Options), then [`Plan::explain`](crate::Plan::explain) with
-//! a resource, an action key, or an action number. What comes back is data (it serialises) and prints
-//! itself as text. The text opens with [`Explanation::reason`], one sentence with the deciding reason.
+//! Set [`Options::explain`](crate::Options) when planning, then call [`Plan::explain`](crate::Plan::explain) with a
+//! resource id, an action key or an action number. The result can be serialized, or displayed as text that begins with
+//! the one-sentence [`Explanation::reason`]. Explaining never changes the scheduler's results.
 //!
 //! ```
 //! use cib_model::{DateTime, Document};
@@ -68,12 +65,12 @@ use crate::cluster::{Cluster, Switches};
 use crate::ordering;
 use cib_model::{DateTime, Document};
 
-/// Everything that can be told about a plan; independent of the run it comes from.
+/// The explanations for all resources and actions of a plan. It owns its data and does not borrow the CIB.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Record {
-    /// Every resource, collectives before their parts.
+    /// The placement of every resource. Groups, clones and bundles precede their members.
     pub placements: Vec<Placement>,
-    /// Every action, by number.
+    /// The explanation of every action, ordered by action number.
     pub actions: Vec<ActionStory>,
 }
 

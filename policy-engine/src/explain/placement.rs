@@ -14,83 +14,83 @@ use crate::placement::trace::{Candidate, Choice, Placed};
 use cib_model::Score;
 use std::collections::BTreeMap;
 
-/// Explanation for one resource or clone instance.
+/// Explains the node and role chosen for one resource or clone instance.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Placement {
-    /// Id with the instance number.
+    /// The resource id, including any clone instance number.
     pub resource: String,
-    /// Id without instance number.
+    /// The resource id without a clone instance number.
     pub base_id: String,
-    /// `primitive`, `group`, `clone` or `bundle`.
+    /// The resource type: `primitive`, `group`, `clone` or `bundle`.
     pub variant: &'static str,
-    /// Ids of its members, instances or parts.
+    /// The ids of the group's members, the clone's instances or the bundle's components.
     pub parts: Vec<String>,
-    /// Nodes on which it is active now.
+    /// The nodes on which the resource is currently active.
     pub active_on: Vec<String>,
-    /// The role that it has now, such as `Started`.
+    /// The resource's current role, such as `Started`.
     pub role: &'static str,
     /// Role after the transition.
     pub next_role: &'static str,
-    /// Node on which it will be.
+    /// The node that the resource is assigned to, if any.
     pub assigned: Option<String>,
-    /// How that came about.
+    /// How the node was chosen, or why none was.
     pub decision: Decision,
-    /// All nodes of its table; the best first if nodes were compared.
+    /// The resource's score on each allowed node, best first if nodes were compared.
     pub nodes: Vec<NodeStory>,
-    /// Why it is promoted or not, for an instance of a promotable clone.
+    /// For an instance of a promotable clone, why it is or is not promoted.
     pub promotion: Option<Promotion>,
-    /// First, with the kind `decision`, the sentence that [`Placement::reason`] returns. Then what else
-    /// its place follows from: constraints without effect, clusters in which nodes have to be named,
-    /// an operation that is not possible.
+    /// Additional notes. The first has the kind `decision` and holds the sentence that [`Placement::reason`] returns.
+    /// The rest describe other influences: constraints without effect, an opt-in cluster, or a blocked operation.
     pub remarks: Vec<Source>,
 }
 
 impl Placement {
-    /// One sentence with the deciding reason for its node and role.
+    /// A one-sentence summary of the main reason for the resource's node and role.
     pub fn reason(&self) -> Option<&str> {
         let decision = self.remarks.iter().find(|remark| remark.kind == remarks::DECISION);
         decision.map(|remark| remark.text.as_str())
     }
 }
 
-/// How the node was chosen.
+/// How a resource's node was chosen, or why none was.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub enum Decision {
-    /// By comparing nodes; `nodes` has the details.
+    /// The node was chosen by comparing scores. [`Placement::nodes`] has the details.
     Scores,
-    /// Only its members, instances or parts are placed.
+    /// The resource is a group, clone or bundle, so only its members are assigned to nodes.
     Parts,
-    /// It is unmanaged and stays where it is.
+    /// The resource is unmanaged and stays where it is.
     Unmanaged,
-    /// `stop-all-resources` is on, so no node was looked for.
+    /// `stop-all-resources` is true, so no node was chosen.
     StopAll,
-    /// A mandatory colocation found no instance with which it could be paired.
+    /// A mandatory colocation found no clone instance to pair the resource with.
     NoPartner {
         /// Id of the colocation.
         constraint: String,
     },
-    /// There are as many instances as the configuration allows.
+    /// The clone already has the maximum number of instances.
     TooManyInstances,
-    /// The resource with which it is interleaved does not run on its node.
+    /// The clone that this instance is interleaved with has no instance on its node.
     InterleavedAway,
-    /// The record tells of no attempt to place it.
+    /// The scheduler made no attempt to assign the resource.
     NotPlaced,
 }
 
-/// One node in the explanation of a resource.
+/// A resource's score on one node: how the score was reached, and whether the node was chosen.
+#[doc(alias = "node score")]
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct NodeStory {
     /// The name of the node, such as `node1`.
     pub node: String,
-    /// What the score of the last score report consists of; `after` of the last one is that score.
+    /// The score changes up to the last reported allocation score. The last entry's `after` equals `reported`.
     pub contributions: Vec<Contribution>,
-    /// The score in the last score report; none for removed resources, which are not reported.
+    /// The last allocation score that `crm_simulate --show-scores` reports; `None` for removed resources.
     #[serde(serialize_with = "super::optional_score_as_number")]
     pub reported: Option<Score>,
-    /// Changes between the last report and the choice. Bans for lack of capacity come after the
-    /// report; a choice that was only an attempt comes before it.
+    /// The score changes between the last reported score and the final choice, such as bans for lack of capacity.
+    /// Changes from a tentative assignment are in `contributions` instead.
     pub later: Vec<Contribution>,
-    /// The score when the choice was made.
+    /// The score at the time when the node was chosen or rejected.
     #[serde(serialize_with = "super::score_as_number")]
     pub score: Score,
     /// Whether the node was chosen, and if not, why.
@@ -102,7 +102,7 @@ pub struct NodeStory {
 pub enum Outcome {
     /// The resource is placed on this node.
     Chosen,
-    /// It was not chosen.
+    /// The node was not chosen, for the given reason.
     Lost(Loss),
     /// Nodes were not compared.
     NotCompared,
@@ -112,30 +112,30 @@ pub enum Outcome {
 /// from the chosen one.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub enum Loss {
-    /// It cannot run resources, with the reason.
+    /// The node cannot run resources. The text gives its state.
     Unavailable(String),
-    /// Its score is below 0, which bans the resource from it.
+    /// The node's score is negative, which bans the resource from it.
     NegativeScore,
-    /// Its score is lower than that of the chosen node.
+    /// The node's score is lower than the chosen node's.
     LowerScore {
         /// The chosen node's score.
         #[serde(serialize_with = "super::score_as_number")]
         than: Score,
     },
-    /// Less capacity is left on it.
+    /// The scores are equal, but the node has less free capacity.
     LessCapacity,
-    /// More resources are assigned to it in this run.
+    /// The scores are equal, but the node already has more resources assigned in this scheduler run.
     HigherLoad {
-        /// Number of resources assigned to it.
+        /// The number of resources assigned to this node.
         load: u32,
-        /// The chosen node's load.
+        /// The number of resources assigned to the chosen node.
         than: u32,
     },
     /// The scores are equal, and the resource stays on its current node.
     NotCurrent,
-    /// All criteria are equal, and its name comes later in the alphabet.
+    /// All criteria are equal, and the node's name sorts after the chosen node's.
     LaterName,
-    /// Another node was preferred, and its score is as high as the best one.
+    /// The scheduler had a preferred node for this assignment, and that node's score is as high as the best.
     NotPreferred,
 }
 

@@ -8,50 +8,51 @@ use crate::model::ids::ResourceId;
 use crate::placement::trace::{RankCause, RankStep, Refusal, RoleChoice};
 use cib_model::Score;
 
-/// The story of an instance's role.
+/// Explains why a clone instance is or is not promoted.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Promotion {
-    /// Node on which it would be promoted.
+    /// The node that the instance is assigned to, if any.
     pub node: Option<String>,
-    /// Steps of its own priority; the last one's `after` is the reported promotion score, unless it
-    /// comes from the clone's table.
+    /// The changes to the instance's promotion priority. The last entry's `after` is the reported promotion score,
+    /// unless that score comes from `clone`.
     pub priority: Vec<RankContribution>,
-    /// Steps of the clone's score on the node, if that is what counts: the priority is one of them, and
-    /// the last one's `after` is the promotion score.
+    /// The changes to the clone's score on the instance's node, if that score decides the promotion. They include the
+    /// instance's priority, and the last entry's `after` is the promotion score.
     pub clone: Vec<Contribution>,
     /// The promotion score as reported.
     #[serde(serialize_with = "super::score_as_number")]
     pub score: Score,
-    /// Promoted, or why not.
+    /// Whether the instance is promoted, and if not, why.
     pub verdict: Verdict,
 }
 
-/// One step of a priority.
+/// One change to a clone instance's promotion priority, with its source.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct RankContribution {
-    /// The priority that this step leads to.
+    /// The promotion priority after the change.
     #[serde(serialize_with = "super::score_as_number")]
     pub after: Score,
-    /// Where it comes from.
+    /// The constraint or setting that caused the change.
     pub source: Source,
 }
 
-/// Outcome of the choice of roles.
+/// Whether a clone instance is promoted, and if not, why.
+#[doc(alias = "promotion result")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
 pub enum Verdict {
-    /// It is among the instances that become or stay promoted.
+    /// The instance becomes or stays promoted.
     Promoted,
-    /// Its promotion score is below 0, which rules it out.
+    /// The instance's promotion score is negative, which rules out promotion.
     NegativeScore,
-    /// Instances with higher scores make up `promoted-max`.
+    /// `promoted-max` is already reached by instances with higher scores.
     PromotedMax,
-    /// Instances with higher scores make up `promoted-node-max` on its node.
+    /// `promoted-node-max` is already reached on this node by instances with higher scores.
     PromotedNodeMax,
-    /// It has no node, or its node cannot run anything.
+    /// The instance has no node, or its node cannot run resources.
     NoNode,
-    /// It is unmanaged and was not promoted before.
+    /// The instance is unmanaged and is not currently promoted.
     Unmanaged,
-    /// Without quorum nothing is promoted.
+    /// The partition has no quorum, so no instance is newly promoted.
     Frozen,
 }
 

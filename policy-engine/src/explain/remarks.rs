@@ -1,4 +1,4 @@
-//! What decides where a resource runs without being a part of a score.
+//! Notes on influences on placement that are not part of any score.
 
 use super::chain::Chains;
 use super::reason::Decider;
@@ -41,8 +41,8 @@ pub(super) fn without_effect(cluster: &Cluster<'_>, location: &Location<'_>) -> 
     let rule = cluster.lookups.rule_of(constraint)?;
     let id = constraint.xml_id()?;
     let text = match end(rule, cluster.now) {
-        Some(end) => format!("{id} has no effect any more: its rule held until {end}"),
-        None => format!("{id} has no effect: its rule holds on no node"),
+        Some(end) => format!("{id} no longer has any effect: its rule expired at {end}"),
+        None => format!("{id} has no effect: its rule matches no node"),
     };
     Some(Source { kind: "location", constraint: Some(id.to_owned()), text })
 }
@@ -105,11 +105,15 @@ fn set_aside(
     let counted = graph.leaves(r).iter().any(|leaf| chains.follows(*leaf, id));
     let name = &graph.resource(r).id;
     let reason = match (colocation.is_mandatory(), counted) {
-        (true, _) => format!("{name} could not be placed by it"),
-        (false, true) => format!("its score {score} is a wish, and others weigh more"),
-        (false, false) => format!("its score {score} is a wish, and would leave {name} no node"),
+        (true, _) => format!("{name} could not be placed accordingly"),
+        (false, true) => {
+            format!("its score {score} is only a preference, and other scores outweigh it")
+        }
+        (false, false) => {
+            format!("its score {score} is only a preference, and would leave no node for {name}")
+        }
     };
-    let text = format!("colocation {} is not kept: {reason}", colocation.id);
+    let text = format!("colocation {} is not satisfied: {reason}", colocation.id);
     Some(Source { kind: "colocation", constraint: Some(colocation.id.to_string()), text })
 }
 

@@ -1,5 +1,4 @@
-//! Where chains of causes begin: what of the configuration or of the status calls for an action, or rules
-//! it out.
+//! Root causes: the configuration or status that requires an action or makes it unrunnable.
 
 use super::causes::{Because, Kind};
 use super::chain::Chains;
@@ -82,22 +81,25 @@ pub(super) fn of_required(
     match (a.task, a.resource) {
         (Task::Stonith, _) => of_fencing(graph, id),
         (Task::DoShutdown, _) => {
-            vec![root(Kind::Node, format!("{} is to shut down", node_name(graph, a.node)))]
+            vec![root(Kind::Node, format!("{} is shutting down", node_name(graph, a.node)))]
         }
         (Task::LoadStopped, _) => {
             vec![root(
                 Kind::Configuration,
-                "placement-strategy: capacity has to be free before it is used",
+                "placement-strategy requires stops to free capacity before starts use it",
             )]
         }
         (Task::OneOrMore, _) => {
-            vec![root(Kind::Configuration, "an ordering that asks for one or more")]
+            vec![root(
+                Kind::Configuration,
+                "an ordering with require-all=false or clone-min needs it",
+            )]
         }
         (Task::MaintenanceNodes, _) => {
             vec![root(Kind::Node, "the maintenance state of Pacemaker Remote nodes changed")]
         }
         (Task::ClearFailcount, Some(_)) => {
-            vec![root(Kind::CleanUp, reason.unwrap_or("the failures no longer count"))]
+            vec![root(Kind::CleanUp, reason.unwrap_or("the recorded failures are obsolete"))]
         }
         (Task::Delete | Task::LrmDelete, Some(r)) => of_clean_up(graph, r, reason),
         (Task::Cancel, Some(_)) => vec![root(
@@ -105,20 +107,19 @@ pub(super) fn of_required(
             match reason {
                 Some(reason) => format!("the recurring operation is {reason}"),
                 None => {
-                    "the recurring operation does not belong to the role the resource is to have"
-                        .to_owned()
+                    "the recurring operation does not apply to the resource's next role".to_owned()
                 }
             },
         )],
         (Task::Monitor, Some(r)) if a.key.interval_ms() == 0 => {
             let (name, node) = (&graph.resource(r).id, node_name(graph, a.node));
-            vec![root(Kind::UnknownState, format!("nothing is recorded of {name} on {node}"))]
+            vec![root(Kind::UnknownState, format!("{name} has not been probed on {node}"))]
         }
         (Task::ReloadAgent, Some(r)) => of_definition_change(graph, r),
         (Task::Notify | Task::Notified, Some(r)) => {
             vec![root(
                 Kind::Configuration,
-                format!("notify is on for {}", graph.resource(graph.cluster.top(r)).id),
+                format!("notify is enabled for {}", graph.resource(graph.cluster.top(r)).id),
             )]
         }
         (_, Some(r)) if a.key.interval_ms() > 0 => of_recurring(graph, id, r),
@@ -126,7 +127,10 @@ pub(super) fn of_required(
         (_, Some(r)) => vec![about(
             Kind::Configuration,
             Some(&graph.resource(r).id),
-            format!("it brackets what happens to the parts of {}", graph.resource(r).id),
+            format!(
+                "it marks the start or end of the actions on the members of {}",
+                graph.resource(r).id
+            ),
         )],
         _ => vec![root(Kind::Unexplained, reason.unwrap_or("unknown"))],
     }
@@ -141,7 +145,10 @@ fn of_fencing(graph: &Graph<'_, '_>, id: ActionId) -> Vec<Because> {
     let node = node_name(graph, a.node);
     let reason = a.reason.as_deref();
     if a.meta("stonith_action") == Some("on") {
-        let text = format!("{node} has to be unfenced: {}", reason.unwrap_or("it was not yet"));
+        let text = format!(
+            "{node} has to be unfenced: {}",
+            reason.unwrap_or("it has not been unfenced yet")
+        );
         return vec![root(Kind::Node, text)];
     }
     vec![root(
@@ -155,7 +162,7 @@ fn of_clean_up(graph: &Graph<'_, '_>, r: ResourceId, reason: Option<&str>) -> Ve
     let text = match reason {
         Some(reason) => reason.to_owned(),
         None if res.flags.removed => format!("{} is no longer configured", res.id),
-        None => format!("the history of {} is of no use any more", res.id),
+        None => format!("the history of {} is obsolete", res.id),
     };
     vec![root(Kind::CleanUp, text)]
 }
@@ -178,7 +185,7 @@ fn of_recurring(graph: &Graph<'_, '_>, id: ActionId, r: ResourceId) -> Vec<Becau
     let element = op.and_then(|op| op.element.xml_id());
     let (interval, node) = (a.key.interval_ms(), node_name(graph, a.node));
     let text = format!(
-        "{} has an operation every {interval} ms that {node} does not run yet, or not so",
+        "{} has a recurring operation (every {interval} ms) that is not yet active on {node} as configured",
         res.id
     );
     vec![about(Kind::Configuration, element, text)]
@@ -210,7 +217,8 @@ fn of_role_change(
         && matches!(a.task, Task::Stop | Task::Start | Task::Demote | Task::Promote)
     {
         let nodes: Vec<&str> = res.active_on.iter().map(|n| &*graph.node(*n).name).collect();
-        let text = format!("{name} is active on {}: multiple-active decides", nodes.join(" and "));
+        let text =
+            format!("{name} is active on {}, so multiple-active applies", nodes.join(" and "));
         return vec![root(Kind::Node, text)];
     }
     if res.flags.removed {
@@ -237,7 +245,7 @@ fn of_role_change(
         }
         _ if current.is_some() && assigned.is_some() && current != assigned => {
             let text = format!(
-                "{name} belongs on {}, not on {}",
+                "{name} is assigned to {} but active on {}",
                 node_name(graph, assigned),
                 node_name(graph, current)
             );
@@ -258,29 +266,29 @@ fn of_role_change(
         Task::Start if res.active_on.is_empty() => vec![about(
             Kind::Placement,
             Some(&res.base_id),
-            format!("{name} is not active and belongs on {}", node_name(graph, assigned)),
+            format!("{name} is not active and is assigned to {}", node_name(graph, assigned)),
         )],
         _ if role != next => vec![about(
             Kind::Placement,
             Some(&res.base_id),
-            format!("{name} is {role} and shall be {next}"),
+            format!("{name} is {role} and should be {next}"),
         )],
         Task::Promote | Task::Demote if role != graph.placement.next_role(r) => vec![about(
             Kind::Placement,
             Some(&res.base_id),
-            format!("{name} is {role} and was placed as {}", graph.placement.next_role(r)),
+            format!("{name} is {role} and was assigned the role {}", graph.placement.next_role(r)),
         )],
         Task::Stop | Task::Start if res.flags.blocked => {
             vec![root(Kind::Failure, format!("{name} is blocked by an earlier failure"))]
         }
         Task::Start | Task::Stop | Task::Promote | Task::Demote => of_restart(graph, id, r),
         Task::MigrateTo | Task::MigrateFrom => {
-            vec![root(Kind::Interrupted, format!("a migration of {name} goes on"))]
+            vec![root(Kind::Interrupted, format!("a migration of {name} is in progress"))]
         }
         _ => vec![about(
             Kind::Configuration,
             Some(&res.base_id),
-            format!("an ordering asks for the operation {}", graph.task_text(a)),
+            format!("an ordering requires the operation {}", graph.task_text(a)),
         )],
     }
 }
@@ -291,7 +299,7 @@ fn of_restart(graph: &Graph<'_, '_>, id: ActionId, r: ResourceId) -> Vec<Because
     let name = &graph.resource(r).id;
     let shut_down = graph.actions[id].node.filter(|n| graph.presence(*n).shutdown);
     if let Some(node) = shut_down {
-        let text = format!("{} is to shut down", graph.node(node).name);
+        let text = format!("{} is shutting down", graph.node(node).name);
         return vec![root(Kind::Node, text)];
     }
     if graph.resource(r).lock.is_some() {
@@ -300,7 +308,7 @@ fn of_restart(graph: &Graph<'_, '_>, id: ActionId, r: ResourceId) -> Vec<Because
     let stops = |x: &ActionId| graph.actions[*x].task == Task::Stop && graph.actions[*x].required();
     if graph.actions[id].task == Task::Start && !graph.actions.of(r).iter().any(stops) {
         let node = node_name(graph, graph.actions[id].node);
-        let text = format!("{name} did not get to run on {node}: a migration ended halfway");
+        let text = format!("{name} did not become active on {node}: a migration was interrupted");
         return vec![root(Kind::Interrupted, text)];
     }
     if let Some(inside) = failed_inside(graph, r)
@@ -369,14 +377,21 @@ fn nowhere(graph: &Graph<'_, '_>, chains: &Chains<'_>, r: ResourceId) -> Vec<Bec
         }
         Some(Choice::StopAll) => vec![root(Kind::Configuration, "stop-all-resources is on")],
         Some(Choice::TooManyInstances) => {
-            vec![root(Kind::Configuration, "there are as many instances as there may be")]
+            vec![root(Kind::Configuration, "the maximum number of instances is reached")]
         }
         Some(Choice::NoPartner(c)) => {
             let id = graph.placement.colocation(*c).id.to_string();
-            vec![about(Kind::Configuration, Some(&id), format!("colocation {id} finds no partner"))]
+            vec![about(
+                Kind::Configuration,
+                Some(&id),
+                format!("colocation {id} finds no instance to pair it with"),
+            )]
         }
         Some(Choice::Given) => {
-            vec![root(Kind::Configuration, "what it is interleaved with does not run on its node")]
+            vec![root(
+                Kind::Configuration,
+                "the clone that it is interleaved with does not run on its node",
+            )]
         }
         Some(Choice::Unmanaged(_)) | None => vec![root(Kind::Configuration, "it is not placed")],
     }
@@ -434,7 +449,7 @@ pub(super) fn of_unrunnable(
                 Kind::Configuration,
                 "too few of the resources that it is ordered after can start",
             ),
-            _ => root(Kind::Node, "nothing makes it possible"),
+            _ => root(Kind::Node, "no action makes it runnable"),
         }];
     };
     let res = graph.resource(r);
@@ -466,5 +481,5 @@ pub(super) fn of_unrunnable(
         out.extend(nowhere(graph, chains, r));
         return out;
     }
-    vec![root(Kind::Node, a.reason.as_deref().unwrap_or("its node cannot do it now"))]
+    vec![root(Kind::Node, a.reason.as_deref().unwrap_or("its node cannot run the action now"))]
 }

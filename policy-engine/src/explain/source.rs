@@ -1,4 +1,4 @@
-//! Where a change of a score comes from, in the words of the configuration.
+//! Describes the source of a score change in terms of the configuration.
 
 use super::reason::origin;
 use crate::actions::Graph;
@@ -8,14 +8,14 @@ use crate::model::role::Role;
 use crate::model::score_trace::Cause;
 use crate::placement::trace::RankCause;
 
-/// Origin of a contribution.
+/// The source of a score change or placement note, such as a constraint or stickiness.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Source {
     /// Kind of origin, as one word: `location`, `colocation`, `stickiness`, ...
     pub kind: &'static str,
-    /// Id of the constraint (or rule) it comes from; implicit ones start with `#`.
+    /// The id of the constraint or rule responsible. Ids of implicit constraints start with `#`.
     pub constraint: Option<String>,
-    /// The origin in a few words, for people.
+    /// A short human-readable description.
     pub text: String,
 }
 
@@ -52,7 +52,7 @@ fn colocation(graph: &Graph<'_, '_>, id: ColocationId, as_dependent: bool) -> So
         format!("colocation of {dependent} with {primary}{by}, score {}", c.score)
     } else {
         format!(
-            "what {dependent} and those behind it wish, through its colocation with {primary}{by}, score {}",
+            "preferences of {dependent} and its dependents, through its colocation with {primary}{by}, score {}",
             c.score
         )
     };
@@ -69,7 +69,7 @@ fn capacity(graph: &Graph<'_, '_>, r: ResourceId, node: NodeId) -> String {
             format!("{}: needs {}, {} of {whole} left", short.name, short.needed, short.left)
         })
         .collect();
-    format!("{} has not the capacity ({})", n.name, told.join("; "))
+    format!("{} lacks capacity ({})", n.name, told.join("; "))
 }
 
 /// The ticket that a resource, or what it is a part of, lacks.
@@ -98,7 +98,7 @@ pub fn of_step(graph: &Graph<'_, '_>, cause: Cause, r: ResourceId, node: NodeId)
     let id = &graph.resource(r).id;
     let name = &graph.node(node).name;
     match cause {
-        Cause::Symmetric => plain("symmetric", "every node is allowed, at the node's own score"),
+        Cause::Symmetric => plain("symmetric", "symmetric-cluster: base score of the node"),
         Cause::Location(l) => location(graph, l, Some(node)),
         Cause::Stickiness => plain("stickiness", format!("resource-stickiness: active on {name}")),
         Cause::NotManaged => plain("unmanaged", format!("unmanaged and active on {name}")),
@@ -108,20 +108,22 @@ pub fn of_step(graph: &Graph<'_, '_>, cause: Cause, r: ResourceId, node: NodeId)
             plain("failures", format!("migration-threshold reached by failures on {name}"))
         }
         Cause::Failure => plain("failures", format!("a recorded failure bans {id} from {name}")),
-        Cause::MaskedProbe => plain("failures", format!("a probe on {name} failed for good")),
+        Cause::MaskedProbe => {
+            plain("failures", format!("a probe on {name} failed with a hard error"))
+        }
         Cause::Ticket => ticket(graph, r),
         Cause::ShutdownLock => plain("shutdown-lock", "locked to a node that was shut down"),
         Cause::Discovery => plain("discovery", "exclusive discovery on other nodes"),
         Cause::Removed => plain("removed", "no longer configured"),
         Cause::TargetRole => plain("target-role", origin::of_stop(graph, r)),
-        Cause::Nesting => plain("nesting", "may not run on such a node"),
+        Cause::Nesting => plain("nesting", "may not run on this type of node"),
         Cause::Utilization => plain("utilization", capacity(graph, r, node)),
         Cause::InstanceLimit => {
-            plain("instances", "no further instance is allowed on the node, or in all")
+            plain("instances", "the instance limit for the node or the clone is reached")
         }
         Cause::Promotion => plain("promotion", format!("promotion score on {name}")),
-        Cause::Bundle => plain("bundle", "rules for parts of bundles"),
-        Cause::Undone => plain("undone", "an attempt was taken back"),
+        Cause::Bundle => plain("bundle", "placement rules for bundle replicas"),
+        Cause::Undone => plain("undone", "a tentative assignment was reverted"),
     }
 }
 
@@ -131,13 +133,13 @@ pub fn of_rank(graph: &Graph<'_, '_>, cause: RankCause, instance: ResourceId) ->
     match cause {
         RankCause::Attribute => plain(
             "promotion",
-            "promotion score set by the agent (-1: none, the score of its members for a group)",
+            "promotion score set by the agent (-1 if unset; for a group, that of its members)",
         ),
         RankCause::TargetRole => plain("target-role", format!("{id} may not be promoted")),
         RankCause::MustPromote => plain("target-role", format!("{id} has to be promoted")),
         RankCause::NoNode => plain("placement", format!("{id} has no node")),
         RankCause::Location(l) => location(graph, l, graph.assigned_node(instance)),
         RankCause::Colocation(c) => colocation(graph, c, true),
-        RankCause::CloneTable => plain("clone", "with the score of the whole clone on the node"),
+        RankCause::CloneTable => plain("clone", "combined with the clone's score on the node"),
     }
 }

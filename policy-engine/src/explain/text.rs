@@ -158,7 +158,7 @@ impl Placement {
 }
 
 impl Decision {
-    /// The decision in words; none where scores or parts tell all.
+    /// Describes the decision; `None` for [`Decision::Scores`] and [`Decision::Parts`], which need no description.
     pub fn text(&self) -> Option<String> {
         Some(match self {
             Decision::Scores | Decision::Parts => return None,
@@ -167,9 +167,9 @@ impl Decision {
             Decision::NoPartner { constraint } => {
                 format!("colocation {constraint} finds no instance to pair it with")
             }
-            Decision::TooManyInstances => "there are as many instances as there may be".to_owned(),
+            Decision::TooManyInstances => "the maximum number of instances is reached".to_owned(),
             Decision::InterleavedAway => {
-                "what it is interleaved with does not run on its node".to_owned()
+                "the clone that it is interleaved with does not run on its node".to_owned()
             }
             Decision::NotPlaced => "it was not placed".to_owned(),
         })
@@ -226,11 +226,13 @@ impl Display for Loss {
             Loss::LowerScore { than } => write!(f, "its score is lower than {than}"),
             Loss::LessCapacity => f.write_str("same score, less capacity left"),
             Loss::HigherLoad { load, than } => {
-                write!(f, "same score, more resources assigned by then ({load}, not {than})")
+                write!(f, "same score, more resources already assigned ({load} vs. {than})")
             }
-            Loss::NotCurrent => f.write_str("same score, it is active on the other"),
-            Loss::LaterName => f.write_str("same in everything, its name comes later"),
-            Loss::NotPreferred => f.write_str("the other was to be kept if possible"),
+            Loss::NotCurrent => f.write_str("same score, the resource stays on its current node"),
+            Loss::LaterName => f.write_str("tie, broken by node name"),
+            Loss::NotPreferred => {
+                f.write_str("another node was preferred and scores at least as high")
+            }
         }
     }
 }
@@ -268,13 +270,13 @@ impl Display for Promotion {
         let verdict = match self.verdict {
             Verdict::Promoted => "promoted",
             Verdict::NegativeScore => "not promoted: its score is negative",
-            Verdict::PromotedMax => "not promoted: others with higher scores make up promoted-max",
+            Verdict::PromotedMax => "not promoted: instances with higher scores fill promoted-max",
             Verdict::PromotedNodeMax => {
-                "not promoted: others with higher scores make up promoted-node-max"
+                "not promoted: instances with higher scores fill promoted-node-max"
             }
             Verdict::NoNode => "not promoted: it has no node that can run it",
             Verdict::Unmanaged => "not promoted: it is not managed and was not promoted before",
-            Verdict::Frozen => "not promoted: without quorum nothing is",
+            Verdict::Frozen => "not promoted: the partition has no quorum",
         };
         writeln!(f, "  promotion score on {node}: {}, {verdict}", self.score)?;
         for step in &self.priority {
@@ -297,7 +299,9 @@ impl Display for ActionStory {
             Standing::InTransition => "in the transition",
             Standing::NotNeeded => "not needed",
             Standing::Blocked => "needed, but not possible",
-            Standing::Withheld => "needed, but held back: unmanaged, or the node cannot act",
+            Standing::Withheld => {
+                "needed, but held back: the resource is unmanaged or its node is unavailable"
+            }
         };
         writeln!(f, ": {standing}")?;
         if let Some(reason) = &self.reason {

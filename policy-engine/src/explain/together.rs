@@ -1,29 +1,29 @@
-//! The actions about a resource, told together: each cause once, with all that follows from it.
+//! Groups a resource's actions by cause.
 
 use super::text::list;
 use super::{ActionStory, Because, Explanation, Kind, Standing};
 use std::fmt::{self, Formatter};
 
-/// What is done about resources, and why.
+/// The actions of an [`Explanation`], grouped by cause.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Reasons<'e> {
-    /// Nodes on which a resource is looked for first, since nothing is recorded of it.
+    /// The nodes on which the resource is probed first, because it has no history there.
     pub probed: Vec<&'e str>,
-    /// All else by cause, except what follows from the placement alone.
+    /// The remaining actions, grouped by cause. Actions that follow only from the placement are omitted.
     pub by_cause: Vec<Reason<'e>>,
 }
 
 /// Actions with the same cause.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reason<'e> {
-    /// The actions; all of them are executed, or none can be.
+    /// The actions. They are either all scheduled or all blocked.
     pub actions: Vec<&'e ActionStory>,
-    /// Why they are needed, or why they are not possible: first the nearest cause.
+    /// Why the actions are required or blocked, from the direct cause to the root cause.
     pub causes: &'e [Because],
 }
 
 impl Explanation {
-    /// Puts the actions together that have the same cause.
+    /// Groups the explained actions by cause.
     pub fn reasons(&self) -> Reasons<'_> {
         let mut out = Reasons::default();
         let executed = || self.actions.iter().filter(|action| action.node.is_some());
@@ -53,12 +53,12 @@ impl Explanation {
 }
 
 impl Reason<'_> {
-    /// Such as `web_stop_0 on a, web_start_0 on b`.
+    /// Lists the actions with their numbers and nodes, such as `#3 web_stop_0 on a, #4 web_start_0 on b`.
     pub fn names(&self) -> String {
         self.actions.iter().map(|action| name(action)).collect::<Vec<_>>().join(", ")
     }
 
-    /// The actions are needed and cannot be executed.
+    /// Whether the actions are required but unrunnable.
     pub fn is_blocked(&self) -> bool {
         self.actions.iter().any(|action| action.standing == Standing::Blocked)
     }
@@ -68,7 +68,7 @@ impl Reason<'_> {
 pub(super) fn write(f: &mut Formatter<'_>, reasons: &Reasons<'_>) -> fmt::Result {
     if !reasons.probed.is_empty() {
         let nodes = reasons.probed.join(", ");
-        writeln!(f, "\nlooked for first, since nothing is recorded of it: {nodes}")?;
+        writeln!(f, "\nprobed first, since its state is unknown on: {nodes}")?;
     }
     for reason in &reasons.by_cause {
         let blocked = if reason.is_blocked() { ": not possible" } else { "" };

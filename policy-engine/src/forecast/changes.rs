@@ -1,4 +1,4 @@
-//! From the executed steps of a transition to what they mean for each resource.
+//! Derives per-resource changes from the executed actions of a transition.
 
 use crate::cluster::situation::Situation;
 use crate::explain::Decider;
@@ -9,47 +9,47 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Something that happens to one instance of a primitive.
+/// A predicted change to one instance of a primitive, such as a start, stop or move.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Change {
     /// The id of the primitive; with an instance number only in a globally unique clone.
     pub resource: String,
-    /// What happens.
+    /// The kind of change.
     pub kind: ChangeKind,
-    /// The node on which it is active before; none for a start.
+    /// The node on which the instance was active before the change; `None` for a start.
     pub from: Option<String>,
-    /// The node on which it is active afterwards; none for a stop.
+    /// The node on which the instance is active after the change; `None` for a stop.
     pub to: Option<String>,
-    /// Why, as a clause that can follow "because".
+    /// The reason for the change, as a clause that can follow "because".
     pub reason: Option<String>,
-    /// The number of the transition, from 0.
+    /// The zero-based index of the transition within the forecast.
     pub transition: usize,
 }
 
-/// What happens to an instance. A promoted instance that restarts has three changes: it is demoted,
-/// restarted and promoted.
+/// The kind of change to a resource instance. Restarting a promoted instance gives three changes: demote, restart and
+/// promote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum ChangeKind {
-    /// It starts.
+    /// The instance starts.
     Start,
-    /// It stops.
+    /// The instance stops.
     Stop,
-    /// It stops and starts on the same node.
+    /// The instance stops and starts on the same node.
     Restart,
-    /// It stops and starts on the same node, after a failure.
+    /// The instance stops and starts on the same node after a failure.
     Recover,
-    /// It takes new parameters while it runs.
+    /// The instance reloads its parameters without stopping.
     Reload,
-    /// It stops on one node and starts on another.
+    /// The instance stops on one node and starts on another.
     Move,
-    /// It goes to another node while it runs.
+    /// The instance is live-migrated to another node.
     Migrate,
-    /// It is promoted.
+    /// The instance is promoted.
     Promote,
-    /// It is demoted.
+    /// The instance is demoted.
     Demote,
 }
 
@@ -61,16 +61,16 @@ pub struct Operation {
     pub resource: String,
     /// The action, such as `start` or `monitor`.
     pub action: String,
-    /// The node on which it runs.
+    /// The node on which the operation runs.
     pub node: String,
-    /// Milliseconds; 0 if it does not recur.
+    /// The operation's interval in milliseconds; 0 if it is not recurring.
     pub interval_ms: u64,
-    /// The number of the transition, from 0.
+    /// The zero-based index of the transition within the forecast.
     pub transition: usize,
 }
 
 impl ChangeKind {
-    /// Is the resource, or its promoted role, unavailable for a time?
+    /// Whether the change causes downtime for the resource or its promoted role.
     pub fn interrupts(self) -> bool {
         matches!(self, Self::Stop | Self::Restart | Self::Recover | Self::Move | Self::Demote)
     }

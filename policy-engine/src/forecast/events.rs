@@ -1,4 +1,4 @@
-//! What can happen to a cluster.
+//! Events that a forecast can simulate.
 
 use super::{Error, TicketChange};
 use crate::cluster::input::generate;
@@ -15,31 +15,31 @@ use std::sync::Arc;
 const GENERIC_ERROR: i32 = 1;
 const NOT_RUNNING: i32 = 7;
 
-/// Something that happens to a cluster. Nodes are given by name.
+/// A cluster event to simulate in a forecast. Nodes are identified by name.
 ///
-/// When cluster nodes come or go and there is no [`Event::Quorum`], quorum needs more than half of them,
-/// or one of two.
+/// If cluster nodes join or leave and no [`Event::Quorum`] is given, quorum is recalculated: it needs more than half of
+/// the cluster nodes, or one of two.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub enum Event {
     /// A cluster node or remote node is lost, and stays down.
     NodeFails(String),
-    /// A cluster node stops its resources and leaves.
+    /// A cluster node shuts down cleanly: it stops its resources and leaves.
     NodeLeaves(String),
     /// A configured cluster node becomes a member.
     NodeJoins(String),
     /// A node enters or leaves standby.
     Standby {
-        /// The node.
+        /// The name of the node.
         node: String,
-        /// False to leave standby.
+        /// `true` to enter standby, `false` to leave it.
         on: bool,
     },
     /// A node attribute changes.
     Attribute {
-        /// The node.
+        /// The name of the node.
         node: String,
-        /// The attribute.
+        /// The name of the node attribute.
         name: String,
         /// The new value; none to delete the attribute.
         value: Option<String>,
@@ -48,7 +48,7 @@ pub enum Event {
     Ticket {
         /// The id of the ticket.
         ticket: String,
-        /// What happens to it.
+        /// The change to the ticket's state.
         change: TicketChange,
     },
     /// Quorum is gained or lost.
@@ -57,7 +57,7 @@ pub enum Event {
     ResourceFails {
         /// The id of the primitive.
         resource: String,
-        /// The node on which it is active.
+        /// The node on which the primitive is active.
         node: String,
     },
     /// A non-recurring operation fails whenever this forecast executes it.
@@ -66,7 +66,7 @@ pub enum Event {
         resource: String,
         /// The operation, such as `start`.
         action: String,
-        /// The node on which it fails.
+        /// The node on which the operation fails.
         node: String,
         /// The agent's exit code.
         exit_code: i32,

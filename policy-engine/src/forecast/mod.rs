@@ -1,8 +1,8 @@
-//! What a cluster will do after a change or a failure, through all transitions until it is stable.
+//! Predicts what a cluster will do after a change or a failure, across all transitions until it is stable.
 //!
-//! [`settle`] brings a cluster to rest, [`predict`] replaces its configuration, and [`Forecast::then`]
-//! goes on with [`Event`]s. Every operation succeeds unless an event says otherwise, and time stands
-//! still. Agents are not run, so the attributes that they would set are given as [`Assumptions`].
+//! [`settle`] runs a cluster to its stable state, [`predict`] simulates a new configuration, and [`Forecast::then`]
+//! continues with further [`Event`]s. Every operation succeeds unless an event makes it fail, and the clock does not
+//! advance. Agents are not run, so the attributes that they would set are supplied as [`Assumptions`].
 //!
 //! ```
 //! use cib_model::{DateTime, Document};
@@ -43,21 +43,21 @@ use serde::Serialize;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-/// What a cluster does until it is stable again.
+/// The predicted actions and final state of a cluster, across all transitions until it is stable.
 #[derive(Debug, Clone, Serialize)]
 #[non_exhaustive]
 pub struct Forecast {
-    /// What happens to resources, in order.
+    /// The changes to resources, in order.
     pub changes: Vec<Change>,
     /// The calls of resource agents, in an order in which they can run.
     pub operations: Vec<Operation>,
     /// Nodes that are fenced, in order.
     pub fenced: Vec<String>,
-    /// Whether the cluster comes to rest.
+    /// Whether the cluster reaches a stable state.
     pub end: End,
-    /// What runs where at the start.
+    /// The placement of resources at the start of the forecast.
     pub before: Places,
-    /// What runs where at the end.
+    /// The placement of resources at the end of the forecast.
     pub after: Places,
     /// The CIB before its configuration was replaced, if it was.
     #[serde(skip)]
@@ -76,30 +76,30 @@ pub struct Forecast {
 #[serde(tag = "kind", rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum End {
-    /// Nothing is left to do.
+    /// The cluster is stable: the scheduler has no more actions.
     Stable,
-    /// Something is left to do and cannot be done.
+    /// Required actions remain, but cannot be executed.
     Blocked {
-        /// What waits. It is empty if only the fencing of a node does.
+        /// The blocked resource changes. Empty if only the fencing of a node is blocked.
         changes: Vec<Change>,
     },
     /// The same operations repeat for ever.
     Loop {
-        /// One period.
+        /// The operations of one iteration of the loop.
         operations: Vec<Operation>,
     },
-    /// The cluster was still busy at the default [`Bounds`].
+    /// The cluster was not yet stable when the default [`Bounds`] were reached.
     Limit,
 }
 
-/// Why there is no forecast.
+/// Why a forecast could not be computed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
     /// An event or an assumption does not fit the cluster, such as one that names an unknown node.
     #[error("{0}")]
     Inapplicable(String),
-    /// The status contradicts itself.
+    /// The CIB's status section is inconsistent.
     #[error(transparent)]
     Status(#[from] WorkingError),
 }
@@ -113,12 +113,13 @@ pub(crate) struct State {
     unfenceable: Vec<String>,
 }
 
-/// Brings a cluster to rest. If the status has no node, all are assumed up.
+/// Simulates transitions until the cluster is stable. If the status section lists no nodes, all nodes are assumed to be
+/// online.
 ///
-/// The document is a CIB of the current schema.
+/// `cib` must use the current schema.
 ///
 /// # Errors
-/// An assumption names an unknown node, resource or ticket.
+/// Fails if an assumption names an unknown node, resource or ticket.
 pub fn settle(cib: &Document, now: DateTime, assumptions: &Assumptions) -> Result<Forecast, Error> {
     assume::validate(cib, now, assumptions)?;
     let (state, before) = State::new(cib, now, assumptions)?;
@@ -127,11 +128,11 @@ pub fn settle(cib: &Document, now: DateTime, assumptions: &Assumptions) -> Resul
 
 /// Predicts what happens when the configuration of `proposed` replaces that of `current`.
 ///
-/// The forecast includes what `current` was about to do anyway. If `current` has no status, it is
-/// brought to rest first. The status of `proposed` is ignored.
+/// The forecast includes actions that were already due in `current`. If `current` has no status, it is first run to its
+/// stable state. The status of `proposed` is ignored.
 ///
 /// # Errors
-/// An assumption names a node, resource or ticket that `proposed` does not have.
+/// Fails if an assumption names a node, resource or ticket that `proposed` does not have.
 pub fn predict(
     current: &Document,
     proposed: &Document,
@@ -152,10 +153,10 @@ pub fn predict(
 }
 
 impl Forecast {
-    /// Lets events happen at once at the end of this forecast.
+    /// Applies `events` simultaneously to the final state of this forecast, and predicts the cluster's reaction.
     ///
     /// # Errors
-    /// An event names an unknown node, resource or operation.
+    /// Fails if an event names an unknown node, resource or operation.
     pub fn then(&self, events: &[Event]) -> Result<Forecast, Error> {
         self.state.forecast(self.after.clone(), events, true)
     }
@@ -165,13 +166,12 @@ impl Forecast {
         self.state.forecast(self.after.clone(), events, false)
     }
 
-    /// The CIB at the end.
+    /// The CIB in the final state of the forecast.
     pub fn cib(&self) -> &Document {
         &self.state.cib
     }
 
-    /// One sentence with the deciding reason for where a resource is at the end; none if there is no
-    /// such resource.
+    /// A one-sentence summary of the main reason for a resource's final placement; `None` if there is no such resource.
     pub fn reason(&self, resource: &str) -> Option<String> {
         let record = self.record.get_or_init(|| Record::of_document(self.cib(), self.state.now));
         record.reason(resource).map(str::to_owned)

@@ -2,10 +2,10 @@
 
 use cib_model::Score;
 
-/// Node attributes, promotion scores and tickets that agents and people set in a running cluster.
+/// Run-time state to assume in a simulation: node attributes, promotion scores and tickets that agents or
+/// administrators would set in a live cluster.
 ///
-/// They fill in what the CIB lacks: a recorded value wins. Of two assumptions about the same thing, one
-/// for a named node wins over one for every node.
+/// A value recorded in the CIB overrides an assumption. An assumption for a named node overrides one for every node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Assumptions {
     pub(crate) attributes: Vec<Assumed>,

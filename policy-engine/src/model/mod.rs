@@ -1,6 +1,6 @@
-//! The words that all stages share: identities, roles, tasks, node tables, messages.
+//! Types that all scheduler stages share: ids, roles, tasks, node tables and messages.
 //!
-//! Nothing here knows a stage or holds the state of a run.
+//! Nothing here depends on a stage or holds the state of a run.
 
 pub mod assumptions;
 pub mod duration;

@@ -1,9 +1,9 @@
-//! What a stage has to say besides its result.
+//! Log messages produced by the scheduler's stages.
 
 use cib_model::DateTime;
 
-/// Severity of a message. The scheduler of a live cluster keeps inputs with errors, with warnings
-/// and without either in separate series of files.
+/// The severity of a scheduler message. A live cluster saves scheduler inputs in separate file series for runs with
+/// errors, with warnings, and with neither.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     /// Detail that helps to follow a decision.
@@ -19,9 +19,9 @@ pub enum Level {
 /// A message for the log, or for the output of a check.
 #[derive(Debug, Clone)]
 pub struct Message {
-    /// How serious it is.
+    /// The severity of the message.
     pub level: Level,
-    /// Text without level or time.
+    /// The message text, without severity or timestamp.
     pub text: String,
 }
 
@@ -29,7 +29,7 @@ pub struct Message {
 #[derive(Debug, Clone, Default)]
 pub struct Notes {
     pub messages: Vec<Message>,
-    /// What the simulator tells before the scores.
+    /// Lines that the simulator prints before the scores.
     pub remarks: Vec<String>,
     /// Epoch seconds at which the result may change by itself.
     pub recheck_by: Option<i64>,

@@ -8,13 +8,13 @@ use cib_model::Score;
 pub enum ScoreLine {
     /// `STAGE: RSC allocation score on NODE: SCORE`.
     Allocation {
-        /// The kind of resource that was being placed.
+        /// The kind of resource that was being assigned when the score was reported.
         stage: AssignStage,
-        /// Id with instance number.
+        /// The resource id, including any clone instance number.
         resource: Box<str>,
         /// Node name.
         node: Box<str>,
-        /// Score in the resource's table.
+        /// The resource's allocation score on the node.
         #[serde(serialize_with = "score_text")]
         score: Score,
     },
@@ -22,9 +22,9 @@ pub enum ScoreLine {
     Promotion {
         /// Id of the clone instance.
         resource: Box<str>,
-        /// Name of its node; none if it is not placed.
+        /// The name of the instance's node; `None` if it is unassigned.
         node: Option<Box<str>>,
-        /// Its rank: the highest are promoted.
+        /// The promotion score. The instances with the highest scores are promoted.
         #[serde(serialize_with = "score_text")]
         score: Score,
     },
@@ -41,9 +41,9 @@ pub enum ScoreLine {
     Utilization {
         /// Id of the primitive.
         resource: Box<str>,
-        /// Name of the node that it was assigned to.
+        /// The name of the node that the primitive was assigned to.
         node: Box<str>,
-        /// Name and value of each utilization attribute that it takes.
+        /// The name and value of each utilization attribute that the primitive consumes.
         values: Vec<(String, String)>,
     },
 }
@@ -53,7 +53,7 @@ fn score_text<S: serde::Serializer>(score: &Score, out: S) -> Result<S::Ok, S::E
     out.collect_str(score)
 }
 
-/// The kind of resource whose placement wrote the line.
+/// The kind of resource that was being assigned when a score line was produced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum AssignStage {
@@ -68,7 +68,7 @@ pub enum AssignStage {
 }
 
 impl AssignStage {
-    /// The literal prefix of score lines.
+    /// The Pacemaker function name that prefixes this stage's score lines.
     pub fn function(self) -> &'static str {
         match self {
             AssignStage::Primitive => "pcmk__primitive_assign",

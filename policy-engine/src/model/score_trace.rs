@@ -44,7 +44,7 @@ pub enum Cause {
     Promotion,
     /// Bundle replica rules.
     Bundle,
-    /// An attempt to place the resource was taken back.
+    /// A tentative assignment of the resource was reverted.
     Undone,
 }
 

@@ -19,16 +19,16 @@ pub enum Task {
     /// All parts of a collective have stopped.
     Stopped,
     Promote,
-    /// All instances to be promoted are.
+    /// All promotions of a clone's instances have completed.
     Promoted,
     Demote,
-    /// All instances to be demoted are.
+    /// All demotions of a clone's instances have completed.
     Demoted,
     /// Monitor; with interval 0 a probe.
     Monitor,
-    /// Tells the instances of a clone about an operation.
+    /// Notifies the instances of a clone of an operation.
     Notify,
-    /// All instances have been told.
+    /// All instances have been notified.
     Notified,
     /// Cancel of a recurring operation.
     Cancel,
@@ -38,7 +38,7 @@ pub enum Task {
     LrmDelete,
     /// Resets fail counts.
     ClearFailcount,
-    /// Has the agent take over changed parameters without a restart.
+    /// Makes the agent reload changed parameters without a restart.
     ReloadAgent,
     /// First half of a live migration.
     MigrateTo,

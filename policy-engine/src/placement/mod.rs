@@ -91,12 +91,12 @@ pub fn assign<'c, 'd>(cluster: &'c Cluster<'d>) -> Placement<'c, 'd> {
 pub(crate) struct Wish {
     /// Node to choose if it is as good as the best.
     pub preferred: Option<NodeId>,
-    /// The result stands; otherwise it is only an attempt.
+    /// Whether the assignment is final rather than tentative.
     pub last: bool,
 }
 
 impl Wish {
-    /// Place it wherever is best, for good.
+    /// A final assignment to the best node, without a preferred node.
     pub const ANYWHERE: Wish = Wish { preferred: None, last: true };
 }
 

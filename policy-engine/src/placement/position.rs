@@ -35,11 +35,11 @@ pub(super) struct Position<'c> {
     pub with_this: Cow<'c, [ColocationId]>,
     /// Placement is not final yet.
     pub unassigned: bool,
-    /// A node is being looked for; a circle of colocations ends here.
+    /// The resource is being assigned; breaks colocation cycles.
     pub assigning: bool,
-    /// Its preferences are being merged for a colocation; a circle of colocations ends here.
+    /// The resource's preferences are being merged for a colocation; breaks colocation cycles.
     pub merging: bool,
-    /// No node was found for it, and that was more than an attempt.
+    /// A final (not tentative) assignment found no node.
     pub left_out: bool,
     /// Of a clone: promotion scores were added to the instances' tables, which is done only once.
     pub promotion_scores_added: bool,

@@ -1,4 +1,4 @@
-//! What decided about nodes and roles; kept only for explanations.
+//! Records the reasons for node and role assignments, for explanations.
 
 use crate::model::ids::{ColocationId, LocationId, NodeId, ResourceId};
 use crate::model::score_line::AssignStage;
@@ -13,7 +13,7 @@ pub struct Report {
     pub resource: ResourceId,
     /// The stage at which it was reported.
     pub stage: AssignStage,
-    /// How many steps there were by then.
+    /// The number of score changes recorded up to this point.
     pub at: usize,
 }
 
@@ -59,9 +59,9 @@ pub enum Choice {
     StopAll,
     /// No partner that a mandatory colocation could pair it with.
     NoPartner(ColocationId),
-    /// There are as many instances as there may be.
+    /// The clone already has the maximum number of instances.
     TooManyInstances,
-    /// What it must be interleaved with runs nowhere.
+    /// The clone that the instance is interleaved with has no instance to pair it with.
     Given,
 }
 
@@ -72,7 +72,7 @@ pub struct Placed {
     pub resource: ResourceId,
     /// How the node was found.
     pub choice: Choice,
-    /// How many steps there were by then.
+    /// The number of score changes recorded up to this point.
     pub at: usize,
 }
 
@@ -135,11 +135,11 @@ pub struct RoleChoice {
     pub score: Score,
     /// Promoted, or why not.
     pub outcome: Result<(), Refusal>,
-    /// How many table steps there were by then.
+    /// The number of score changes recorded up to this point.
     pub at: usize,
 }
 
-/// The record; empty and free of cost unless switched on.
+/// The trace of placement decisions; empty and without cost unless explanations are enabled.
 #[derive(Debug, Clone, Default)]
 pub struct Trace {
     /// Changes of scores, beginning with those of the cluster.
@@ -148,7 +148,7 @@ pub struct Trace {
     pub reports: Vec<Report>,
     /// Choices of nodes.
     pub placed: Vec<Placed>,
-    /// What nodes lack that were ruled out for their capacity.
+    /// The capacity shortfalls of nodes that were ruled out.
     pub shortages: HashMap<(ResourceId, NodeId), Vec<Shortage>>,
     /// Changes of priorities for promotion.
     pub ranks: Vec<RankStep>,

@@ -1,4 +1,4 @@
-//! The plan: what a scheduling run decided, independent of the input it came from.
+//! The result of a scheduler run.
 
 use crate::cluster::{Cluster, Switches};
 use crate::explain::{ExplainError, Explanation, Record};
@@ -9,21 +9,21 @@ use crate::transition::Transition;
 use crate::{actions, ordering, placement, transition};
 use cib_model::{DateTime, Document};
 
-/// What a plan shall contain besides the transition.
+/// Options for [`plan()`]: which outputs to produce besides the transition.
 #[derive(Debug, Clone, Copy)]
 pub struct Options {
-    /// Number of the transition; a controller counts, a single run uses 1.
+    /// The transition number. A controller increments it for each run; a one-off run uses 1.
     pub transition_id: u32,
     /// Collect allocation and promotion scores.
     pub scores: bool,
     /// Collect a line for each capacity and each assigned utilization.
     pub utilization: bool,
-    /// Draw the transition as DOT.
+    /// Render the transition graph in Graphviz DOT format.
     pub dot: bool,
-    /// Private parameters of the input may be masked, as in reports. A digest that differs only in
+    /// Whether the input may have masked private parameters, as in `crm_report` output. A digest that differs only in
     /// private parameters then counts as unchanged.
     pub sanitized: bool,
-    /// Record what decides, for [`Plan::explain`].
+    /// Record the reasons for all decisions, as [`Plan::explain`] requires.
     pub explain: bool,
 }
 
@@ -40,22 +40,22 @@ impl Default for Options {
     }
 }
 
-/// What a run decided.
+/// The result of one scheduler run: the transition, its summary, and optional diagnostics.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// What has to be done, in which order.
+    /// The transition graph: the actions to execute and their ordering.
     pub transition: Transition,
-    /// The same for people, resource by resource.
+    /// A human-readable summary of the transition, by node and resource.
     pub summary: Summary,
-    /// Score and utilization lines in order of emission, as far as asked for.
+    /// The score and utilization lines requested in [`Options`], in the order in which they were produced.
     pub scores: Vec<ScoreLine>,
     /// Configuration and processing errors, warnings and notices, in order.
     pub messages: Vec<Message>,
-    /// Epoch seconds at which the result may change by itself: plan again by then.
+    /// The time by which the scheduler must run again because the result may change, in seconds since the epoch.
     pub recheck_by: Option<i64>,
-    /// The transition as DOT, if asked for.
+    /// The transition graph in Graphviz DOT format, if [`Options::dot`] was set.
     pub dot: Option<String>,
-    /// Everything that can be explained, if asked for.
+    /// The explanations for all resources and actions, if [`Options::explain`] was set.
     pub record: Option<Record>,
 }
 
@@ -66,19 +66,18 @@ impl Plan {
         self.record.as_ref().ok_or(ExplainError::NotRecorded)?.explain(id)
     }
 
-    /// Was there a message of at least this level?
+    /// The highest severity among the messages; `None` if there are none.
     pub fn worst(&self) -> Option<Level> {
         self.messages.iter().map(|m| m.level).max()
     }
 }
 
-/// Plans what a cluster has to do.
+/// Runs the scheduler: computes the transition that brings the cluster to its desired state.
 ///
-/// Pure: the same document, time and options give the same plan, byte for byte; nothing is read but the
-/// arguments. `document` is a CIB of the current schema series (see
-/// [`cib_model::schema::upgrade`](cib_model::schema)); what cannot be used of it is skipped with a message
-/// in [`Plan::messages`], never with a panic. `now` decides rules, expiries and timeouts; its offset is the
-/// time zone of calendar rules.
+/// The function is pure: the same document, time and options give the same plan, byte for byte. `document` must be a
+/// CIB of the current major schema version (see [`cib_model::schema::upgrade`](cib_model::schema)). Invalid parts are
+/// skipped and reported in [`Plan::messages`]; they never cause a panic. `now` is used for rules, expiry and timeouts,
+/// and its UTC offset is the time zone of date rules.
 ///
 /// ```
 /// use cib_model::{DateTime, Document};
@@ -101,6 +100,7 @@ impl Plan {
 /// assert_eq!(line.destination.as_deref(), Some("alpha"));
 /// # Ok::<(), cib_model::ParseError>(())
 /// ```
+#[doc(alias = "schedule")]
 pub fn plan(document: &Document, now: DateTime, options: &Options) -> Plan {
     let generated = crate::cluster::input::generate(document);
     let switches = Switches {

@@ -22,19 +22,19 @@ pub struct Digest {
 pub struct OperationDigests {
     /// The name of the operation, such as `monitor`.
     pub task: String,
-    /// How often it recurs, in ms; 0 for once.
+    /// The operation's interval in milliseconds; 0 if it is not recurring.
     pub interval_ms: u64,
     /// The digest of all parameters.
     pub all: Digest,
-    /// Of those that are not secret.
+    /// The digest of the parameters that are not secret.
     pub secure: Digest,
-    /// Of those whose change needs a restart; only for an agent that can reload.
+    /// The digest of the parameters whose change requires a restart; only for agents that support reload.
     pub restart: Option<Digest>,
 }
 
-/// Digests of a primitive on a node: of the last operation that was done once there, or else of a start.
-/// Values in `changed` stand for those configured, and `CRM_meta_interval` there says how often the operation
-/// recurs, in ms. Nothing if there is no such primitive or node.
+/// Calculates the operation digests of a primitive on a node, for its last non-recurring operation there, or for
+/// `start` if it has none. Values in `changed` override the configured parameters; `CRM_meta_interval` in `changed`
+/// sets the interval in milliseconds. Returns `None` if the primitive or node does not exist.
 pub fn digests(
     document: &Document,
     now: DateTime,

@@ -1,7 +1,6 @@
-//! Reports: status listings, the transition summary, score lines.
+//! Reports: status listings, the transition summary and score lines.
 //!
-//! Everything here reads the cluster (and for the summary, the settled graph) by shared reference and
-//! changes nothing; the callers choose where it goes.
+//! Reports only read the scheduler's results and return data or text; the caller does the output.
 
 #[doc(hidden)]
 pub mod digests;

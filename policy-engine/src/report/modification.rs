@@ -7,15 +7,15 @@ use std::fmt;
 /// An injected event, or an attribute that was written because of one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Modification {
-    /// `have-quorum` was set.
+    /// `have-quorum` was set to this value.
     Quorum(String),
-    /// The property `have-watchdog` was set.
+    /// The cluster option `have-watchdog` was set to this value.
     Watchdog(String),
     /// A node joined or left.
     Node {
         /// Name of the node.
         node: String,
-        /// Whether it joined, left or was lost.
+        /// Whether the node joined, shut down cleanly or failed.
         change: NodeChange,
     },
     /// The state of a ticket changed.
@@ -25,25 +25,25 @@ pub enum Modification {
         /// What happened to the ticket.
         change: TicketChange,
     },
-    /// A result of an operation was injected; the text as the user gave it.
+    /// An operation result was injected. Holds the specification as the user gave it.
     Operation(String),
-    /// An attribute that counts a failure was set.
+    /// A fail count or last-failure attribute was set.
     Wrote(Step),
 }
 
 /// A change of a node's membership.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NodeChange {
-    /// Becomes a member.
+    /// The node joins the cluster.
     Online,
-    /// Leaves in order.
+    /// The node shuts down cleanly.
     Offline,
-    /// Is lost.
+    /// The node fails and becomes unclean.
     Failing,
 }
 
 impl NodeChange {
-    /// The value in XML.
+    /// The keyword for this change in XML output.
     pub fn name(self) -> &'static str {
         match self {
             NodeChange::Online => "Online",
@@ -56,18 +56,18 @@ impl NodeChange {
 /// A change of a ticket's state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
 pub enum TicketChange {
-    /// Granted to this site.
+    /// The ticket is granted to this site.
     Grant,
-    /// Withdrawn from this site.
+    /// The ticket is revoked from this site.
     Revoke,
-    /// Put in standby.
+    /// The ticket is put in standby.
     Standby,
-    /// Taken out of standby.
+    /// The ticket is taken out of standby.
     Activate,
 }
 
 impl TicketChange {
-    /// The value in XML.
+    /// The keyword for this change in XML output.
     pub fn name(self) -> &'static str {
         match self {
             TicketChange::Grant => "Granting",

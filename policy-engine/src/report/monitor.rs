@@ -30,7 +30,7 @@ use crate::model::role::Role;
 use cib_model::{DateTime, Document, Score};
 use serde::Serialize;
 
-/// What a monitor shows.
+/// The cluster status that a monitoring tool such as `crm_mon` displays.
 #[derive(Debug, Clone)]
 pub struct Monitored {
     /// Options and counts that concern the whole cluster.
@@ -47,33 +47,33 @@ pub struct Monitored {
     pub messages: Vec<Message>,
 }
 
-/// A primitive in one line.
+/// The one-line status of a primitive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PrimitiveLine {
     /// Full id of the instance.
     pub id: String,
-    /// Ids of what it is in and of itself as configured, outermost first.
+    /// The configured ids of the enclosing resources and of the primitive itself, outermost first.
     pub within: Vec<String>,
     /// The line as the status shows it, without indentation.
     pub text: String,
 }
 
-/// The cluster as a whole.
+/// The cluster-wide summary: DC, quorum, resource counts and key options.
 #[derive(Debug, Clone, Serialize)]
 pub struct Facts {
     /// The designated controller, if one is known.
     pub dc: Option<DcFacts>,
-    /// The partition of the designated controller has quorum.
+    /// Whether the DC's partition has quorum.
     pub quorate: bool,
-    /// Online members have different feature sets.
+    /// Whether the online nodes have different feature sets.
     pub mixed_version: bool,
     /// Number of configured nodes.
     pub nodes: usize,
     /// Number of resource instances.
     pub instances: u32,
-    /// Instances kept from running by `target-role`.
+    /// The number of resource instances disabled by `target-role`.
     pub disabled: u32,
-    /// Instances that stay as they are after a failure until a person steps in.
+    /// The number of resource instances that are blocked after a failure until an administrator intervenes.
     pub blocked: u32,
     /// `fencing-enabled`: nodes may be fenced.
     pub fencing_enabled: bool,
@@ -83,29 +83,29 @@ pub struct Facts {
     pub symmetric: bool,
     /// `no-quorum-policy` in effect.
     pub no_quorum_policy: &'static str,
-    /// `maintenance-mode`: the cluster leaves all resources alone.
+    /// `maintenance-mode`: the cluster does not start, stop or monitor any resource.
     pub maintenance_mode: bool,
-    /// `stop-all-resources`: no managed resource gets a node.
+    /// `stop-all-resources`: all managed resources are stopped.
     pub stop_all_resources: bool,
     /// `priority-fencing-delay` in milliseconds.
     pub priority_fencing_delay_ms: u64,
 }
 
-/// The node that makes the decisions for the cluster.
+/// The identity of the designated controller (DC).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct DcFacts {
-    /// `uname` of its node.
+    /// The DC's node name (`uname`).
     pub name: String,
-    /// Id of its node.
+    /// The DC's node id.
     pub id: String,
 }
 
-/// The parts of a status that are neither nodes nor resources.
+/// The additional status sections: node attributes, operation history, failures, tickets and bans.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Details {
     /// Attributes of online nodes.
     pub node_attributes: Vec<(String, Vec<NodeAttribute>)>,
-    /// Operations of online nodes.
+    /// The operation history of each online node.
     pub histories: Vec<NodeHistory>,
     /// Operations that the history records as failed.
     pub failures: Vec<Failure>,
@@ -122,7 +122,7 @@ pub struct NodeAttribute {
     pub name: String,
     /// The value as it was set.
     pub value: String,
-    /// The value that a connectivity check writes if all hosts answer.
+    /// For a connectivity (`ping`) attribute, the value expected when all hosts answer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expected: Option<i64>,
 }
@@ -141,9 +141,9 @@ pub struct NodeHistory {
 pub struct ResourceHistory {
     /// Id of the resource.
     pub id: String,
-    /// It is no longer configured.
+    /// Whether the resource has been removed from the configuration (orphaned).
     pub removed: bool,
-    /// Number of failures after which it must leave the node (`migration-threshold`); 1,000,000 for
+    /// The number of failures after which the resource must leave the node (`migration-threshold`); 1,000,000 for
     /// INFINITY.
     pub migration_threshold: i32,
     /// Fail count on this node, a number or `INFINITY`; none if it is 0.
@@ -156,12 +156,12 @@ pub struct ResourceHistory {
     pub operations: Vec<PastOperation>,
 }
 
-/// An operation that the history still has.
+/// One entry of a resource's operation history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct PastOperation {
-    /// Call number, given by the executor.
+    /// The call id that the executor assigned to the operation.
     pub call: String,
-    /// Name of the task; `probe` for a monitor that does not recur.
+    /// The operation name; `probe` for a non-recurring monitor.
     pub task: String,
     /// Exit code of the agent.
     pub exit_code: i32,
@@ -188,11 +188,11 @@ pub struct Failure {
     pub node: String,
     /// The exit code of the agent, such as 1.
     pub exit_code: i32,
-    /// Why it failed, in the words of the agent.
+    /// The agent's explanation of the failure (`exit-reason`).
     pub exit_reason: Option<String>,
-    /// Call number, given by the executor.
+    /// The call id that the executor assigned to the operation.
     pub call: String,
-    /// Execution status; 0 means that the agent ran to its end.
+    /// The execution status (`op-status`); 0 means that the agent ran to completion.
     pub status: i32,
     /// Time of the failure, in seconds since 1970.
     pub last_rc_change: Option<i64>,
@@ -202,7 +202,7 @@ pub struct Failure {
     pub exec: Option<String>,
     /// Interval in milliseconds; `0` if it does not recur.
     pub interval: String,
-    /// Name of the task.
+    /// The operation name, such as `monitor`.
     pub task: String,
 }
 
@@ -211,9 +211,9 @@ pub struct Failure {
 pub struct TicketStatus {
     /// Id of the ticket.
     pub id: String,
-    /// This site may run the resources that depend on the ticket.
+    /// Whether the ticket is granted to this site, so that dependent resources may run.
     pub granted: bool,
-    /// The ticket is about to be given up: its resources are stopped.
+    /// Whether the ticket is in standby, which stops its dependent resources.
     pub standby: bool,
     /// Time of the last grant, in seconds since 1970; −1 if there was none.
     pub last_granted: i64,
@@ -230,18 +230,18 @@ pub struct Ban {
     pub node: String,
     /// Score, from −1,000,000 (never) to −1.
     pub weight: i32,
-    /// Applies only to the promoted role.
+    /// Whether the ban applies only to the promoted role.
     pub promoted_only: bool,
 }
 
-/// Reads the status of a cluster.
+/// Reads the cluster status from a CIB.
 ///
-/// Pure, as [`plan`](crate::plan()): `document` is a CIB of the current schema series.
+/// Like [`plan`](crate::plan()), this function is pure and needs a CIB of the current major schema version.
 pub fn monitor(document: &Document, now: DateTime, display: &Display) -> Monitored {
     monitor_some(document, now, display, Filter::default())
 }
 
-/// Reads the status of some of a cluster; the facts are about all of it.
+/// Like [`monitor`], limited to selected nodes and resources. [`Monitored::facts`] still covers the whole cluster.
 pub fn monitor_some(
     document: &Document,
     now: DateTime,

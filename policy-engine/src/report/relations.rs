@@ -1,4 +1,4 @@
-//! The constraints that concern a resource, and those of the resources that it is placed with.
+//! The location and colocation constraints that affect a resource, directly or through colocated resources.
 
 use super::selection;
 use crate::cluster::constraint::Direction;
@@ -8,7 +8,7 @@ use crate::model::role::Role;
 use cib_model::{DateTime, Document, Score};
 use std::collections::BTreeSet;
 
-/// A preference for or against a node.
+/// A resource's score on one node from a location constraint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Located {
     /// Id of the constraint or of its rule.
@@ -17,46 +17,46 @@ pub struct Located {
     pub resource: String,
     /// The name of the node.
     pub node: String,
-    /// Positive: there; negative: not there.
+    /// The score: positive prefers the node, negative avoids it.
     pub score: Score,
 }
 
-/// A colocation with what is behind the other resource.
+/// A colocation constraint, with the further constraints of the resource at its other end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Colocated {
     /// Id of the constraint.
     pub id: String,
-    /// The resource that is placed by the other.
+    /// The dependent resource, which is placed relative to the primary.
     pub dependent: String,
-    /// The resource by which the dependent is placed.
+    /// The primary resource, which is placed first.
     pub primary: String,
     /// Positive: together; negative: apart.
     pub score: Score,
-    /// Nodes with the same value of this attribute count as one place.
+    /// Nodes with the same value of this attribute count as the same location.
     pub node_attribute: String,
-    /// The dependent is meant in this role only.
+    /// The dependent's role that the constraint is limited to, if any.
     pub dependent_role: Option<&'static str>,
-    /// The primary is meant in this role only.
+    /// The primary's role that the constraint is limited to, if any.
     pub primary_role: Option<&'static str>,
-    /// Relations of the resource at the far end; none if they have been told before.
+    /// The constraints of the resource at the other end; `None` if they were already listed.
     pub beyond: Option<Relations>,
 }
 
-/// What there is about a resource.
+/// The location and colocation constraints that affect one resource.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Relations {
     /// Id of the resource.
     pub resource: String,
-    /// Its location constraints, last configured first.
+    /// The resource's location constraints, last configured first.
     pub locations: Vec<Located>,
-    /// What is placed by it, in the order in which it counts.
+    /// The colocations in which this resource is the primary, in the order in which they are applied.
     pub dependents: Vec<Colocated>,
-    /// What it is placed by, likewise.
+    /// The colocations in which this resource is the dependent, in the order in which they are applied.
     pub primaries: Vec<Colocated>,
 }
 
-/// The relations of the outermost resource that contains `resource`, or with `exactly` of that resource
-/// itself; with `all`, of what they lead to as well, in one direction at a time.
+/// Lists the constraints of the top-level resource that contains `resource`, or of `resource` itself if `exactly` is
+/// set. With `all`, colocations are followed recursively, separately towards dependents and towards primaries.
 pub fn relations(
     document: &Document,
     now: DateTime,

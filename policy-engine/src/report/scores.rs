@@ -3,7 +3,7 @@
 use super::text::Entry;
 use crate::model::score_line::ScoreLine;
 
-/// Items in the order in which placement produced them.
+/// Formats score and utilization lines as report entries, in their original order.
 pub fn items(lines: &[ScoreLine]) -> Vec<Entry> {
     lines.iter().map(|line| Entry::item(text(line))).collect()
 }

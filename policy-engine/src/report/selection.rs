@@ -8,12 +8,12 @@ use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use std::collections::BTreeSet;
 
-/// A node and a resource, each by its name or by a tag. Without them everything is shown.
+/// Limits a status listing to a node and a resource, each given by name or tag. An empty filter shows everything.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Filter<'f> {
-    /// Only this node, or those with this tag.
+    /// Show only this node, or the nodes with this tag.
     pub node: Option<&'f str>,
-    /// Only this resource, or those with this tag.
+    /// Show only this resource, or the resources with this tag.
     pub resource: Option<&'f str>,
 }
 

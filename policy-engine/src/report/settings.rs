@@ -1,23 +1,24 @@
-//! Settings of a resource as they are in effect, wherever they are configured: in the resource, its template,
-//! what it is in, or the defaults.
+//! The effective settings of a resource, whether they are set on the resource, its template, its parent or in the
+//! defaults.
 
 use super::selection;
 use crate::cluster::{Cluster, Switches};
 use crate::model::notes::Notes;
 use cib_model::{DateTime, Document};
 
-/// What a setting is for.
+/// The kind of resource setting to look up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
-    /// The agent: instance attributes.
+    /// Instance attributes: the parameters of the resource agent.
     Agent,
-    /// The cluster: meta-attributes.
+    /// Meta-attributes: options for the cluster.
     Cluster,
-    /// Placement: utilization attributes.
+    /// Utilization attributes: the capacity that the resource needs.
     Placement,
 }
 
-/// The value of a resource's setting; rules see no node. Nothing if there is no such setting or resource.
+/// Returns the effective value of a resource's setting; `None` if the setting or resource does not exist. Rules are
+/// evaluated without node attributes.
 pub fn setting(
     document: &Document,
     now: DateTime,

@@ -10,48 +10,48 @@ use serde::Serialize;
 /// The status of all nodes and resources.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Snapshot {
-    /// Nodes in node order.
+    /// The status of each node, in display order.
     pub nodes: Vec<NodeStatus>,
-    /// Top-level resources in list order.
+    /// The status of each top-level resource, in display order.
     pub resources: Vec<ResourceStatus>,
 }
 
-/// A node as the status lists it.
+/// The status of one node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct NodeStatus {
-    /// `uname`.
+    /// The node's name (`uname`).
     pub name: String,
     /// Id of the node in the CIB.
     pub id: String,
-    /// Is a member of the cluster and may run resources.
+    /// Whether the node is an online member of the cluster.
     pub online: bool,
-    /// It may not run resources until it is taken out of standby.
+    /// Whether the node is in standby and may not run resources.
     pub standby: bool,
-    /// In standby because of an operation with `on-fail=standby`.
+    /// Whether the node is in standby because an operation with `on-fail=standby` failed.
     pub standby_onfail: bool,
-    /// The cluster leaves the resources on it alone.
+    /// Whether the node is in maintenance mode, so that its resources are not managed.
     pub maintenance: bool,
-    /// Is joining the cluster.
+    /// Whether the node is still joining the cluster.
     pub pending: bool,
-    /// Has to be fenced before its resources can run elsewhere.
+    /// Whether the node is unclean and must be fenced before its resources can run elsewhere.
     pub unclean: bool,
-    /// `green`, `yellow` or `red`.
+    /// The node's health: `green`, `yellow` or `red`.
     pub health: &'static str,
     /// Feature set; only for cluster nodes that are online.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub feature_set: Option<String>,
-    /// Asked to leave the cluster.
+    /// Whether the node has requested shutdown.
     pub shutdown: bool,
-    /// The controller expects it to be a member.
+    /// Whether the controller expects the node to be a member.
     pub expected_up: bool,
-    /// Is the designated controller.
+    /// Whether the node is the designated controller (DC).
     pub is_dc: bool,
-    /// Number of resources active on it.
+    /// The number of resources active on the node.
     pub resources_running: usize,
-    /// `member` or `remote`.
+    /// The node type: `member` or `remote`.
     #[serde(rename = "type")]
     pub kind: &'static str,
-    /// Ids of the resources active on it, as XML shows them.
+    /// The ids of the resources active on the node, as shown in XML output.
     #[serde(skip)]
     pub running: Vec<String>,
     /// For a guest node: id of the resource that launches it.
@@ -62,17 +62,17 @@ pub struct NodeStatus {
 /// Properties of resources of all kinds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ResourceFacts {
-    /// Id with the instance number.
+    /// The resource id, including any clone instance number.
     pub id: String,
-    /// The cluster leaves it alone, and does not monitor it either.
+    /// Whether the resource is in maintenance mode, so that it is neither managed nor monitored.
     pub maintenance: bool,
-    /// The cluster starts, stops and monitors it.
+    /// Whether the cluster manages (starts, stops and monitors) the resource.
     pub managed: bool,
-    /// `target-role` keeps it stopped, or unpromoted.
+    /// Whether `target-role` keeps the resource stopped or unpromoted.
     pub disabled: bool,
-    /// Failed and not recovered yet.
+    /// Whether the resource has failed and has not been recovered yet.
     pub failed: bool,
-    /// Failed with `on-fail=ignore`.
+    /// Whether a failure of the resource is ignored because of `on-fail=ignore`.
     pub failure_ignored: bool,
     /// `target-role` as configured.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -117,7 +117,7 @@ pub enum ResourceStatus {
         image: String,
         /// Several replicas may run on one host.
         unique: bool,
-        /// Parts per replica: IP, contained resource, container, connection.
+        /// The components of each replica: IP address, bundled resource, container and remote connection.
         replicas: Vec<Vec<ResourceStatus>>,
     },
 }
@@ -131,22 +131,22 @@ pub struct PrimitiveStatus {
     /// Id as listings show it: without number for instances of anonymous clones.
     #[serde(skip)]
     pub shown_id: String,
-    /// `class[:provider]:type`.
+    /// The resource agent, as `class[:provider]:type`.
     pub resource_agent: String,
     /// Name of the present role.
     pub role: &'static str,
-    /// Is active on at least one node.
+    /// Whether the primitive is active on at least one node.
     pub active: bool,
-    /// It is no longer configured.
+    /// Whether the primitive has been removed from the configuration (orphaned).
     pub removed: bool,
-    /// Nothing may be done with it until a person steps in.
+    /// Whether all actions on the primitive are blocked until an administrator intervenes.
     pub blocked: bool,
-    /// Nodes on which it is active, with name, id and whether they are online.
+    /// The nodes on which the primitive is active, as name, id and whether the node is online.
     pub nodes: Vec<(String, String, bool)>,
-    /// Operation under way, such as `Starting`.
+    /// The pending operation, such as `Starting`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pending: Option<&'static str>,
-    /// Node for which it waits because of a shutdown lock.
+    /// The node that the primitive is locked to by `shutdown-lock`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub locked_to: Option<String>,
     /// `description` of the element.
@@ -155,7 +155,7 @@ pub struct PrimitiveStatus {
 }
 
 impl Snapshot {
-    /// Takes a snapshot of a cluster. With `pending`, operations under way are included.
+    /// Takes a snapshot of a cluster. With `pending`, pending operations are included.
     #[doc(hidden)]
     pub fn of(cluster: &Cluster<'_>, pending: bool) -> Snapshot {
         Snapshot {
@@ -171,7 +171,7 @@ impl Snapshot {
 }
 
 impl ResourceStatus {
-    /// Leaves out descriptions, except of what is active on several nodes.
+    /// Removes resource descriptions, except for resources that are active on several nodes.
     pub fn leave_out_descriptions(&mut self) {
         match self {
             ResourceStatus::Primitive(primitive) => {

@@ -3,7 +3,7 @@
 use crate::report::text::Entry;
 use serde::Serialize;
 
-/// One executed action, or an attribute that was set because of it.
+/// One action executed in a simulation, or a node attribute that was set as a result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum Step {
@@ -16,13 +16,13 @@ pub enum Step {
     },
     /// An operation of a resource agent.
     Resource {
-        /// Name of the resource as history has it.
+        /// The resource's id in the operation history.
         resource: String,
-        /// Name of the task.
+        /// The operation name, such as `start`.
         op: String,
         /// Name of the node.
         node: String,
-        /// Milliseconds; 0 if it does not recur.
+        /// The operation's interval in milliseconds; 0 if it is not recurring.
         interval_ms: u64,
     },
     /// An action of the controller, such as the shutdown of a node.
@@ -31,21 +31,21 @@ pub enum Step {
         task: String,
         /// Name of the node.
         node: String,
-        /// Id of the resource, if it concerns one.
+        /// The id of the affected resource, if any.
         resource: Option<String>,
     },
     /// A node was fenced or unfenced.
     Fencing {
         /// Name of the node.
         target: String,
-        /// `reboot`, `off` or `on`.
+        /// The fencing action: `reboot`, `off` or `on`.
         op: String,
     },
-    /// An action failed because the user asked for it.
+    /// An action was made to fail at the user's request (`crm_simulate --op-fail`).
     Pretended {
         /// Number of the action in the graph.
         action: u32,
-        /// Exit code that it returned.
+        /// The simulated exit code.
         rc: i32,
     },
     /// A transient node attribute was set.
@@ -60,7 +60,7 @@ pub enum Step {
 }
 
 impl Step {
-    /// The line of the report.
+    /// Formats the step as a line of the simulation report.
     pub fn entry(&self) -> Entry {
         Entry::item(match self {
             Step::Pseudo { task, node } => {

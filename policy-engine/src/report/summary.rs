@@ -15,34 +15,34 @@ pub struct NodeLine {
     pub task: String,
     /// Name of the node; for guest nodes followed by the resource that launches them.
     pub node: String,
-    /// Why it is fenced.
+    /// The reason for fencing the node.
     pub reason: String,
 }
 
 /// What changes for one resource.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct ResourceLine {
-    /// `Start`, `Stop`, `Move`, `Migrate`, `Restart`, `Recover`, `Reload`, `Promote`, `Demote`,
+    /// The kind of change: `Start`, `Stop`, `Move`, `Migrate`, `Restart`, `Recover`, `Reload`, `Promote`, `Demote` or
     /// `Re-promote`.
     pub verb: &'static str,
-    /// Id with the instance number.
+    /// The resource id, including any clone instance number.
     pub resource: String,
-    /// Node on which it is now, if the summary names one.
+    /// The resource's current node, if the summary shows one.
     pub origin: Option<String>,
-    /// Node on which it will be, if the summary names one.
+    /// The resource's node after the transition, if the summary shows one.
     pub destination: Option<String>,
     /// Role before the transition.
     pub role: &'static str,
     /// Role after the transition.
     pub next_role: &'static str,
-    /// Why it changes.
+    /// The reason for the change.
     pub reason: Option<String>,
-    /// The action is needed but cannot be executed.
+    /// Whether the action is required but unrunnable.
     pub blocked: bool,
     need_role: bool,
 }
 
-/// What a transition changes.
+/// The transition summary: the node and resource changes that a transition makes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Summary {
     /// Fencing and shutdown of nodes.
@@ -90,7 +90,7 @@ impl Summary {
 }
 
 impl ResourceLine {
-    /// Roles and nodes as XML attributes. XML has the same ones as the text.
+    /// The roles and nodes of this line as XML attributes, matching those in the text form.
     pub fn places(&self) -> Vec<(&'static str, &str)> {
         let (r0, r1) = (self.role, self.next_role);
         let same_role = r0 == r1;

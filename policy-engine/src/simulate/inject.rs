@@ -8,7 +8,7 @@ use crate::model::notes::Notes;
 use crate::report::modification::{Modification, NodeChange, TicketChange};
 use crate::report::step::Step;
 
-/// Events to inject. The lists are applied in the order of the fields, each in its own order.
+/// Events to inject before scheduling. The fields are applied in declaration order, and each list in its own order.
 #[derive(Debug, Clone, Default)]
 pub struct Injections {
     /// Value for `have-quorum`.
@@ -17,13 +17,13 @@ pub struct Injections {
     pub watchdog: Option<String>,
     /// Names of nodes that become members.
     pub node_up: Vec<String>,
-    /// Names of nodes that leave in order.
+    /// Names of nodes that shut down cleanly.
     pub node_down: Vec<String>,
-    /// Names of nodes that are lost.
+    /// Names of nodes that fail and become unclean.
     pub node_fail: Vec<String>,
     /// Ids of tickets to be granted.
     pub ticket_grant: Vec<String>,
-    /// Ids of tickets to be withdrawn.
+    /// Ids of tickets to be revoked.
     pub ticket_revoke: Vec<String>,
     /// Ids of tickets to be put in standby.
     pub ticket_standby: Vec<String>,
@@ -34,7 +34,7 @@ pub struct Injections {
 }
 
 impl Injections {
-    /// Returns true if any event is requested. A change of quorum alone has no effect.
+    /// Whether any event is requested. `quorum` alone does not count.
     pub fn any(&self) -> bool {
         self.watchdog.is_some()
             || [

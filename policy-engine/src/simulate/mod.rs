@@ -1,5 +1,5 @@
-//! Offline simulation: events happen, the cluster is scheduled, and the transition is executed on a
-//! copy of the CIB.
+//! Offline simulation, as in `crm_simulate`: injects events, runs the scheduler, and executes the transition on a copy
+//! of the CIB.
 
 mod execute;
 mod inject;

@@ -5,9 +5,9 @@
 pub struct OperationKey<'t> {
     /// Id of the resource.
     pub resource: &'t str,
-    /// Notifications and migrations have tasks with underscores, such as `migrate_to`.
+    /// The operation name, which may contain underscores, as in `migrate_to`.
     pub task: &'t str,
-    /// Milliseconds; 0 if it does not recur.
+    /// The operation's interval in milliseconds; 0 if it is not recurring.
     pub interval_ms: u64,
 }
 
@@ -37,7 +37,7 @@ impl<'t> OperationKey<'t> {
     }
 }
 
-/// The result of an operation.
+/// An operation result to inject, parsed from `RESOURCE_TASK_INTERVALMS@NODE=RC`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OperationSpec {
     /// The whole text as given.
@@ -46,7 +46,7 @@ pub struct OperationSpec {
     pub resource: String,
     /// Name of the task, such as `monitor`.
     pub task: String,
-    /// Milliseconds; 0 if it does not recur.
+    /// The operation's interval in milliseconds; 0 if it is not recurring.
     pub interval_ms: u64,
     /// Name of the node.
     pub node: String,
@@ -54,7 +54,7 @@ pub struct OperationSpec {
     pub rc: i32,
 }
 
-/// The text is not a valid result of an operation.
+/// Error for text that does not have the form `RESOURCE_TASK_INTERVALMS@NODE=RC`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("Invalid operation spec: {text}.  Only found {fields} fields")]
 pub struct OperationSpecError {

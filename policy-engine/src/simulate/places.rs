@@ -1,4 +1,4 @@
-//! What runs where.
+//! Resource placement in a simulated cluster.
 
 use crate::cluster::Cluster;
 use crate::cluster::situation::Situation;
@@ -16,31 +16,32 @@ pub struct Place {
     pub role: &'static str,
 }
 
-/// A node that has less capacity than what runs on it needs.
+/// A node whose active resources need more than its capacity.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Overload {
     /// The name of the node.
     pub node: String,
     /// The name of the utilization attribute, such as `memory`.
     pub attribute: String,
-    /// What the node has.
+    /// The node's capacity for this attribute.
     pub capacity: i64,
-    /// What runs on it needs.
+    /// The total that the node's active resources need.
     pub needed: i64,
 }
 
-/// A state of the cluster: which resource is active where.
+/// The placement of all resources at one point in a simulation.
+#[doc(alias = "placement")]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Places {
-    /// Active instances on nodes that are up, by resource; anonymous instances of a clone count as one
-    /// resource. Resources active nowhere have an empty list.
+    /// The active instances on online nodes, by resource id. The instances of an anonymous clone share one id. An
+    /// inactive resource has an empty list.
     pub running: BTreeMap<String, Vec<Place>>,
     /// Resources that may still be active on a node that is lost and was not fenced.
     pub uncertain: BTreeMap<String, Vec<String>>,
-    /// Nodes over capacity, whether or not the placement strategy minds; nodes without any utilization
-    /// attribute have no limit.
+    /// The nodes that are over capacity, regardless of `placement-strategy`. A node without utilization attributes has
+    /// no limit.
     pub overloaded: Vec<Overload>,
-    /// Cluster nodes (and remote and guest nodes) that are up.
+    /// The online nodes, including remote and guest nodes.
     pub up: Vec<String>,
 }
 

@@ -46,9 +46,9 @@ pub struct Request {
     pub all_actions: bool,
     /// Add the numbers of actions to their names in DOT.
     pub dot_numbers: bool,
-    /// Private parameters of the input may be masked; a change of only these does not count.
+    /// Whether the input may have masked private parameters. A change of only private parameters is then ignored.
     pub sanitized: bool,
-    /// Time for which the cluster is evaluated: the text as given, for the report, and its value.
+    /// The time at which to evaluate the cluster: the text as the user gave it, for the report, and its parsed value.
     pub date: Option<(String, DateTime)>,
     /// Present time. Used for new history entries, and for evaluation if neither `date` nor the
     /// input has a time.
@@ -57,7 +57,7 @@ pub struct Request {
     pub injections: Injections,
     /// Operations that fail if they are executed, as `RESOURCE_TASK_INTERVALMS@NODE=RC`.
     pub op_fail: Vec<String>,
-    /// Return [`RunData`].
+    /// Also return the results as structured [`RunData`].
     pub data: bool,
 }
 
@@ -85,14 +85,14 @@ impl Request {
     }
 }
 
-/// Result of a run.
+/// How a simulator run ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum End {
     /// The run was completed.
     Ok,
     /// The transition could not be completed.
     InvalidTransition,
-    /// The input contradicts itself; the text says how.
+    /// The input is inconsistent. The text describes the problem.
     Inconsistent(String),
 }
 
@@ -101,9 +101,9 @@ pub enum End {
 pub struct Artifacts {
     /// The CIB after injections.
     pub input: Option<Arc<Document>>,
-    /// The transition, if asked for.
+    /// The transition graph, if requested.
     pub transition: Option<Transition>,
-    /// The transition as DOT, if asked for.
+    /// The transition graph in Graphviz DOT format, if requested.
     pub dot: Option<String>,
     /// The CIB after the transition.
     pub output: Option<Arc<Document>>,
@@ -112,7 +112,7 @@ pub struct Artifacts {
 /// Output and result of a run.
 #[derive(Debug, Clone)]
 pub struct SimulationReport {
-    /// What a command line prints on its standard output.
+    /// The text that `crm_simulate` prints on standard output.
     pub text: String,
     /// Lines for the standard error stream.
     pub errors: Vec<String>,
@@ -120,7 +120,7 @@ pub struct SimulationReport {
     pub end: End,
     /// Documents to be saved.
     pub artifacts: Artifacts,
-    /// The results as data, if asked for.
+    /// The structured results, if [`Request::data`] was set.
     pub data: RunData,
 }
 
@@ -136,13 +136,13 @@ pub struct RunData {
     /// The events that were injected, in the order in which they were applied.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub modifications: Vec<Modification>,
-    /// Scores and utilization, as far as asked for.
+    /// The requested score and utilization lines.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub scores: Vec<ScoreLine>,
-    /// What the transition changes.
+    /// The transition summary.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub summary: Option<Summary>,
-    /// The planned steps; absent if nothing was planned.
+    /// The transition graph; `None` if the scheduler was not run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub transition: Option<Transition>,
     /// The actions that were executed, in order.

@@ -1,5 +1,4 @@
-//! What makes two states of a simulation the same: all that planning looks at, times and counters left
-//! out.
+//! A hash of the scheduler-relevant status, without times and counters, for detecting loops.
 
 use cib_model::scalar::parse_integer;
 use cib_model::{Document, Element};

@@ -1,4 +1,4 @@
-//! From events to rest: plan, execute, and plan again until nothing is left to do.
+//! Simulates events and then transitions until the cluster is stable.
 
 use super::TicketChange;
 use super::places::Places;
@@ -10,16 +10,16 @@ use cib_model::{DateTime, Document};
 use serde::Serialize;
 use std::sync::Arc;
 
-/// Something that happens to a cluster.
+/// A cluster event to simulate.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub enum Event {
     /// A node becomes a full member.
     NodeUp(String),
-    /// A node leaves in good order.
+    /// A node shuts down cleanly.
     NodeDown(String),
-    /// A node is lost.
+    /// A node fails and becomes unclean.
     NodeFails(String),
-    /// Quorum is won or lost.
+    /// Quorum is gained (`true`) or lost (`false`).
     Quorum(bool),
     /// A ticket is granted, withdrawn or put in standby, or leaves standby.
     Ticket {
@@ -28,18 +28,18 @@ pub enum Event {
         /// What happens to the ticket.
         change: TicketChange,
     },
-    /// A result was recorded, like a failed monitor: `RESOURCE_TASK_INTERVALMS@NODE=RC`.
+    /// Records an operation result, such as a failed monitor, given as `RESOURCE_TASK_INTERVALMS@NODE=RC`.
     Result(String),
     /// An operation will fail whenever it is executed: `RESOURCE_TASK_INTERVALMS@NODE=RC`.
     Fails(String),
 }
 
-/// Where a simulation stops though it has not come to rest.
+/// Limits that stop a simulation that does not become stable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Bounds {
-    /// How many transitions are executed at most.
+    /// The maximum number of transitions to execute.
     pub transitions: usize,
-    /// Actions executed, in all transitions together.
+    /// The maximum number of actions to execute, across all transitions.
     pub actions: usize,
 }
 
@@ -50,54 +50,54 @@ impl Default for Bounds {
     }
 }
 
-/// How a simulation ended.
+/// Why a simulation stopped.
+#[doc(alias = "exit reason")]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub enum Ending {
-    /// Nothing is left to do.
+    /// The cluster is stable: the scheduler has no more actions.
     Stable,
-    /// The cluster is where it was before, and would do the same for ever.
+    /// The cluster returned to an earlier state and would repeat the same transitions forever.
     Loop {
-        /// The round (from 0) at whose beginning it was there before.
+        /// The zero-based index of the first transition of the loop.
         first: usize,
-        /// Rounds until it is there again.
+        /// The number of transitions in the loop.
         length: usize,
     },
-    /// So many transitions were executed.
+    /// The limit on transitions ([`Bounds::transitions`]) was reached.
     TransitionBound(usize),
-    /// The next transition has more actions than may still be executed.
+    /// The next transition would exceed the limit on actions ([`Bounds::actions`]).
     ActionBound(usize),
-    /// All that is left to do waits for what cannot be done, like the end of a resource on a lost node
-    /// that nobody can fence.
+    /// All remaining actions are blocked, for example by a resource on a lost node that cannot be fenced.
     Stuck,
-    /// An event or an action names what does not exist.
+    /// An event or action names a node, resource or operation that does not exist.
     Invalid(String),
 }
 
 /// One transition of a simulation.
 #[derive(Debug, Clone, Serialize)]
 pub struct Round {
-    /// What was to change.
+    /// The transition summary.
     pub summary: Summary,
-    /// What was done, in order.
+    /// The executed actions, in order.
     pub steps: Vec<Step>,
-    /// Actions of the transition, those of nobody (pseudo-actions) not counted.
+    /// The number of actions in the transition, excluding pseudo-actions.
     pub actions: usize,
 }
 
-/// What came of events.
+/// The result of simulating events: the executed transitions and the final state.
 #[derive(Debug, Clone)]
 pub struct Simulation {
     /// Transitions that were executed.
     pub rounds: Vec<Round>,
-    /// At rest, in a loop or at a bound.
+    /// Why the simulation stopped: stable, blocked, in a loop or at a limit.
     pub ending: Ending,
-    /// What runs where before the first event.
+    /// The placement of resources before the first event.
     pub before: Places,
-    /// What runs where at the end.
+    /// The placement of resources at the end of the simulation.
     pub after: Places,
     /// Results that could not be recorded, and operations that could not be executed, with the reason.
     pub skipped: Vec<String>,
-    /// The CIB at the end.
+    /// The CIB at the end of the simulation.
     pub cib: Arc<Document>,
 }
 
@@ -125,13 +125,11 @@ impl Simulation {
     }
 }
 
-/// Lets events happen and the cluster react, until it comes to rest or a bound is hit.
+/// Applies events and simulates transitions until the cluster is stable or a limit is reached.
 ///
-/// Time stands still at `now`: no failure expires, no rule changes. When nodes come or go and no
-/// event is an [`Event::Quorum`], quorum needs more than half of the cluster nodes, or one of two. The
-/// document is a CIB of the current schema, with or without `status`.
-///
-/// [`forecast`](crate::forecast) has more kinds of events, and typed results.
+/// The clock stays at `now`, so no failure expires and no rule changes. If nodes join or leave and no [`Event::Quorum`]
+/// is given, quorum needs more than half of the cluster nodes, or one of two. `document` must be a CIB of the current
+/// schema, with or without `status`. [`forecast`](crate::forecast) offers more kinds of events, and typed results.
 ///
 /// ```
 /// use cib_model::{DateTime, Document};
@@ -170,7 +168,7 @@ pub fn simulate(
     simulate_in(document.clone(), events, now, bounds)
 }
 
-/// As [`simulate`], for a document that the caller has no more use for: it is not copied first.
+/// Like [`simulate`], but takes ownership of the document to avoid copying it.
 pub fn simulate_in(
     document: Document,
     events: &[Event],

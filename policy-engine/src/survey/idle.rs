@@ -11,17 +11,17 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// A resource that is meant to run, or to be promoted, and is not when the cluster is at rest.
+/// A resource that should be running or promoted, but is not, even in the stable state without failures.
 ///
-/// One that is disabled, unmanaged or waiting for a ticket is not meant to.
+/// Resources that are disabled, unmanaged or waiting for a ticket are not included.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Idle {
     /// The id of a primitive, without instance number.
     pub resource: String,
-    /// It runs, and only its promotion is missing.
+    /// Whether the resource is running and only its promotion is missing.
     pub unpromoted: bool,
-    /// The deciding reason, as a sentence.
+    /// A one-sentence explanation of why the resource is not running or not promoted.
     pub reason: String,
     /// The names of its instances in [`Places`].
     #[serde(skip)]

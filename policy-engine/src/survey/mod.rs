@@ -1,9 +1,8 @@
-//! What would happen if: every failure, and every pair of failures, simulated from the current state to
-//! the stable end.
+//! What-if analysis: simulates every single failure, and optionally every pair, from the current state until the
+//! cluster is stable.
 //!
-//! A [`Survey`] says what shall fail; [`survey()`] runs it. To run scenarios in parallel, or to show
-//! progress, prepare a [`Surveyor`] and call [`Surveyor::run`] for each of its scenarios from as many
-//! threads as there are cores.
+//! A [`Survey`] selects the failures, and [`survey()`] simulates them. To run scenarios in parallel or to show
+//! progress, prepare a [`Surveyor`] and call [`Surveyor::run`] for each of its scenarios, from any number of threads.
 //!
 //! ```
 //! use cib_model::{DateTime, Document};
@@ -49,16 +48,16 @@ use cib_model::{DateTime, Document};
 use serde::Serialize;
 use std::sync::Arc;
 
-/// What a survey found.
+/// The results of a survey: the baseline state, and the outcome of each failure scenario.
 #[derive(Debug, Clone, Serialize)]
 pub struct Report {
-    /// The state everything starts from: the current one, after what the cluster would do anyway.
+    /// The placement that every scenario starts from: the current state, after any actions that were already due.
     pub baseline: Places,
-    /// How the cluster gets there.
+    /// How the simulation of the baseline ended.
     pub baseline_ending: Ending,
-    /// Actions it takes to get there: 0 for a cluster at rest.
+    /// The number of actions needed to reach the baseline; 0 if the cluster is already stable.
     pub baseline_actions: usize,
-    /// One entry per scenario, none left out: single failures first.
+    /// The outcome of every scenario, single failures first.
     pub outcomes: Vec<Outcome>,
 }
 
@@ -69,7 +68,7 @@ pub fn survey(document: &Document, now: DateTime, survey: &Survey) -> Report {
     surveyor.report(outcomes)
 }
 
-/// A survey ready to run; may be shared among threads.
+/// A prepared survey, whose scenarios can be run from several threads.
 #[derive(Debug)]
 pub struct Surveyor {
     baseline: Simulation,
@@ -83,8 +82,8 @@ pub struct Surveyor {
 }
 
 impl Surveyor {
-    /// Brings the cluster to rest, and lists what shall fail. If the status has no node, all are
-    /// assumed up.
+    /// Runs the cluster to its stable state and lists the failure scenarios. If the status section lists no nodes, all
+    /// nodes are assumed to be online.
     pub fn prepare(document: &Document, now: DateTime, survey: &Survey) -> Surveyor {
         let baseline = simulate_in(presumed::running(document), &[], now, &survey.bounds);
         let (cib, generated) = (Arc::clone(&baseline.cib), generate(&baseline.cib));
@@ -102,17 +101,18 @@ impl Surveyor {
         }
     }
 
-    /// Attributes in [`Survey::domains`] that give no scenario.
+    /// The attributes in [`Survey::domains`] that no online node has, and which therefore produce no scenario.
     pub fn unknown_domains(&self) -> &[UnknownDomain] {
         &self.unknown_domains
     }
 
-    /// Resources that are meant to run, or to be promoted, and are not even without a failure.
+    /// The resources that should be running or promoted, but are not, even without a failure.
     pub fn idle(&self) -> &[Idle] {
         &self.idle
     }
 
-    /// The transitions that repeat for ever after a scenario, or without any; none if there is no loop.
+    /// The transitions that repeat forever after `scenario`, or in the baseline if it is `None`. Empty if there is no
+    /// loop.
     pub fn repeating(&self, scenario: Option<&Scenario>) -> Vec<Round> {
         match scenario {
             Some(scenario) => self.simulate(scenario).repeating().to_vec(),
@@ -120,12 +120,12 @@ impl Surveyor {
         }
     }
 
-    /// What fails, scenario by scenario.
+    /// The failure scenarios to simulate.
     pub fn scenarios(&self) -> &[Scenario] {
         &self.scenarios
     }
 
-    /// Simulates a scenario from the state in which the cluster is at rest.
+    /// Simulates one scenario, starting from the stable baseline state.
     pub fn run(&self, scenario: &Scenario) -> Outcome {
         let simulation = self.simulate(scenario);
         let mut outcome = Outcome::of(scenario.clone(), &simulation);
@@ -140,7 +140,7 @@ impl Surveyor {
         run.finish(injected, self.baseline.after.clone(), &self.survey.bounds, &mut |_| {})
     }
 
-    /// Puts outcomes together; they have to be in the order of [`scenarios`](Self::scenarios).
+    /// Combines outcomes into a report. They must be in the order of [`scenarios`](Self::scenarios).
     pub fn report(&self, outcomes: Vec<Outcome>) -> Report {
         Report {
             baseline: self.baseline.after.clone(),

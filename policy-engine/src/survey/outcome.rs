@@ -1,4 +1,4 @@
-//! What came of a scenario.
+//! The result of a failure scenario.
 
 use super::scenario::Scenario;
 use crate::simulate::{Ending, Overload, Place, Places, Simulation};
@@ -7,9 +7,9 @@ use serde::Serialize;
 /// The result of one scenario.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Outcome {
-    /// What was made to fail.
+    /// The simulated failures.
     pub scenario: Scenario,
-    /// How it ended: at rest, in a loop, at a bound.
+    /// Why the simulation stopped: stable, blocked, in a loop or at a limit.
     pub ending: Ending,
     /// How many transitions were executed.
     pub transitions: usize,
@@ -21,17 +21,17 @@ pub struct Outcome {
     pub lost: Vec<String>,
     /// Resources with fewer active instances than before.
     pub fewer: Vec<Fewer>,
-    /// Resources that were promoted somewhere and are nowhere at the end.
+    /// Resources that had a promoted instance before the failure and have none at the end.
     pub unpromoted: Vec<String>,
-    /// Resources that are not where they were, in the role they had, with where they are at the end.
-    /// What is not listed is as in the baseline.
+    /// Resources whose nodes or roles changed, with their final placement. Resources not listed are placed as in the
+    /// baseline.
     pub moved: Vec<Move>,
     /// Nodes over capacity at the end that were not before.
     pub overloaded: Vec<Overload>,
     /// Resources that may still be active on a lost node that was not fenced.
     pub uncertain: Vec<String>,
-    /// Events that could not happen and operations that could not be executed, including the start or
-    /// promotion of each [`Idle`](super::Idle) resource that is still missing at the end.
+    /// Events and operations that could not be simulated, including the start or promotion of each
+    /// [`Idle`](super::Idle) resource that is still not running or promoted at the end.
     pub skipped: Vec<String>,
 }
 
@@ -42,20 +42,20 @@ pub struct Fewer {
     pub resource: String,
     /// How many instances were active before the failure.
     pub before: usize,
-    /// Instances at the end.
+    /// The number of active instances at the end of the scenario.
     pub after: usize,
 }
 
-/// A resource that is not as it was.
+/// A resource whose nodes or roles changed in a scenario.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Move {
     /// The id of the resource.
     pub resource: String,
-    /// Where it was active, in which role.
+    /// The resource's nodes and roles before the failure.
     pub before: Vec<Place>,
-    /// Where it is at the end.
+    /// The resource's nodes and roles at the end of the scenario.
     pub after: Vec<Place>,
-    /// It left a node that stayed up, without failing itself.
+    /// Whether the resource left a node that stayed online, although the resource itself did not fail.
     pub needless: bool,
 }
 
@@ -113,12 +113,13 @@ impl Outcome {
         }
     }
 
-    /// Moves that did not have to be.
+    /// The moves of resources that did not fail and whose nodes stayed online.
     pub fn needless(&self) -> impl Iterator<Item = &Move> {
         self.moved.iter().filter(|m| m.needless)
     }
 
-    /// It came to rest, nothing is lost, uncertain or skipped, no node is overloaded.
+    /// Whether the cluster became stable with no lost or uncertain resources, no skipped operations and no overloaded
+    /// nodes.
     pub fn is_harmless(&self) -> bool {
         self.ending == Ending::Stable
             && self.lost.is_empty()

@@ -1,4 +1,4 @@
-//! What fails.
+//! Failure scenarios.
 
 use crate::cluster::Cluster;
 use crate::cluster::node::NodeKind;
@@ -12,41 +12,41 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// How many failures at once.
+/// How many simultaneous failures of one kind to simulate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub enum Depth {
-    /// Nothing of this kind fails.
+    /// No failures of this kind.
     None,
-    /// Each one fails alone.
+    /// Every single failure.
     Single,
-    /// Each one fails alone, and each two fail together.
+    /// Every single failure, and every pair of simultaneous failures.
     Pairs,
 }
 
-/// What becomes of quorum when nodes fail.
+/// How quorum is determined after simulated node failures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub enum QuorumRule {
-    /// It is kept when more than half of the configured cluster nodes are up; with two nodes, when one
-    /// is (as with `two_node`).
+    /// Quorum is retained while more than half of the configured cluster nodes are online, or one of two (as with
+    /// `two_node`).
     Majority,
-    /// It stays as it is.
+    /// The quorum state does not change.
     Keep,
 }
 
-/// What a survey shall try.
+/// Selects the failures that a survey simulates.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Survey {
-    /// Cluster nodes that are lost.
+    /// How many simultaneous cluster node failures to simulate.
     pub nodes: Depth,
-    /// Active resources whose monitor finds them not running.
+    /// How many simultaneous resource failures (a monitor returns "not running") to simulate.
     pub resources: Depth,
     /// Node attributes whose values are fault domains: all nodes with the same value are lost together.
     pub domains: Vec<String>,
-    /// How many domains of one attribute at once.
+    /// How many fault domains of one attribute fail at the same time.
     pub domain_depth: Depth,
-    /// What becomes of quorum.
+    /// How quorum is determined after node failures.
     pub quorum: QuorumRule,
-    /// Where a scenario ends that does not come to rest.
+    /// The limits that stop a scenario that does not become stable.
     pub bounds: Bounds,
 }
 
@@ -64,25 +64,26 @@ impl Default for Survey {
     }
 }
 
-/// One thing that fails.
+/// One simulated failure: of a node, a resource or a fault domain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub enum Fault {
     /// A node is lost.
     Node(String),
     /// A resource is found not running.
     Resource {
-        /// Resource, as history names it.
+        /// The resource's id in the operation history.
         resource: String,
-        /// The same for people.
+        /// The resource's id for display.
         shown: String,
-        /// The name of the node on which it runs.
+        /// The name of the node on which the resource runs.
         node: String,
-        /// Interval of the monitor that finds it in ms; 0 if it has no recurring one.
+        /// The interval in milliseconds of the monitor that detects the failure; 0 if the resource has no recurring
+        /// monitor.
         interval_ms: u64,
     },
     /// All nodes of a fault domain are lost.
     Domain {
-        /// The name of the node attribute that tells the domains apart.
+        /// The node attribute that defines the fault domains.
         attribute: String,
         /// The value that the attribute has on these nodes.
         value: String,
@@ -101,12 +102,12 @@ impl fmt::Display for Fault {
     }
 }
 
-/// Things that fail at the same time.
+/// A set of simultaneous failures.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Scenario {
-    /// What fails at once.
+    /// The failures, which occur at the same time.
     pub faults: Vec<Fault>,
-    /// Quorum goes with it.
+    /// Whether the failures also cause loss of quorum.
     pub quorum_lost: bool,
 }
 
@@ -123,7 +124,7 @@ impl fmt::Display for Scenario {
 }
 
 impl Scenario {
-    /// Nodes that are lost.
+    /// The names of the nodes that fail in this scenario.
     pub fn nodes(&self) -> Vec<&str> {
         let mut out: Vec<&str> = Vec::new();
         for fault in &self.faults {
@@ -138,7 +139,7 @@ impl Scenario {
         out
     }
 
-    /// Resources that fail themselves, as people know them.
+    /// The display ids of the resources that fail directly, rather than through the loss of their node.
     pub fn resources(&self) -> impl Iterator<Item = &str> {
         self.faults.iter().filter_map(|fault| match fault {
             Fault::Resource { shown, .. } => Some(shown.as_str()),
@@ -146,7 +147,7 @@ impl Scenario {
         })
     }
 
-    /// The events of the simulation.
+    /// Converts the scenario to simulation events.
     pub fn events(&self) -> Vec<Event> {
         let mut out = Vec::new();
         if self.quorum_lost {
@@ -212,14 +213,14 @@ pub(super) fn members_up(cluster: &Cluster<'_>) -> Vec<NodeId> {
     nodes_up(cluster).filter(|n| cluster.node(*n).kind == NodeKind::Cluster).collect()
 }
 
-/// No node that is up has the attribute by which failure domains were asked for.
+/// A requested fault domain attribute that no online node has.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("no node that is up has the attribute {attribute}{}", did_you_mean(nearest.as_deref()))]
 #[non_exhaustive]
 pub struct UnknownDomain {
     /// The name as it was given.
     pub attribute: String,
-    /// An attribute with a similar name.
+    /// An existing attribute with a similar name, as a suggestion.
     pub nearest: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! The attributes of an action: many actions differ in a few of them only.
+//! The attributes of an action, with storage shared between similar actions.
 
 use serde::de::{Deserialize, Deserializer};
 use serde::ser::{Serialize, SerializeMap, Serializer};
@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Names and values, in order of names. What all operations of a kind have in common is kept once.
+/// The attributes of an action, sorted by name. Attributes common to many actions are stored only once.
 ///
 /// ```
 /// use policy_engine::transition::Attributes;
@@ -58,12 +58,12 @@ impl Attributes {
         })
     }
 
-    /// How many names there are.
+    /// The number of attributes.
     pub fn len(&self) -> usize {
         self.iter().count()
     }
 
-    /// Are there none?
+    /// Whether there are no attributes.
     pub fn is_empty(&self) -> bool {
         self.iter().next().is_none()
     }

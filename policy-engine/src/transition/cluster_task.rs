@@ -9,22 +9,22 @@ use serde::{Deserialize, Serialize};
 pub enum ClusterTask {
     /// `stonith`: fence or unfence the node.
     Fence(FenceTask),
-    /// `do_shutdown`: the node runs nothing any more and may leave.
+    /// `do_shutdown`: the node has stopped all its resources and may leave the cluster.
     ShutDown,
-    /// `clear_failcount`: forget the failures of the resource on the node.
+    /// `clear_failcount`: clear the resource's fail count on the node.
     ClearFailures,
-    /// `lrm_delete`: forget the history of the resource on the node.
+    /// `lrm_delete`: delete the resource's history on the node.
     DeleteHistory,
 }
 
-/// What a fence device is to do with a node.
+/// The fencing action to perform on a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FenceTask {
-    /// Switch it off and on again.
+    /// Power the node off and on again.
     Reboot,
-    /// Switch it off.
+    /// Power the node off.
     Off,
-    /// Unfence it.
+    /// Unfence the node.
     On,
 }
 

@@ -1,9 +1,9 @@
-//! Executes a transition. The simulator and a live controller use the same state machine.
+//! Executes a transition graph. The simulator and the live controller use the same state machine.
 //!
-//! The executor decides *what may run now*; a [`Driver`] runs it. A driver that finishes at once (the
-//! simulator) answers [`Outcome::Confirmed`] or [`Outcome::Failed`]; one that starts something answers
-//! [`Outcome::Started`] and calls [`TransitionExecutor::confirm`] when it is over. After every change call
-//! [`TransitionExecutor::pass`] until it answers anything but [`Progress::Active`].
+//! The executor decides which actions are ready, and a [`Driver`] runs them. A synchronous driver (the simulator)
+//! returns [`Outcome::Confirmed`] or [`Outcome::Failed`]. An asynchronous driver returns [`Outcome::Started`] and calls
+//! [`TransitionExecutor::confirm`] on completion. After every change, call [`TransitionExecutor::pass`] until it no
+//! longer returns [`Progress::Active`].
 
 use super::{ActionKind, GraphAction, Transition};
 use foldhash::{HashMap, HashMapExt};
@@ -12,37 +12,36 @@ use std::collections::BTreeSet;
 /// Priority of steps that are executed even after an abort.
 pub const INFINITY: i32 = 1_000_000;
 
-/// What the driver has done with an action.
+/// The result of [`Driver::fire`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// Done, with the expected result.
+    /// The action completed with the expected result.
     Confirmed,
-    /// Done, with another result: actions that wait for it are not executed, and the transition is
-    /// aborted at INFINITY.
+    /// The action completed with an unexpected result. Actions that depend on it are not executed, and the transition
+    /// is aborted with priority INFINITY.
     Failed,
-    /// Started, and not done yet.
+    /// The action was started and is in flight.
     Started,
-    /// Could not be started. It counts as done and failed, and the transition is aborted at
-    /// INFINITY.
+    /// The action could not be started. It counts as failed, and the transition is aborted with priority INFINITY.
     Refused,
 }
 
 /// Runs actions for the executor.
 pub trait Driver {
-    /// May the action be started now? One that is held back is asked about again in the next pass.
+    /// Whether the action may start now. A deferred action is offered again in the next pass.
     fn allowed(&mut self, action: &GraphAction) -> bool {
         let _ = action;
         true
     }
 
-    /// Starts the action and returns without waiting for its end.
+    /// Starts the action without waiting for it to complete.
     fn fire(&mut self, action: &GraphAction) -> Outcome;
 }
 
-/// What to do once the transition has ended. Of several requests the last in this order counts.
+/// What the controller does after the transition completes. If several are requested, the variant declared last wins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum CompletionAction {
-    /// Nothing is left to do.
+    /// No further action is needed.
     #[default]
     Done,
     /// Wait for the next event.
@@ -58,24 +57,24 @@ pub enum CompletionAction {
 pub enum Progress {
     /// Actions were started: call [`TransitionExecutor::pass`] again.
     Active,
-    /// No action was started, but some are under way.
+    /// No action was started, but some are still in flight.
     Pending,
     /// All actions that could be executed are done.
     Complete,
-    /// There are steps that can never be executed, although the transition was not aborted.
+    /// Some actions can never be executed, although the transition was not aborted.
     Terminated,
 }
 
-/// Numbers of steps by state.
+/// The number of a transition's steps (synapses) in each state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Tally {
-    /// Done, with the expected result.
+    /// The number of steps that completed with the expected result.
     pub complete: usize,
-    /// Started, without a result yet.
+    /// The number of steps in flight.
     pub pending: usize,
-    /// Not executed because the transition was aborted.
+    /// The number of steps skipped because the transition was aborted.
     pub skipped: usize,
-    /// Failed, or waiting for a step that failed or was not executed.
+    /// The number of steps that failed, or that wait for a step that failed or was not executed.
     pub incomplete: usize,
 }
 
@@ -108,9 +107,8 @@ pub struct TransitionExecutor {
 }
 
 impl TransitionExecutor {
-    /// Takes a transition; no action is started before the first [`pass`](Self::pass).
-    /// `batch-limit` of the transition limits the number of steps under way; 0 and less mean no
-    /// limit.
+    /// Creates an executor. No action starts before the first [`pass`](Self::pass). The transition's `batch-limit`
+    /// limits the number of steps in flight; 0 or less means no limit.
     pub fn new(transition: Transition) -> TransitionExecutor {
         let mut followers: HashMap<u32, Vec<u32>> = HashMap::new();
         let mut step_of = HashMap::new();
@@ -150,22 +148,22 @@ impl TransitionExecutor {
         &self.transition
     }
 
-    /// Ends the use of the executor and returns the transition.
+    /// Consumes the executor and returns the transition.
     pub fn into_transition(self) -> Transition {
         self.transition
     }
 
-    /// Limits the number of steps under way; 0 means no limit.
+    /// Limits the number of steps in flight; 0 means no limit.
     pub fn set_batch_limit(&mut self, limit: usize) {
         self.batch_limit = limit;
     }
 
-    /// Returns true once no step is under way and none can be started.
+    /// Whether the transition is complete: no step is in flight and none can be started.
     pub fn is_complete(&self) -> bool {
         self.complete
     }
 
-    /// What to do once the transition has ended, and the reason if it was aborted.
+    /// The action to take after the transition completes, and the abort reason if it was aborted.
     pub fn completion(&self) -> (CompletionAction, Option<&str>) {
         (self.completion, self.abort_reason.as_deref())
     }
@@ -221,7 +219,7 @@ impl TransitionExecutor {
         }
     }
 
-    /// Reports that a started action is done. Returns false if it was not under way.
+    /// Reports the completion of a started action. Returns `false` if the action was not in flight.
     pub fn confirm(&mut self, action: u32, failed: bool) -> bool {
         let Some(i) = self.step_of.get(&action).copied() else {
             return false;
@@ -266,8 +264,8 @@ impl TransitionExecutor {
         higher
     }
 
-    /// Aborts the transition: steps of lower priority are not started any more. Returns false if it
-    /// had ended already, so that the caller has to react itself.
+    /// Aborts the transition: steps with a priority below `priority` are no longer started. Returns `false` if the
+    /// transition had already completed, in which case the caller must act on `completion` itself.
     pub fn abort(&mut self, priority: i32, completion: CompletionAction, reason: &str) -> bool {
         if self.complete {
             return false;
@@ -279,8 +277,7 @@ impl TransitionExecutor {
         true
     }
 
-    /// The priority with which the failure of an action aborts the transition: one above its
-    /// step's.
+    /// The abort priority to use when this action fails: its step's priority plus one.
     pub fn failure_priority(&self, action: u32) -> i32 {
         self.step_of.get(&action).map_or(INFINITY, |i| {
             self.transition.synapses()[*i as usize].priority.saturating_add(1)
@@ -337,7 +334,8 @@ impl TransitionExecutor {
         tally
     }
 
-    /// The actions that were started and have no result yet.
+    /// The actions in flight: started, but without a result yet.
+    #[doc(alias = "in_flight")]
     pub fn under_way(&self) -> impl Iterator<Item = &GraphAction> {
         self.transition
             .synapses()

@@ -1,10 +1,7 @@
-//! The transition: the actions that a controller executes, with the order between them.
+//! The transition graph: the actions that a controller executes, and their ordering.
 //!
-//! This is the last stage of planning.
-//!
-//! - In: the settled graph of actions, by shared reference.
-//! - Out: a [`Transition`]: numbered steps that no longer refer to the CIB.
-//! - Not here: no action is made, changed or left out.
+//! This is the scheduler's last stage. It converts the final action graph into a [`Transition`] of numbered steps
+//! (synapses) that no longer borrow from the CIB. It does not add, change or remove actions.
 
 mod attributes;
 mod build;
@@ -31,10 +28,10 @@ use std::time::Duration;
 
 pub use crate::cluster::input::FEATURE_SET;
 
-/// The steps to be executed, and options for the controller.
+/// A transition graph: the steps (synapses) to execute, and options for the controller.
 ///
-/// The probes of a new cluster, one for each resource on each node, are written out when the steps
-/// are first accessed, so that callers who need only scores or the summary do not wait for them.
+/// The initial probes of a new cluster, one per resource and node, are generated lazily when the steps are first
+/// accessed. Callers that need only the scores or the summary avoid that cost.
 #[derive(Debug, Clone, Default)]
 pub struct Transition {
     /// Attributes of the root element in order, with values as configured.
@@ -48,24 +45,23 @@ pub struct Transition {
 pub struct Synapse {
     /// Position in the transition, from 0.
     pub id: u32,
-    /// After an abort, steps of a lower priority than the abort's are not started any more; those of
-    /// 1,000,000 always are.
+    /// The step's priority. After an abort, only steps with at least the abort's priority are started; a priority of
+    /// 1,000,000 is always started.
     pub priority: i32,
     /// The action that this step executes.
     pub action: GraphAction,
-    /// Actions that must be done before, in ascending order of id. They are shared with the steps
-    /// that execute them.
+    /// The actions that must complete first, in ascending order of id. Each is shared with the step that executes it.
     pub inputs: Vec<Arc<ActionRef>>,
 }
 
-/// Kind of action, by who executes it.
+/// The kind of action, which determines the component that executes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum ActionKind {
-    /// `rsc_op`: a resource agent, started by the executor of a node.
+    /// `rsc_op`: a resource agent operation, run by a node's executor.
     Resource,
-    /// `pseudo_event`: nobody. It counts as done as soon as its inputs are confirmed.
+    /// `pseudo_event`: a pseudo-action, which completes as soon as its inputs are confirmed.
     Pseudo,
-    /// `crm_event`: the controller or the fencer.
+    /// `crm_event`: a cluster action, performed by the controller or the fencer.
     Cluster,
 }
 
@@ -80,31 +76,31 @@ impl ActionKind {
     }
 }
 
-/// The part of an action that identifies it where others wait for it.
+/// Identifies an action, both in its own step and in the inputs of steps that depend on it.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ActionRef {
-    /// Which part of the cluster executes it.
+    /// The kind of action, which determines the component that executes it.
     pub kind: ActionKind,
-    /// `mode="cib"`: changes only the history in the CIB, not on the node.
+    /// `mode="cib"`: the action changes only the history in the CIB, not the executor's state on the node.
     pub mode_cib: bool,
-    /// Number, unique within the transition.
+    /// The action number, unique within the transition.
     pub id: u32,
-    /// Name of the task.
+    /// The operation name, such as `start`.
     pub operation: Cow<'static, str>,
-    /// Operation key by which history and notifications identify it.
+    /// The operation key that identifies the action in history and notifications, such as `web_start_0`.
     pub operation_key: Arc<str>,
-    /// Operation key inside the scheduler, if it differs.
+    /// The scheduler's internal operation key, if it differs from `operation_key`.
     pub internal_operation_key: Option<Arc<str>>,
-    /// Name and id of the node on which it is executed.
+    /// The name and id of the node on which the action runs.
     pub node: Option<Arc<(String, String)>>,
-    /// Cluster node that forwards it to a Pacemaker Remote node.
+    /// The cluster node that forwards the action to a Pacemaker Remote node.
     pub router_node: Option<String>,
 }
 
 /// The resource on which an action operates.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ActionResource {
-    /// Id in the history.
+    /// The resource's id in the operation history.
     pub id: String,
     /// Id with the instance number, for instances of anonymous clones.
     pub long_id: Option<String>,
@@ -121,7 +117,7 @@ pub struct ActionResource {
 pub struct GraphAction {
     /// Identity of the action.
     pub head: Arc<ActionRef>,
-    /// Lock time of a shutdown lock to this node (epoch seconds).
+    /// The time at which `shutdown-lock` locked the resource to this node, in seconds since the epoch.
     pub shutdown_lock: Option<i64>,
     /// The resource; none for pseudo-actions and actions on nodes.
     pub resource: Option<Arc<ActionResource>>,
@@ -136,23 +132,23 @@ pub struct GraphAction {
 }
 
 impl GraphAction {
-    /// How long one run may take; zero is no limit.
+    /// The action's timeout; zero means no limit.
     pub fn timeout(&self) -> Duration {
         Duration::from_millis(self.number("CRM_meta_timeout"))
     }
 
-    /// How often it is repeated; zero for a single run.
+    /// The action's interval; zero if it is not recurring.
     pub fn interval(&self) -> Duration {
         Duration::from_millis(self.number("CRM_meta_interval"))
     }
 
-    /// With which exit code the plan goes on.
+    /// The exit code that counts as success for this action (its target rc).
     pub fn expected_exit(&self) -> i32 {
         i32::try_from(self.number("CRM_meta_op_target_rc")).unwrap_or(0)
     }
 
-    /// The key by which history ties its result to this action. `transition` is the number that whoever executes the
-    /// transition gives it, `executor` a UUID that tells one executor from another.
+    /// The transition key that links this action's result in the history to the action. `transition` is the number that
+    /// the controller gave the transition, and `executor` is the controller's UUID.
     pub fn key(&self, transition: i32, executor: &str) -> TransitionKey {
         TransitionKey {
             action: self.head.id.cast_signed(),
@@ -197,13 +193,13 @@ impl Transition {
         Transition { attributes, outline: Some(Arc::new(outline)), synapses: OnceLock::new() }
     }
 
-    /// Steps in the order in which the executor goes through them.
+    /// The steps (synapses), in the order in which the executor considers them.
     pub fn synapses(&self) -> &[Synapse] {
         self.synapses
             .get_or_init(|| self.outline.as_deref().map(Outline::write_out).unwrap_or_default())
     }
 
-    /// The steps, to be changed.
+    /// Mutable access to the steps (synapses).
     pub fn synapses_mut(&mut self) -> &mut [Synapse] {
         self.synapses();
         self.outline = None;

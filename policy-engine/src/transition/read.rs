@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::{ActionKind, ActionRef, ActionResource, GraphAction, Synapse, Transition};
 use cib_model::Element;
 
-/// Why an element is no transition.
+/// Error for XML that is not a valid transition graph.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {element}: expected {expected}")]
 pub struct GraphError {
@@ -14,7 +14,7 @@ pub struct GraphError {
     pub line: u32,
     /// The name of the element.
     pub element: String,
-    /// What would be right.
+    /// A description of the expected content.
     pub expected: &'static str,
 }
 
@@ -22,10 +22,10 @@ fn wrong(element: Element<'_>, expected: &'static str) -> GraphError {
     GraphError { line: element.line(), element: element.name().to_owned(), expected }
 }
 
-/// Reads a `transition_graph`.
+/// Parses a `transition_graph` element.
 ///
 /// # Errors
-/// When something needed is missing or of no known kind.
+/// Fails if a required part is missing, or an action is of an unknown kind.
 pub fn read(root: Element<'_>) -> Result<Transition, GraphError> {
     if root.name() != "transition_graph" {
         return Err(wrong(root, "transition_graph"));

@@ -1,4 +1,4 @@
-//! When the kinds of relation take effect that change more than one flag.
+//! The conditions for the ordering types that change more than one action flag.
 
 use crate::actions::Graph;
 use crate::actions::action::Action;

@@ -1,4 +1,4 @@
-//! All that can happen to an action.
+//! The events that can change an action's flags.
 
 use super::Admission;
 use crate::actions::effective::Effective;
@@ -9,13 +9,13 @@ use crate::model::ids::{ActionId, ResourceId};
 #[derive(Debug, Clone, Copy)]
 pub enum Event {
     // While actions are made.
-    /// It was asked for, once more perhaps. `unmanaged`: on a node, for an unmanaged resource.
+    /// The action was requested, possibly again. `unmanaged`: the action has a node and its resource is unmanaged.
     Requested { optional: bool, unmanaged: bool, admission: Admission },
-    /// It has to be done, whether or not its resource is managed.
+    /// The action is required, whether or not its resource is managed.
     Needed,
     /// A start that leads to the resource's next role.
     Starts,
-    /// A stop that leads there, or is part of a possible restart.
+    /// A stop that leads to the resource's next role, or is part of a possible restart.
     Stops,
     /// A stop on a node where history shows the resource inactive after all.
     FoundInactive,
@@ -27,13 +27,13 @@ pub enum Event {
     Watches(Option<ActionId>),
     /// A monitor with `role=Stopped` comes after this stop.
     WatchesAfter(ActionId),
-    /// It only marks a point in the transition.
+    /// The action is a pseudo-action that only marks a point in the transition.
     Marker,
-    /// It marks the end of something that can, or cannot, come to an end.
+    /// The action marks the completion of other actions. `possible`: whether they can complete.
     Concludes { possible: bool },
-    /// The controller has to see it, needed or not.
+    /// The action must be in the graph for the controller, even if it is optional.
     Announced,
-    /// Fencing, or for a guest node the stop of its launcher, does its work.
+    /// The action is implied by fencing or, for a guest node, by the stop of its launcher.
     ImpliedByFencing,
     /// A start or promotion on the node where `multiple-active=stop_unexpected` keeps the resource.
     AlreadyDone,
@@ -51,17 +51,19 @@ pub enum Event {
     DirectlyBefore { then: ActionId, kinds: Order, then_required: bool },
     /// It is itself the later action of a relation with all these kinds.
     DirectlyAfter(Link),
-    /// This later action makes it superfluous if that is required.
+    /// The action is superfluous if the given later action is required.
     YieldsTo(ActionId),
-    /// Its inputs are about to be counted anew ("one or more of").
+    /// The action's runnable inputs are about to be recounted (for `one-or-more` orderings).
     Recount,
-    /// With this one, so many of its inputs can run.
+    /// The given input is runnable, which brings the count of runnable inputs to the given number.
     Counted(ActionId, u32),
-    /// It is an action of a collective, and this one of a part. `awaited`: it cannot do without.
+    /// The action belongs to a collective, and `part` to one of its members. `awaited`: the collective's action depends
+    /// on `part`.
     Part { part: ActionId, state: Effective, awaited: bool },
-    /// It is an action of a clone or bundle, and none of its instances' can run; with the last.
+    /// The action belongs to a clone or bundle, and none of its instances' actions is runnable. Holds the last of those
+    /// actions.
     NoPartRuns(ActionId),
-    /// Its resource must be with this one, which cannot start or be promoted.
+    /// The action's resource is colocated with the given primary, which cannot start or be promoted.
     PrimaryBlocked(ResourceId),
 }
 

@@ -1,8 +1,8 @@
 //! The five flags of an action, and the only function that changes them.
 //!
-//! Other code tells [`Graph::update`] what has happened to an action: an [`Event`]. What that does to
-//! a flag is decided by the function `rule` in the file of the flag's name, and nowhere else. A rule
-//! sees the action as it was before the event, and returns the new value or `None` for no change.
+//! Other code reports an [`Event`] to [`Graph::update`]. The effect on each flag is decided only by the function `rule`
+//! in the file named after that flag. A rule sees the action as it was before the event, and returns the new value, or
+//! `None` for no change.
 
 mod conditions;
 mod event;

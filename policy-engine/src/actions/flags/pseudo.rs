@@ -1,4 +1,4 @@
-//! `pseudo`: nobody executes the action. It counts as done as soon as all it waits for is done.
+//! `pseudo`: the action is not executed. It completes as soon as all its inputs have completed.
 
 use super::Link;
 use crate::actions::Graph;

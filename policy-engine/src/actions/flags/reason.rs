@@ -1,4 +1,4 @@
-//! What the summary and explanations are told when an ordering changes a flag.
+//! The reason recorded for the summary and for explanations when an ordering changes a flag.
 
 use super::Flags;
 use crate::actions::Graph;

@@ -82,7 +82,7 @@ fn follows_blocked_stop(graph: &Graph<'_, '_>, link: Link) -> bool {
         && first.resource.is_some_and(|r| !graph.is_managed(r) && graph.resource(r).flags.blocked)
 }
 
-/// What the state of its node, and quorum, say about an action. Each request decides this anew.
+/// Whether node state and quorum allow an action. Re-evaluated on every request.
 #[derive(Debug, Clone, Copy)]
 pub enum Admission {
     AsBefore,

@@ -1,5 +1,5 @@
-//! Shutdown locks (`shutdown-lock=true`): a resource whose node is shut down in order stays stopped
-//! until the node is back.
+//! Shutdown locks (`shutdown-lock=true`): a resource whose node was shut down cleanly stays stopped until the node
+//! returns.
 
 use crate::cluster::Cluster;
 use crate::cluster::situation::Situation;

@@ -25,22 +25,22 @@ pub struct Redefinition<'d> {
     pub remedy: Remedy,
 }
 
-/// What a [`Redefinition`] calls for.
+/// The action that a [`Redefinition`] requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Remedy {
     /// The history is of a resource that was removed, or of another agent.
     CleanUp,
     /// The resource runs with another agent.
     Replace,
-    /// The recurring operation has to end, for this reason.
+    /// The recurring operation must be cancelled, for this reason.
     Cancel(&'static str),
     /// The recorded operation has to be done again.
     Repeat,
-    /// The recurring operation has to be started anew.
+    /// The recurring operation must be rescheduled.
     Reschedule,
-    /// The agent can take over the parameters, unless it is only starting.
+    /// The agent can reload the parameters, unless its start is still pending.
     Reload { start_pending: bool },
-    /// Failures were those of another definition; with the reason for the summary.
+    /// The recorded failures belong to an old definition and must be cleared. Holds the reason for the summary.
     ClearFailures(&'static str),
 }
 

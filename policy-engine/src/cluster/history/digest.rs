@@ -30,9 +30,9 @@ pub enum Verdict {
 /// Digests of one operation of a resource on a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Digests {
-    /// Of all parameters.
+    /// The digest of all parameters.
     pub all: Rc<str>,
-    /// Of those whose change needs a restart; only for an agent that can reload.
+    /// The digest of the parameters whose change requires a restart; only for agents that support reload.
     pub restart: Option<Rc<str>>,
     /// The history entry for which the digests were computed; it lists the secret parameters.
     first: ElementId,
@@ -134,20 +134,20 @@ impl<'d> Cache<'d> {
 /// again.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnfencingDigests {
-    /// Of all parameters.
+    /// The digest of all parameters.
     pub all: String,
-    /// Of those that are not secret.
+    /// The digest of the parameters that are not secret.
     pub secure: String,
 }
 
 /// Digests, each with the parameters that it covers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shown {
-    /// Of all parameters.
+    /// The digest of all parameters.
     pub all: (String, Vec<(String, String)>),
-    /// Of those that are not secret.
+    /// The digest of the parameters that are not secret.
     pub secure: (String, Vec<(String, String)>),
-    /// Of those whose change needs a restart; only for an agent that can reload.
+    /// The digest of the parameters whose change requires a restart; only for agents that support reload.
     pub restart: Option<(String, Vec<(String, String)>)>,
 }
 

@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 pub mod status {
     /// The operation has begun, and its result is not known yet.
     pub const PENDING: i32 = -1;
-    /// The agent ran to its end; its exit code tells the result.
+    /// The agent ran to completion; its exit code gives the result.
     pub const DONE: i32 = 0;
     /// Cancelled; such entries are ignored.
     pub const CANCELLED: i32 = 1;

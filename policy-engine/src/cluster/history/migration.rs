@@ -1,8 +1,7 @@
-//! Recorded live migrations: complete, under way, or failed.
+//! Recorded live migrations: complete, in progress, or failed.
 //!
-//! A complete migration has a `migrate_to` on the source, a `migrate_from` on the target and a stop
-//! on the source. Where one of them is missing, the history of the other node shows how far the
-//! migration got.
+//! A complete migration has a `migrate_to` on the source, a `migrate_from` on the target and a stop on the source. If
+//! one is missing, the other node's history shows how far the migration got.
 
 use super::entry::{Entry, rc, status};
 use super::state::Reading;

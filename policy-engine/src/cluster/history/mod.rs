@@ -1,9 +1,9 @@
-//! Derives the current state from recorded results: where resources are active, what failed, what
-//! is under way, and which operations no longer match their definition.
+//! Derives the current state from the operation history: where resources are active, which operations failed or are
+//! pending, and which no longer match their definition.
 //!
-//! [`unpack`] reads all node states in passes; each `lrm_resource` is matched to a resource, its
-//! entries are sorted and interpreted one by one, and the outcome is applied. After the constraints,
-//! [`definition_changes`] compares what is active with the configuration.
+//! [`unpack`] reads all node states in several passes. Each `lrm_resource` is matched to a resource, and its entries
+//! are sorted, interpreted and applied. After the constraints are read, [`definition_changes`] compares active
+//! resources with the configuration.
 
 mod active;
 pub mod definition_changes;
@@ -33,7 +33,7 @@ use crate::model::ids::{NodeId, ResourceId};
 use cib_model::ElementId;
 use foldhash::HashSet;
 
-/// What reading history leaves for later steps.
+/// State that history unpacking passes to later steps.
 #[derive(Debug, Default)]
 pub struct Memory<'d> {
     /// Digests that were computed once and are needed again.

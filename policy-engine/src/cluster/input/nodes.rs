@@ -27,7 +27,7 @@ pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, sections: &Sections<'d>) {
             (Some(elements::NodeKind::Remote), _) => NodeKind::Remote,
             (_, Some(other)) => {
                 let text = format!(
-                    "Ignoring nodes section from '{name}' on because of unknown type '{other}'"
+                    "Ignoring node '{name}' and all later nodes because of unknown type '{other}'"
                 );
                 cluster.message(Level::Error, text);
                 return;

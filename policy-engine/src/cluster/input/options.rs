@@ -89,7 +89,7 @@ const KNOWN: &[Known] = &[
     ("shutdown-lock-limit", "", Kind::Duration, "0"),
 ];
 
-/// What an option is called that has an older name, too.
+/// The current name of a cluster option that has a legacy name.
 pub fn present_name(old: &str) -> Option<&'static str> {
     KNOWN.iter().find(|known| known.1 == old && !old.is_empty()).map(|known| known.0)
 }

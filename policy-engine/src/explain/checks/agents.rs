@@ -1,4 +1,4 @@
-//! What checks need to know about resource agents.
+//! Resource agent metadata for lint checks.
 
 use crate::cluster::Cluster;
 use crate::cluster::resource::Resource;
@@ -12,7 +12,7 @@ pub trait Agents {
     fn lookup(&self, agent: &str) -> AgentLookup;
 }
 
-/// Knows no agent, so that checks which need metadata are skipped.
+/// An [`Agents`] source without any metadata. Checks that need metadata are skipped.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct NoAgents;
 
@@ -22,18 +22,18 @@ impl Agents for NoAgents {
     }
 }
 
-/// What is known of an agent.
+/// The result of looking up a resource agent's metadata.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum AgentLookup {
-    /// It exists.
+    /// The agent is installed, and this is its metadata.
     Found(Agent),
-    /// It is not installed here.
+    /// The agent is not installed on this host.
     Missing {
-        /// The full names of the installed agents of its standard.
+        /// The full names of the installed agents of the same standard.
         installed: Vec<String>,
     },
-    /// Nothing is known.
+    /// No information is available, so checks for this agent are skipped.
     Unknown,
 }
 

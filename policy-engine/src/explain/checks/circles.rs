@@ -1,4 +1,4 @@
-//! Orderings that form a circle: what is in it never starts.
+//! Finds dependency cycles among ordering constraints. Resources in a cycle never start.
 
 use super::constraints::named as constraints;
 use super::{Code, Finding};
@@ -138,7 +138,7 @@ fn finding(circle: Vec<Edge<'_>>) -> Finding {
     let subject = constraints.first().copied().unwrap_or_default();
     let (constraints, resources) = (list(&constraints), list(&resources));
     let text = format!(
-        "orderings {constraints} form a circle: {resources} wait for each other and never start"
+        "orderings {constraints} form a cycle: {resources} wait for each other and never start"
     );
     Finding::new(Code::DependencyCycle, subject, text)
 }

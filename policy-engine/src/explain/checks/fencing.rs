@@ -1,4 +1,4 @@
-//! Nodes that nobody can fence, and fencing levels that cannot work.
+//! Finds nodes that cannot be fenced, and fencing levels that cannot work.
 
 use super::{Code, Finding};
 use crate::cluster::input::generate;
@@ -53,9 +53,9 @@ pub(super) fn check(cluster: &Cluster<'_>) -> Vec<Finding> {
             devices.iter().filter(|device| device.can_fence(target)).map(|d| d.id).collect();
         let mut by_others = (0..nodes.len()).filter(|i| nodes[*i] != *target).flat_map(usable_by);
         let text = match &of_target[..] {
-            [] => format!("nobody can fence {target}: no fence device has it among its hosts"),
+            [] => format!("{target} cannot be fenced: no fence device has it among its hosts"),
             known if nodes.len() > 1 && !by_others.any(|id| known.contains(&id.as_str())) => {
-                format!("nobody can fence {target}: no other node may use {}", known.join(", "))
+                format!("{target} cannot be fenced: no other node may use {}", known.join(", "))
             }
             _ => return None,
         };

@@ -1,43 +1,43 @@
-//! What a check reports.
+//! Lint findings.
 
 use crate::model::nearest::{did_you_mean, nearest};
 use serde::{Serialize, Serializer};
 use std::fmt::{self, Display, Formatter};
 use std::str::FromStr;
 
-/// A probable mistake.
+/// A lint finding: a probable mistake in the configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Finding {
-    /// Its kind.
+    /// The code of the check that produced the finding.
     pub code: Code,
-    /// How sure and how serious it is.
+    /// The severity of the finding.
     pub severity: Severity,
     /// The id of a resource or constraint, or the name of a node or cluster option. Together with the
     /// code it identifies the finding across edits.
     pub subject: String,
     /// The XML id of the element at fault, if there is a single one.
     pub element: Option<String>,
-    /// What is wrong. It names its subject.
+    /// A description of the problem, which names the subject.
     pub message: String,
 }
 
-/// How sure and how serious a finding is.
+/// The severity of a lint finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Severity {
-    /// It works, and could be better.
+    /// The configuration works, but could be improved.
     Note,
-    /// It is probably a mistake, but may be intended.
+    /// The configuration is probably a mistake, but may be intended.
     Warning,
-    /// It cannot work as written.
+    /// The configuration cannot work as written.
     Error,
 }
 
 macro_rules! codes {
     ($($(#[$doc:meta])* $variant:ident = $name:literal, $severity:ident;)*) => {
-        /// The kind of a finding. Its name does not change between releases.
+        /// Identifies the lint check that produced a finding. Code names are stable across releases.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[non_exhaustive]
         pub enum Code {
@@ -65,9 +65,9 @@ macro_rules! codes {
 }
 
 codes! {
-    /// A cluster option that nothing reads.
+    /// A cluster option is not recognised.
     UnknownOption = "unknown-option", Warning;
-    /// A meta attribute that nothing reads.
+    /// A meta-attribute is not recognised.
     UnknownMetaAttribute = "unknown-meta-attribute", Warning;
     /// An agent that is not installed.
     UnknownAgent = "unknown-agent", Warning;
@@ -79,7 +79,7 @@ codes! {
     UnknownNode = "unknown-node", Warning;
     /// A constraint reads a node attribute whose name looks misspelt.
     UnknownAttribute = "unknown-attribute", Warning;
-    /// An option or meta attribute has a value that it cannot have.
+    /// An option or meta-attribute has an invalid value.
     InvalidValue = "invalid-value", Error;
     /// A parameter that the agent requires is not set.
     MissingParameter = "missing-parameter", Error;
@@ -87,21 +87,21 @@ codes! {
     DuplicateResource = "duplicate-resource", Warning;
     /// A name is set twice in one block, to different values.
     DuplicateSetting = "duplicate-setting", Warning;
-    /// A valid setting has no effect where it is.
+    /// A valid setting has no effect in the place where it is set.
     IneffectiveSetting = "ineffective-setting", Warning;
-    /// An option or meta attribute has a newer name.
+    /// An option or meta-attribute is set under a deprecated name.
     FormerName = "former-name", Note;
-    /// An operation gets less time than its agent advises.
+    /// An operation's timeout is shorter than its agent advises.
     ShortTimeout = "short-timeout", Note;
     /// Two recurring operations have the same name and interval, so that only one can run.
     DuplicateOperation = "duplicate-operation", Error;
-    /// A fencing level names a resource that is no fence device.
+    /// A fencing level names a resource that is not a fence device.
     InvalidFencingLevel = "invalid-fencing-level", Error;
     /// No recurring monitor watches a resource, or its promoted role.
     NoMonitor = "no-monitor", Warning;
     /// A constraint from a manual move or ban is still there.
     LeftoverConstraint = "leftover-constraint", Warning;
-    /// A rule holds on no node, or no longer.
+    /// A location constraint's rule matches no node, or has expired.
     IneffectiveConstraint = "ineffective-constraint", Warning;
     /// Two colocations contradict each other.
     Contradiction = "contradiction", Error;
@@ -109,7 +109,7 @@ codes! {
     DependencyCycle = "dependency-cycle", Error;
     /// Two resources are ordered, and may run on different nodes.
     OrderWithoutColocation = "order-without-colocation", Warning;
-    /// Something needs the promotion of a resource that cannot be promoted.
+    /// A constraint or setting requires the promotion of a resource that is not promotable.
     NotPromotable = "not-promotable", Warning;
     /// A resource can run on no node, even if all are up.
     NoNode = "no-node", Error;
@@ -123,7 +123,7 @@ codes! {
     Scheduler = "scheduler", Warning;
 }
 
-/// A text is not the name of a [`Code`].
+/// Error for text that is not the name of a lint [`Code`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("there is no finding code {name}{}", did_you_mean(*nearest))]
 pub struct UnknownCode {

@@ -21,10 +21,10 @@ use crate::model::notes::{Level, Message};
 use cib_model::{DateTime, Document, Element};
 use std::collections::BTreeSet;
 
-/// Finds the mistakes in a CIB of the current schema, errors first.
+/// Checks a CIB of the current schema for mistakes, and returns the findings with errors first.
 ///
-/// The status is optional and only rules findings out: a resource that runs has its agent and the
-/// parameters that it needs.
+/// The status section is optional and is used only to rule out findings: a running resource evidently has its agent and
+/// its required parameters.
 pub fn lint(
     cib: &Document,
     now: DateTime,

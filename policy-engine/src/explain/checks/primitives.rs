@@ -78,8 +78,9 @@ pub(super) fn short_timeouts(
             let timeout = op.element.attribute("timeout")?;
             let (given, least) = (parse_interval_ms(timeout).ok()?, advised(&agent, op.name)?);
             let (name, seconds) = (op.name, least.div_ceil(1000));
-            let text =
-                format!("{name} of {id} gets {timeout}; its agent asks for {seconds} s at least");
+            let text = format!(
+                "{name} of {id} has timeout {timeout}; its agent advises at least {seconds} s"
+            );
             (given < least)
                 .then(|| Finding::new(Code::ShortTimeout, id, text).at(op.element.xml_id()))
         }));

@@ -197,7 +197,7 @@ pub(super) fn former_names(configuration: Element<'_>) -> Vec<Finding> {
             _ => return None,
         };
         let setting = Setting { name, pair, block, owner: block.parent()? };
-        Some(setting.finding(Code::FormerName, format!("{name} is called {new} now")))
+        Some(setting.finding(Code::FormerName, format!("{name} has been renamed to {new}")))
     });
     renamed.collect()
 }

@@ -79,8 +79,8 @@ impl Decider<'_, '_> {
             Cause::ShutdownLock => {
                 Objection::Total("shutdown-lock holds it for a node that is down".to_owned())
             }
-            Cause::Utilization => Objection::Plain(source().text.replace("has not the", "lacks")),
-            Cause::Discovery => Objection::Structural("resource-discovery=exclusive leaves out"),
+            Cause::Utilization => Objection::Plain(source().text),
+            Cause::Discovery => Objection::Structural("resource-discovery=exclusive excludes"),
             Cause::Nesting => Objection::Structural("this kind of resource cannot run on"),
             Cause::InstanceLimit | Cause::Bundle => {
                 Objection::Structural("no further instance is allowed on")
@@ -139,7 +139,11 @@ impl Decider<'_, '_> {
             Role::Unpromoted => format!("an unpromoted instance of {name}"),
             _ => name.to_string(),
         };
-        let verb = if colocation.score > Score::ZERO { "follows" } else { "keeps away from" };
+        let verb = if colocation.score > Score::ZERO {
+            "is colocated with"
+        } else {
+            "is anti-colocated with"
+        };
         let attribute = match &*colocation.node_attribute {
             "#uname" => String::new(),
             attribute => format!(" (by the node attribute {attribute})"),

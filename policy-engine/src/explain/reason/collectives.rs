@@ -1,4 +1,4 @@
-//! Why groups, clones and bundles are as they are, and why an instance is promoted or not.
+//! Explains the state of groups, clones and bundles, and the promotion of instances.
 
 use super::nodes::Parts;
 use super::{Decider, listed, origin};
@@ -23,7 +23,7 @@ impl<'t> Decider<'t, '_> {
         };
         match members.iter().find(|member| !self.is_served(**member)) {
             Some(member) if member != first => {
-                ("runs only in part".to_owned(), self.decide(*member).clause())
+                ("is only partly running".to_owned(), self.decide(*member).clause())
             }
             _ => self.primitive(*first, true),
         }

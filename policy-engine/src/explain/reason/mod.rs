@@ -133,7 +133,9 @@ impl<'t, 'd> Decider<'t, 'd> {
             }
             Some(Choice::StopAll) => nowhere("the cluster option stop-all-resources is true"),
             Some(Choice::NoPartner(c)) => nowhere(&self.follows(r, *c, "it")),
-            Some(Choice::TooManyInstances) => nowhere("its clone has as many instances as it may"),
+            Some(Choice::TooManyInstances) => {
+                nowhere("its clone has reached its maximum number of instances")
+            }
             Some(Choice::Given) => {
                 nowhere("the clone that it is interleaved with is not on its node")
             }
@@ -199,8 +201,8 @@ pub(super) fn of_action(action: &ActionStory) -> String {
         Standing::NotNeeded => ("is not needed", &Vec::new()),
     };
     let cause = root(chain).unwrap_or_else(|| match action.standing {
-        Standing::Withheld => "the resource is unmanaged, or its node cannot act".to_owned(),
-        _ => "nothing calls for it".to_owned(),
+        Standing::Withheld => "the resource is unmanaged, or its node is unavailable".to_owned(),
+        _ => "nothing requires it".to_owned(),
     });
     let node = action.node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
     let by = ordering(chain).map(|id| format!(", through constraint {id}")).unwrap_or_default();

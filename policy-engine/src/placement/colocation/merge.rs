@@ -181,8 +181,7 @@ impl Merge {
         let left = self.budget;
         if left == 1 {
             let text = format!(
-                "Colocations of {} are too entangled: only {MOST_SOURCES} paths through them are \
-                 considered",
+                "Colocations of {} are too complex: considering only {MOST_SOURCES} colocation chains",
                 placement.resource(self.target).id
             );
             placement.notes.message(Level::Error, text);

@@ -1,4 +1,4 @@
-//! The status listing: nodes, resources, and what failed.
+//! The status listing: nodes, resources and failures.
 
 mod attributes;
 mod brief;
@@ -26,49 +26,49 @@ use super::selection::Selection;
 use super::text::Entry;
 use crate::cluster::Cluster;
 
-/// What a listing shows.
+/// Options that select the content of a status listing.
 #[derive(Debug, Clone, Copy)]
 pub struct Display {
-    /// Resources that are not active.
+    /// Show inactive resources.
     pub inactive: bool,
-    /// Operations under way, such as "Starting".
+    /// Show pending operations, such as "Starting".
     pub pending: bool,
-    /// Failed operations with all their fields instead of a sentence.
+    /// Show all fields of a failed operation instead of a sentence.
     pub failed_detail: bool,
-    /// The number of active resources of each agent instead of a line for each.
+    /// Show the number of active resources per agent instead of one line per resource.
     pub brief: bool,
-    /// A line for each clone instance.
+    /// Show one line per clone instance.
     pub clone_detail: bool,
-    /// The id of each node behind its name.
+    /// Show each node's id after its name.
     pub node_id: bool,
-    /// Parts of bundles that are not configured by themselves.
+    /// Show the implicit resources of bundles, such as containers and remote connections.
     pub implicit: bool,
-    /// Feature sets of nodes.
+    /// Show each node's feature set.
     pub feature_set: bool,
-    /// The description of each resource behind its line.
+    /// Show each resource's description.
     pub description: bool,
-    /// Resources below the node on which they are active.
+    /// Group resources by the node on which they are active.
     pub by_node: bool,
-    /// Resource lines without node names.
+    /// Omit node names from resource lines.
     pub rsc_only: bool,
-    /// Run and queue times of operations.
+    /// Show the run and queue times of operations.
     pub timing: bool,
-    /// The section with node attributes.
+    /// Show node attributes.
     pub attributes: bool,
-    /// The section with fail counts, and with it that of failed operations.
+    /// Show fail counts, and also failed operations.
     pub failcounts: bool,
-    /// The section with recorded operations.
+    /// Show the operation history.
     pub operations: bool,
-    /// The section with failed operations.
+    /// Show failed operations.
     pub failures: bool,
-    /// The section with tickets.
+    /// Show tickets.
     pub tickets: bool,
-    /// The section with negative location constraints.
+    /// Show negative location constraints (bans).
     pub bans: bool,
 }
 
 impl Display {
-    /// What `crm_simulate` shows. `pending` is set only for the listing before the transition.
+    /// The options that `crm_simulate` uses. Set `pending` only for the listing before the transition.
     pub fn simulator(pending: bool) -> Display {
         Display {
             inactive: true,
@@ -92,7 +92,7 @@ impl Display {
         }
     }
 
-    /// What `crm_mon` shows by default.
+    /// The default options of `crm_mon`.
     pub fn monitor() -> Display {
         Display {
             inactive: false,

@@ -96,7 +96,7 @@ pub fn agent_text(cluster: &Cluster<'_>, r: ResourceId) -> String {
     }
 }
 
-/// The word for an operation under way, such as `Starting`.
+/// The label for a pending operation, such as `Starting`.
 #[doc(hidden)]
 pub fn pending_word(cluster: &Cluster<'_>, r: ResourceId) -> Option<&'static str> {
     match cluster.resource(r).pending?.task {

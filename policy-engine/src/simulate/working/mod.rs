@@ -11,18 +11,18 @@ use cib_model::{Document, Element, ElementId};
 use foldhash::{HashMap, HashSet};
 use std::sync::Arc;
 
-/// Why the CIB cannot be changed as requested.
+/// Why the simulator cannot apply a change to the CIB.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WorkingError {
     /// A node has several `node_state` elements.
     #[error("Multiple node_state entries for node '{0}': one is needed")]
     SeveralStates(String),
-    /// The node is neither configured nor brought up before.
+    /// The node is not configured, and no earlier event brought it up.
     #[error(
         "Node '{0}' is not in the configuration: name a configured node, or bring it up first (--node-up)"
     )]
     UnknownNode(String),
-    /// The resource has no history on the node, and a new one needs to know the agent.
+    /// The resource has no history on the node, and creating one requires its agent's class and type.
     #[error(
         "Resource {resource} not found in the status section of {node} (supply class and type to continue)"
     )]
@@ -32,7 +32,7 @@ pub enum WorkingError {
         /// Id of the node.
         node: String,
     },
-    /// The resource's agent has a standard that cannot be executed.
+    /// The resource's agent standard (`class`) is not supported.
     #[error("Invalid class for {resource}: {class}")]
     InvalidClass {
         /// Id of the resource.

@@ -28,7 +28,7 @@ pub(super) fn unpack<'d>(
     let most = nodes.max(MAX_INSTANCES);
     if variant.clone_max > most {
         let text = format!(
-            "Using {most} as clone-max of {} because {} is beyond all measure",
+            "Using {most} as clone-max of {} because {} is too large",
             cluster.resource(id).id,
             variant.clone_max
         );
@@ -87,7 +87,7 @@ pub(super) fn create_instance(
     let child = cluster.lookups.cloned.get(&clone).copied();
     let variant = cluster.resource_mut(clone).as_clone_mut();
     let (Some(child), Some(variant)) = (child, variant) else {
-        return Err(format!("{} is no clone", cluster.resource(clone).id));
+        return Err(format!("{} is not a clone", cluster.resource(clone).id));
     };
     let number = variant.next_instance;
     variant.next_instance += 1;

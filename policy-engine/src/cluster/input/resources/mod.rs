@@ -128,7 +128,7 @@ fn fill<'d>(
         "group" => group::unpack(cluster, id, element, place.instance)?,
         "clone" => clone::unpack(cluster, id, element, place.cloned)?,
         "bundle" => bundle::unpack(cluster, id, element)?,
-        other => return Err(format!("'{other}' is not a kind of resource")),
+        other => return Err(format!("'{other}' is not a resource type")),
     }
     default_location::add(cluster, id);
     fill_utilization(cluster, id);
