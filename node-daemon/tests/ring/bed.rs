@@ -126,9 +126,19 @@ impl Bed {
         self.start_binary(Path::new(env!("CARGO_BIN_EXE_node-daemon")), n, options)
     }
 
+    pub fn start_with_variable(&self, n: u32, (name, value): (&str, &str)) -> Node {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_node-daemon"));
+        command.env(name, value);
+        let log = self.home(n).join("log");
+        self.spawn(command, n, &["--single-process", "--log-file", log.to_str().unwrap()])
+    }
+
     pub fn start_binary(&self, binary: &Path, n: u32, options: &[&str]) -> Node {
+        self.spawn(Command::new(binary), n, options)
+    }
+
+    fn spawn(&self, mut command: Command, n: u32, options: &[&str]) -> Node {
         let home = self.home(n);
-        let mut command = Command::new(binary);
         command.env_remove("SBD_WATCHDOG_DEV");
         command.args(["run", "--name", &format!("node{n}"), "--config"]).arg(&home);
         for option in ["--state", "--ipc-directory"] {

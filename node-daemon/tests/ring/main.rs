@@ -5,5 +5,6 @@ mod classic;
 mod log;
 #[path = "../power/mod.rs"]
 mod power;
+mod preflight;
 mod reload;
 mod votes;

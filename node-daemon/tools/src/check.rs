@@ -26,6 +26,9 @@ pub struct Arguments {
     /// This node's name in the node list, if it is not this machine's name or address
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
+    /// State directory, as for `run`
+    #[arg(long, value_name = "DIR", default_value_os_t = default_state().to_owned())]
+    state: PathBuf,
     /// Print a corosync.conf for three nodes, with explanations
     #[arg(long)]
     example: bool,
@@ -76,7 +79,7 @@ pub fn run_as_corosync(words: &[OsString]) -> u8 {
         );
         return 1;
     }
-    match usable(&classic.config, None) {
+    match usable(&classic.config, None, default_state()) {
         Some(_) => 0,
         None => CLASSIC_UNUSABLE,
     }
@@ -95,7 +98,9 @@ pub fn run(arguments: &Arguments) -> ExitCode {
         print!("{EXAMPLE}");
         return ExitCode::SUCCESS;
     }
-    let Some((node, findings)) = usable(&arguments.config, arguments.name.as_deref()) else {
+    let Some((node, findings)) =
+        usable(&arguments.config, arguments.name.as_deref(), &arguments.state)
+    else {
         return ExitCode::from(UNUSABLE);
     };
     println!("{}", describe(&node));
@@ -107,11 +112,11 @@ pub fn run(arguments: &Arguments) -> ExitCode {
 }
 
 /// Runs the preflight checks. If a node could not start, prints all findings and returns nothing.
-fn usable(config: &Path, name: Option<&str>) -> Option<(NodeSettings, Findings)> {
+fn usable(config: &Path, name: Option<&str>, state: &Path) -> Option<(NodeSettings, Findings)> {
     let node = NodeSettings::read(&Places {
         config: config.to_owned(),
         name: name.map(str::to_owned),
-        state: default_state().to_owned(),
+        state: state.to_owned(),
         ocf_root: "/usr/lib/ocf".into(),
         fence_agents: "/usr/sbin".into(),
         ipc_directory: None,
