@@ -1,11 +1,15 @@
-//! `adopt` and `release`: this stack takes the place of corosync and Pacemaker, and gives it back, while the services
-//! go on.
+//! `adopt` and `release`: replace corosync and Pacemaker with this stack, or the reverse, while the resources keep running.
 //!
-//! The cluster is in maintenance mode meanwhile, so neither stack touches what runs.
+//! The cluster is in maintenance mode meanwhile, so neither stack starts, stops or moves a resource.
 
 mod begun;
+mod carried;
+mod forecast;
+mod holds;
 mod machines;
+mod obstacles;
 mod picture;
+mod stacks;
 
 use std::process::ExitCode;
 use std::thread;
@@ -18,14 +22,13 @@ use cluster_configuration::NodeSettings;
 use cluster_configuration::settings::{LogSettings, Places, default_state};
 
 use begun::Move;
-use machines::{Machine, on_all};
-use picture::{Picture, attributes, option};
+use machines::{Machine, for_all};
+use picture::Picture;
+use stacks::{CLASSIC, OWN, Stack};
 
-/// How long nodes may take to find each other and what runs on them.
-const PATIENCE: Duration = Duration::from_secs(120);
-/// How often to look.
-const PAUSE: Duration = Duration::from_millis(500);
-/// The option that keeps a stack from touching services.
+/// The timeout of each step that waits for the cluster.
+const TIMEOUT: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const MAINTENANCE: &str = "maintenance-mode";
 
 /// Options of both commands.
@@ -35,30 +38,6 @@ pub struct Arguments {
     #[arg(long)]
     dry_run: bool,
 }
-
-/// A stack, with the shell command lines that stop and start it on a node.
-#[derive(Debug, PartialEq, Eq)]
-struct Stack {
-    name: &'static str,
-    /// Succeeds where it runs.
-    runs: &'static str,
-    stop: &'static str,
-    start: &'static str,
-}
-
-const CLASSIC: Stack = Stack {
-    name: "Pacemaker",
-    runs: "systemctl is-active --quiet pacemaker && ! systemctl is-active --quiet understudy",
-    stop: "systemctl disable --quiet pacemaker corosync 2>/dev/null; systemctl stop pacemaker corosync",
-    start: "node-daemon install --remove --only names >/dev/null && systemctl enable --quiet corosync pacemaker \
-            2>/dev/null && systemctl start corosync pacemaker",
-};
-const OWN: Stack = Stack {
-    name: "Understudy",
-    runs: "systemctl is-active --quiet understudy",
-    stop: "systemctl disable --quiet understudy 2>/dev/null; systemctl stop understudy",
-    start: "node-daemon install --only names >/dev/null && systemctl enable --quiet --now understudy",
-};
 
 /// Takes the place of the classic stack.
 pub fn adopt(arguments: &Arguments) -> ExitCode {
@@ -81,51 +60,56 @@ fn end(command: &str, result: Result<(), String>) -> ExitCode {
 }
 
 fn change(from: &Stack, to: &Stack, arguments: &Arguments) -> Result<(), String> {
-    let machines = ready_machines()?;
-    let here = machines.iter().find(|machine| machine.is_local).ok_or("this machine is no node")?;
-    let running = machines.iter().filter(|machine| machine.run(from.runs).is_ok()).count();
-    let begun = Move::begun()?;
-    if begun.is_none() && machines.iter().all(|machine| machine.run(to.runs).is_ok()) {
-        println!("{} runs on all nodes already.", to.name);
+    let node = settings()?;
+    let machines = machines(&node)?;
+    let here =
+        machines.iter().find(|machine| machine.is_local()).ok_or("this machine is no node")?;
+    let running = |stack: &Stack| machines.iter().filter(|one| one.run(stack.runs).is_ok()).count();
+    let interrupted = Move::interrupted()?;
+    if interrupted.is_none() && running(to) == machines.len() {
+        println!("{} already runs on all nodes.", to.name);
         return Ok(());
     }
-    if begun.is_none() && running < machines.len() {
-        return Err(format!(
-            "{} runs on {running} of {} nodes; start it on the others first",
-            from.name,
-            machines.len()
-        ));
-    }
-    if let Some(begun) = begun {
-        println!("A move broke off on the way, with {} services.", begun.before.running.len());
+    check_all(&machines, to)?;
+    if let Some(interrupted) = interrupted {
+        println!("An earlier move was interrupted.");
         if arguments.dry_run {
             println!("It would be finished with {} on all nodes. Nothing was changed.", to.name);
             return Ok(());
         }
-        return begun.carry_out(&machines, here, from, to);
+        return interrupted.carry_out(&machines, here, from, to);
+    }
+    if let Some(idle) = machines.iter().find(|machine| machine.run(from.runs).is_err()) {
+        return Err(format!("{} does not run on {}; start it there first", from.name, idle.name));
     }
     let before = look(here)?;
     if before.online.len() < machines.len() {
         return Err(format!("only these nodes are online: {:?}", before.online));
     }
+    println!(
+        "{} nodes run {}, with {} resources.",
+        machines.len(),
+        from.name,
+        before.running.len()
+    );
+    let has_device = node.map().text("quorum.device.model").is_some();
+    let units = for_all(&machines, |one| Ok((one.name.clone(), from.units_on(one, has_device)?)))?;
     let cib = cib(here)?;
-    println!("{} nodes run {}, with {} services.", machines.len(), from.name, before.running.len());
+    let mut planned = Move::plan(before, &cib, units.into_iter().collect());
+    let obstacles = obstacles::find(&planned, &cib, &machines)?;
+    if !obstacles.is_empty() {
+        return Err(format!("refused, and nothing was changed:\n- {}", obstacles.join("\n- ")));
+    }
     if arguments.dry_run {
         println!("They are ready for {}. Nothing was changed.", to.name);
         return Ok(());
     }
-    let maintenance = option(&cib, MAINTENANCE).map(str::to_owned);
-    let begun = Move { before, attributes: attributes(&cib), maintenance };
-    begun.note()?;
-    println!("Maintenance mode: what runs is left alone from here on.");
-    here.run(&format!("crm_attribute --name {MAINTENANCE} --update true"))?;
-    here.run("timeout 60 crm_resource --wait 2>/dev/null")?;
-    begun.carry_out(&machines, here, from, to)
+    planned.begin(here)?;
+    planned.carry_out(&machines, here, from, to)
 }
 
-/// The nodes of this machine's corosync.conf, each of which could start with its own.
-fn ready_machines() -> Result<Vec<Machine>, String> {
-    let node = NodeSettings::read(&Places {
+fn settings() -> Result<NodeSettings, String> {
+    NodeSettings::read(&Places {
         config: "/etc/corosync".into(),
         name: None,
         state: default_state().to_owned(),
@@ -136,61 +120,74 @@ fn ready_machines() -> Result<Vec<Machine>, String> {
         watchdog: None,
         log: LogSettings::default(),
     })
-    .map_err(|error| error.to_string())?;
-    let names = node.node_names().into_iter();
-    let machines: Vec<Machine> =
-        names.map(|one| Machine { is_local: one.id == node.id, name: one.name }).collect();
+    .map_err(|error| error.to_string())
+}
+
+/// The nodes of `corosync.conf`. Each is reached by its name, or else by one of its addresses.
+fn machines(node: &NodeSettings) -> Result<Vec<Machine>, String> {
+    for_all(&node.cluster().nodes, |configured| {
+        let hosts: Vec<String> =
+            configured.name.iter().chain(configured.written.values()).cloned().collect();
+        if configured.id == node.cluster().local_node().id {
+            return Ok(Machine::local(node.name.clone()));
+        }
+        Machine::reach(&hosts)
+    })
+}
+
+/// Runs the preflight checks of a stack on every node, and prints their warnings.
+fn check_all(machines: &[Machine], stack: &Stack) -> Result<(), String> {
     let version = format!("node-daemon {}", env!("CARGO_PKG_VERSION"));
-    for (machine, said) in
-        machines.iter().zip(on_all(&machines, "node-daemon --version && node-daemon check")?)
-    {
-        if said.lines().next() != Some(&version) {
-            return Err(format!("{}: has another version than {version}", machine.name));
+    let outputs = for_all(machines, |machine| {
+        let found = machine.run("node-daemon --version")?;
+        if found.trim() != version {
+            return Err(format!("{}: has {}, not {version}", machine.name, found.trim()));
+        }
+        machine.run(stack.check)
+    })?;
+    let mut warnings: Vec<(&str, Vec<&str>)> = Vec::new();
+    for (machine, output) in machines.iter().zip(&outputs) {
+        for warning in output.lines().filter_map(|line| line.strip_prefix("Note: ")) {
+            match warnings.iter_mut().find(|(known, _)| *known == warning) {
+                Some((_, nodes)) => nodes.push(&machine.name),
+                None => warnings.push((warning, vec![&machine.name])),
+            }
         }
     }
-    Ok(machines)
+    for (warning, nodes) in warnings {
+        println!("Note ({}): {warning}", nodes.join(", "));
+    }
+    Ok(())
 }
 
 fn look(here: &Machine) -> Result<Picture, String> {
     let text = here.run("crm_mon -1 --output-as=xml --inactive")?;
-    Picture::read(&text).ok_or_else(|| "crm_mon prints no XML".to_owned())
+    Picture::read(&text).ok_or_else(|| "the output of crm_mon is not XML".to_owned())
 }
 
 fn cib(here: &Machine) -> Result<Document, String> {
     Document::parse(&here.run("cibadmin --query")?).map_err(|error| error.to_string())
 }
 
-/// A text as one word of a shell.
-fn quoted(text: &str) -> String {
-    format!("'{}'", text.replace('\'', r"'\''"))
-}
-
-/// Waits until something holds. While a stack starts its tools fail.
-fn wait(what: &str, mut holds: impl FnMut() -> Result<bool, String>) -> Result<(), String> {
+/// Waits until `outstanding` returns nothing. It may fail meanwhile, as the tools do while a stack starts.
+fn wait(
+    what: &str,
+    mut outstanding: impl FnMut() -> Result<Vec<String>, String>,
+) -> Result<(), String> {
     println!("Waiting until {what}.");
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     loop {
-        let error = match holds() {
-            Ok(true) => return Ok(()),
-            Ok(false) => String::new(),
-            Err(error) => format!(" ({error})"),
+        let reason = match outstanding() {
+            Ok(left) if left.is_empty() => return Ok(()),
+            Ok(left) => left.join(", "),
+            Err(error) => error,
         };
         if Instant::now() > end {
-            return Err(format!("not within {} s: {what}{error}", PATIENCE.as_secs()));
+            return Err(format!(
+                "timeout after {} s waiting until {what}: {reason}",
+                TIMEOUT.as_secs()
+            ));
         }
-        thread::sleep(PAUSE);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn words_stay_one_word() {
-        let local = Machine { name: "here".to_owned(), is_local: true };
-        let odd = "it's; $(no) `command`";
-        assert_eq!(local.run(&format!("printf %s {}", quoted(odd))).unwrap(), odd);
-        assert!(local.run("echo bad >&2; exit 3").unwrap_err().contains("bad"));
+        thread::sleep(POLL_INTERVAL);
     }
 }

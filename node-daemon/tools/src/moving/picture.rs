@@ -1,40 +1,55 @@
-//! What a cluster runs, as its own tools tell: the same has to be found after a change of sides.
+//! What a cluster runs, according to `crm_mon`. The other stack must find the same.
 
 use std::collections::BTreeSet;
 
-use cib_model::{Document, Element};
+use cib_model::Document;
 use serde::{Deserialize, Serialize};
 
-/// Attributes that belong to the stack that set them.
-const OF_THE_STACK: [&str; 4] = ["shutdown", "probe_complete", "terminate", "standby"];
-
-/// See the [module](self).
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Picture {
-    /// Nodes that are online.
+    /// Cluster nodes that are online.
     pub online: BTreeSet<String>,
-    /// Resource, role and node of whatever runs.
+    /// Remote, guest and bundle nodes that are online.
+    pub remote: BTreeSet<String>,
+    /// Resource, role and node of each service.
     pub running: BTreeSet<(String, String, String)>,
+    /// Resource and node of the fence devices and remote connections. They are part of a stack and end with it.
+    pub built_in: BTreeSet<(String, String)>,
+    /// Active resources that have failed.
+    pub failed: BTreeSet<String>,
+    pub in_maintenance: bool,
 }
 
 impl Picture {
-    /// Reads what `crm_mon --output-as=xml` prints.
+    /// Reads the output of `crm_mon --output-as=xml`.
     pub fn read(text: &str) -> Option<Picture> {
         let document = Document::parse(text).ok()?;
         let mut picture = Picture::default();
         for element in document.root().descendants() {
             let text = |name: &str| element.attribute(name).unwrap_or_default().to_owned();
+            let is = |name: &str| element.attribute(name) == Some("true");
             let below = |name: &str| element.parent().is_some_and(|parent| parent.name() == name);
             match element.name() {
-                "node" if below("nodes") && text("online") == "true" => {
-                    picture.online.insert(text("name"));
+                "cluster_options" => picture.in_maintenance = is("maintenance-mode"),
+                "node" if below("nodes") && is("online") => {
+                    let is_remote = text("type") == "remote";
+                    let nodes = if is_remote { &mut picture.remote } else { &mut picture.online };
+                    nodes.insert(text("name"));
                 }
-                // Fence devices are nothing but known to a stack, which makes them known itself.
-                "resource" if text("resource_agent").starts_with("stonith:") => {}
-                "resource" if text("active") == "true" && text("orphaned") != "true" => {
+                "resource" if is("active") && !is("orphaned") => {
+                    // Older versions write `ocf::pacemaker:remote`, `Master` and `Slave`.
+                    let agent = text("resource_agent").replace("::", ":");
+                    let role =
+                        text("role").replace("Master", "Promoted").replace("Slave", "Unpromoted");
+                    picture.failed.extend(is("failed").then(|| text("id")));
                     for node in element.children_named("node") {
                         let node = node.attribute("name").unwrap_or_default().to_owned();
-                        picture.running.insert((text("id"), text("role"), node));
+                        if agent.starts_with("stonith:") || agent == "ocf:pacemaker:remote" {
+                            picture.built_in.insert((text("id"), node));
+                        } else {
+                            picture.running.insert((text("id"), role.clone(), node));
+                        }
                     }
                 }
                 _ => {}
@@ -43,43 +58,17 @@ impl Picture {
         Some(picture)
     }
 
-    /// What runs in this one and not in another.
+    /// The services that do not run in `other`.
     pub fn missing_in(&self, other: &Picture) -> Vec<String> {
         let missing = self.running.difference(&other.running);
         missing.map(|(id, role, node)| format!("{id} ({role} on {node})")).collect()
     }
-}
 
-/// The transient attributes of the nodes, such as promotion scores, which end with a stack: node, name and value.
-pub fn attributes(cib: &Document) -> Vec<(String, String, String)> {
-    let states =
-        cib.root().child("status").into_iter().flat_map(|s| s.children_named("node_state"));
-    let mut found = Vec::new();
-    for state in states {
-        let Some(node) = state.attribute("uname") else { continue };
-        let sets = state.child("transient_attributes").into_iter().flat_map(Element::children);
-        for pair in sets.flat_map(|set| set.children_named("nvpair")) {
-            let (Some(name), Some(value)) = (pair.attribute("name"), pair.attribute("value"))
-            else {
-                continue;
-            };
-            let is_kept = !name.starts_with('#')
-                && !OF_THE_STACK.contains(&name)
-                && !name.starts_with("fail-count-")
-                && !name.starts_with("last-failure-");
-            if is_kept {
-                found.push((node.to_owned(), name.to_owned(), value.to_owned()));
-            }
-        }
+    /// The ids of the fence devices and connections. A connection has the name of its node.
+    pub fn built_in_ids(&self) -> BTreeSet<&str> {
+        let resources = self.built_in.iter().map(|(id, _)| id);
+        resources.chain(&self.remote).map(String::as_str).collect()
     }
-    found
-}
-
-/// What an option of the cluster is set to.
-pub fn option<'d>(cib: &'d Document, name: &str) -> Option<&'d str> {
-    let config = cib.root().child("configuration")?.child("crm_config")?;
-    let mut pairs = config.children().flat_map(|set| set.children_named("nvpair"));
-    pairs.find(|pair| pair.attribute("name") == Some(name))?.attribute("value")
 }
 
 #[cfg(test)]
@@ -87,31 +76,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_picture_has_what_runs_and_where() {
+    fn services_are_told_from_fence_devices_and_connections() {
         let text = |role: &str| {
             format!(
-                "<pacemaker-result><nodes><node name='a' online='true'/><node name='b' online='false'/></nodes>\
-                 <resources><clone><resource id='s' role='{role}' active='true' orphaned='false'><node name='a'/>\
+                "<pacemaker-result><nodes><node name='a' online='true'/><node name='b' online='false'/>\
+                 <node name='far' type='remote' online='true'/></nodes><resources>\
+                 <resource id='far' resource_agent='ocf::pacemaker:remote' active='true'><node name='a'/></resource>\
+                 <resource id='ipmi' resource_agent='stonith:external/ipmi' active='true'><node name='a'/></resource>\
+                 <clone><resource id='s' role='{role}' active='true' orphaned='false'><node name='a'/>\
                  </resource><resource id='s' role='Stopped' active='false'/></clone></resources></pacemaker-result>"
             )
         };
-        let [before, after] =
-            ["Promoted", "Unpromoted"].map(|role| Picture::read(&text(role)).unwrap());
+        let [before, same, after] =
+            ["Promoted", "Master", "Unpromoted"].map(|role| Picture::read(&text(role)).unwrap());
         assert_eq!(before.online, ["a".to_owned()].into());
-        assert_eq!(before.missing_in(&before), [] as [String; 0]);
+        assert_eq!(before.built_in_ids(), ["far", "ipmi"].into());
+        assert_eq!(before.missing_in(&same), [""; 0]);
         assert_eq!(before.missing_in(&after), ["s (Promoted on a)"]);
-    }
-
-    #[test]
-    fn scores_are_taken_along_and_failures_are_not() {
-        let pair = |name: &str| format!("<nvpair name='{name}' value='1'/>");
-        let pairs: String =
-            ["master-s", "fail-count-s", "#feature-set", "shutdown"].map(pair).concat();
-        let text = format!(
-            "<cib><status><node_state uname='a'><transient_attributes><instance_attributes>{pairs}\
-             </instance_attributes></transient_attributes></node_state></status></cib>"
-        );
-        let found = attributes(&Document::parse(&text).unwrap());
-        assert_eq!(found, [("a".to_owned(), "master-s".to_owned(), "1".to_owned())]);
     }
 }

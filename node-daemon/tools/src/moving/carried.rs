@@ -1,0 +1,69 @@
+//! The parts of the CIB that a restart of the stack loses or changes, and that decide where resources run.
+
+use cib_model::{Document, Element};
+
+/// Attributes that describe a stack, not a node.
+const OF_THE_STACK: [&str; 4] = ["shutdown", "probe_complete", "terminate", "#feature-set"];
+
+fn value<'d>(owner: Element<'d>, name: &str) -> Option<&'d str> {
+    let mut pairs = owner.children().flat_map(|set| set.children_named("nvpair"));
+    pairs.find(|pair| pair.attribute("name") == Some(name))?.attribute("value")
+}
+
+/// Node, name and value of the transient attributes: promotion scores, fail counts, health, standby until reboot.
+pub fn attributes(cib: &Document) -> Vec<(String, String, String)> {
+    let states =
+        cib.root().child("status").into_iter().flat_map(|s| s.children_named("node_state"));
+    let mut found = Vec::new();
+    for state in states {
+        let Some(node) = state.attribute("uname") else { continue };
+        let sets = state.child("transient_attributes").into_iter().flat_map(Element::children);
+        for pair in sets.flat_map(|set| set.children_named("nvpair")) {
+            if let (Some(name), Some(value)) = (pair.attribute("name"), pair.attribute("value"))
+                && !OF_THE_STACK.contains(&name)
+            {
+                found.push((node.to_owned(), name.to_owned(), value.to_owned()));
+            }
+        }
+    }
+    found
+}
+
+/// The state of the tickets, as XML.
+pub fn tickets(cib: &Document) -> Option<String> {
+    let tickets = cib.root().child("status")?.child("tickets")?;
+    (!tickets.is_empty()).then(|| tickets.to_xml())
+}
+
+/// The permanent attribute `standby` of a node, which `PCMK_node_start_state` sets at each start.
+pub fn standby<'d>(cib: &'d Document, name: &str) -> Option<&'d str> {
+    let mut nodes = cib.root().child("configuration")?.child("nodes")?.children();
+    value(nodes.find(|node| node.attribute("uname") == Some(name))?, "standby")
+}
+
+/// The value of a cluster option.
+pub fn option<'d>(cib: &'d Document, name: &str) -> Option<&'d str> {
+    value(cib.root().child("configuration")?.child("crm_config")?, name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn everything_that_places_resources_is_carried_over() {
+        let kept =
+            ["master-s", "fail-count-s#start_0", "#health-disk", "standby", "#node-unfenced"];
+        let pair = |name: &&str| format!("<nvpair name='{name}' value='1'/>");
+        let pairs: String = kept.iter().chain(&OF_THE_STACK).map(pair).collect();
+        let text = format!(
+            "<cib><status><node_state uname='a'><transient_attributes><instance_attributes>{pairs}\
+             </instance_attributes></transient_attributes></node_state>\
+             <tickets><ticket_state id='site' granted='true'/></tickets></status></cib>"
+        );
+        let cib = Document::parse(&text).unwrap();
+        let names: Vec<String> = attributes(&cib).into_iter().map(|(_, name, _)| name).collect();
+        assert_eq!(names, kept);
+        assert!(tickets(&cib).unwrap().contains("granted=\"true\""));
+    }
+}
