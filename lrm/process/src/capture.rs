@@ -37,6 +37,10 @@ impl<S: Read> Capture<S> {
         self.stream.as_ref()
     }
 
+    pub(crate) fn kept(&self) -> &[u8] {
+        &self.kept
+    }
+
     /// Reads one turn's worth.
     pub(crate) fn read(&mut self, scratch: &mut [u8]) -> Turn {
         self.read_up_to(TURN, scratch)

@@ -91,6 +91,12 @@ impl Process {
         }
     }
 
+    /// What has been read from standard error so far.
+    #[doc(hidden)]
+    pub fn error_output(&self) -> &[u8] {
+        self.stderr.kept()
+    }
+
     /// Sends a signal to the process alone.
     ///
     /// # Errors

@@ -7,6 +7,7 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
 #[cfg(feature = "dbus")]
+mod agent_log;
 mod bus;
 mod discovery;
 mod journal;

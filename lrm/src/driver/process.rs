@@ -8,6 +8,7 @@ use agent_process::{Command, End, Launcher, LeftBehind, Process, Stream, Turn, U
 use mio::{Registry, Token};
 use slab::Slab;
 
+use super::agent_log::AgentLog;
 use super::journal::Journal;
 use crate::agent::Standard;
 use crate::executor::{RunEnd, RunId, Scope, Signal};
@@ -33,6 +34,7 @@ struct Child {
     process: Process,
     /// Whether the group was signalled: then nothing of it may outlive the agent.
     left: LeftBehind,
+    log: AgentLog,
 }
 
 /// The agents that were started and have not ended yet.
@@ -109,7 +111,8 @@ impl Processes {
             }
             return Err(error(&failure));
         }
-        self.children.insert(Child { run, standard, process, left: LeftBehind::RunsOn });
+        let log = AgentLog::new(line, pid);
+        self.children.insert(Child { run, standard, process, left: LeftBehind::RunsOn, log });
         self.by_run.insert(run, key);
         self.unwatched.push_back((now + UNREAD_FOR, run));
         Ok(pid)
@@ -165,7 +168,11 @@ impl Processes {
         let turn = match part {
             EXIT => return self.reap(key),
             STDOUT => child.process.read(Stream::Output, &mut self.scratch),
-            STDERR => child.process.read(Stream::Error, &mut self.scratch),
+            STDERR => {
+                let turn = child.process.read(Stream::Error, &mut self.scratch);
+                child.log.update(child.process.error_output());
+                turn
+            }
             _ => Turn::Over,
         };
         if turn == Turn::More {
@@ -200,6 +207,7 @@ impl Processes {
             journal.clear(key);
         }
         let (stdout, stderr) = child.process.into_output(&mut self.scratch);
+        child.log.finish(&stderr);
         Some((child.run, RunEnd::Process { standard: child.standard, end, stdout, stderr }))
     }
 }

@@ -197,9 +197,11 @@ fn settle_process(
         Means::Process(pid) => pid,
         Means::Service | Means::Fencer => None,
     };
-    let key = || request.key().to_string();
-    log_output(log::Level::Info, "error output", &key, pid, &stderr);
-    log_output(log::Level::Debug, "output", &key, pid, &stdout);
+    if log::log_enabled!(log::Level::Debug) {
+        for line in String::from_utf8_lossy(&stdout).lines() {
+            log::debug!("{}[{}] output [ {line} ]", request.key(), pid.unwrap_or(0));
+        }
+    }
     let outcome = match fate_of(running.fate, end) {
         Fate::Own => Outcome::of_process(standard, request.action.as_str(), end, &stderr),
         Fate::Cancelled => Outcome::cancelled(OcfExit::Ok),
@@ -229,25 +231,16 @@ pub(super) fn fate_of(fate: Fate, end: ProcessEnd) -> Fate {
     }
 }
 
-/// Logs what an agent wrote, line by line.
-fn log_output(
-    level: log::Level,
-    what: &str,
-    key: &dyn Fn() -> String,
-    pid: Option<u32>,
-    text: &[u8],
-) {
-    if text.is_empty() || !log::log_enabled!(level) {
-        return;
-    }
-    let (key, pid) = (key(), pid.unwrap_or(0));
-    for line in String::from_utf8_lossy(text).lines() {
-        log::log!(level, "{key}[{pid}] {what} [ {line} ]");
-    }
-}
-
 fn log_result(result: &OperationResult, pid: Option<u32>) {
-    let level = if result.action.is("monitor") { log::Level::Debug } else { log::Level::Info };
+    // Only the caller knows which exit status it expects of a monitor.
+    let level = match result.outcome.status {
+        ExecStatus::Done | ExecStatus::Cancelled if result.action.is("monitor") => {
+            log::Level::Debug
+        }
+        ExecStatus::Cancelled => log::Level::Info,
+        ExecStatus::Done if result.outcome.is_ok() => log::Level::Info,
+        _ => log::Level::Warn,
+    };
     if !log::log_enabled!(level) {
         return;
     }
