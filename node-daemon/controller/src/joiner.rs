@@ -44,7 +44,10 @@ impl Joiner {
             return;
         }
         if !accepted {
-            log::error!("controller: {} does not let this node in", cx.peers.name(from));
+            log::error!(
+                "controller: the DC {} rejected this node's join; its log has the reason; shutting down",
+                cx.peers.name(from)
+            );
             return cx.out.end(Ending::Fatal);
         }
         cx.ask_tenures(TenureRequest::Open);

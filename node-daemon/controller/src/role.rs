@@ -77,7 +77,10 @@ impl Role {
                 cx.ask_options();
             }
             Role::Pending(pending) if pending.elect_at <= cx.now.elapsed => {
-                log::info!("controller: no DC for {:?}", cx.options.dc_deadtime);
+                log::info!(
+                    "controller: no DC found within {:?} (dc-deadtime); starting an election",
+                    cx.options.dc_deadtime
+                );
                 return Next::Elect;
             }
             Role::Pending(pending) => pending.announce(cx),

@@ -89,6 +89,17 @@ impl Summary {
     }
 }
 
+/// One line for a log, such as `Move web (alice -> bob)`.
+impl std::fmt::Display for ResourceLine {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} {} ({})", self.verb, self.resource, self.details())?;
+        if let Some(reason) = &self.reason {
+            write!(f, " due to {reason}")?;
+        }
+        f.write_str(if self.blocked { " (blocked)" } else { "" })
+    }
+}
+
 impl ResourceLine {
     /// The roles and nodes of this line as XML attributes, matching those in the text form.
     pub fn places(&self) -> Vec<(&'static str, &str)> {

@@ -59,7 +59,9 @@ impl Load {
             return None;
         }
         if strain != Strain::None {
-            log::info!("controller: this machine's load is high: less will be done at once");
+            log::info!(
+                "controller: high system load; limiting the number of concurrent actions on this node"
+            );
         }
         self.last_report()
     }

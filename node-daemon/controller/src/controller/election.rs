@@ -15,7 +15,7 @@ use crate::{older_release, summary};
 impl Controller {
     fn tell_election(&mut self, input: Input) {
         if let Err(error) = self.election.handle(self.cx.now.elapsed, self.cx.now.cpu, input) {
-            log::debug!("controller: {error}");
+            log::debug!("controller: election input ignored: {error}");
         }
     }
 
@@ -47,7 +47,11 @@ impl Controller {
     pub(super) fn ballot(&mut self, from: NodeId, ballot: &ElectionBallot) {
         let ballot = match ballot.read() {
             Ok(ballot) => ballot,
-            Err(error) => return log::warn!("controller: from node {from}: {error}"),
+            Err(error) => {
+                return log::warn!(
+                    "controller: ignoring an invalid election ballot from node {from}: {error}"
+                );
+            }
         };
         let eligible = self.role.takes_part();
         self.tell_election(Input::Eligible(eligible));
@@ -85,7 +89,9 @@ impl Controller {
                 Output::Restart => self.start_election(),
                 Output::Lost => self.election_lost(),
                 Output::Won => self.take_over(),
-                Output::Storm => log::warn!("controller: an unusual number of elections"),
+                Output::Storm => log::warn!(
+                    "controller: election storm: the DC election keeps restarting; check the network and the load of the nodes"
+                ),
             }
         }
     }
@@ -112,7 +118,7 @@ impl Controller {
     /// Calls an election before `dc-deadtime` is over, if waiting is of no use.
     pub(super) fn consider_election(&mut self) {
         if matches!(&self.role, Role::Pending(pending) if pending.may_elect_at_once(&self.cx)) {
-            log::info!("controller: all nodes are here and none of them leads");
+            log::info!("controller: all nodes are online and there is no DC; starting an election");
             self.start_election();
         }
     }
@@ -135,7 +141,10 @@ impl Controller {
         self.cx.peers.entry(from).hello = Some((dc, pending));
         if self.leads() && from != self.cx.me {
             if dc == Some(from) && !planted(Mutation::IgnoreOtherDc) {
-                log::warn!("controller: another DC: {}", self.cx.peers.name(from));
+                log::warn!(
+                    "controller: {} also claims to be DC, as after a split brain; starting an election",
+                    self.cx.peers.name(from)
+                );
                 return self.start_election();
             }
             if pending {
@@ -154,12 +163,15 @@ impl Controller {
             return;
         }
         if self.leads() && from != self.cx.me {
-            log::warn!("controller: another DC: {}", self.cx.peers.name(from));
+            log::warn!(
+                "controller: {} also claims to be DC, as after a split brain; starting an election",
+                self.cx.peers.name(from)
+            );
             return self.start_election();
         }
         if !compatible(feature_set, &self.cx.feature_set) {
             log::error!(
-                "controller: the cluster's feature set {feature_set} is not ours ({})",
+                "controller: cannot join: the DC's feature set {feature_set} is not compatible with this node's ({})",
                 self.cx.feature_set
             );
             return self.cx.out.end(Ending::Fatal);

@@ -54,7 +54,7 @@ impl Controller {
                 self.as_leader(|leader, cx| leader.attributes_told(cx, answer))
             }
             Body::Stop => self.shut_down(),
-            other => log::warn!("controller: unexpected {other:?}"),
+            other => log::warn!("controller: ignoring an unexpected message: {other:?}"),
         }
     }
 
@@ -177,7 +177,9 @@ impl Controller {
         match (call, answer.result) {
             (Call::Options, Ok(Some(document))) => self.configure(&document),
             (Call::Options, other) => {
-                log::error!("controller: no configuration: {other:?}");
+                log::error!(
+                    "controller: failed to read the cluster options from the CIB: {other:?}"
+                );
                 if let Role::Starting(starting) = &mut self.role {
                     starting.options_refused(&self.cx);
                 }
@@ -209,9 +211,13 @@ impl Controller {
             }
             (Call::Trial, Ok(Some(cib))) => self.as_leader(|leader, cx| leader.end_trial(cx, &cib)),
             (Call::Plan { .. } | Call::Trial, _) => {}
-            (Call::Write { what }, Err(error)) => log::error!("controller: {what}: {error}"),
+            (Call::Write { what }, Err(error)) => {
+                log::error!("controller: failed to write to the CIB ({what}): {error}")
+            }
             (Call::Fenced, Err(error)) => {
-                log::error!("controller: a fenced node could not be recorded: {error}");
+                log::error!(
+                    "controller: failed to record the fencing of a node in the CIB: {error}; restarting the controller"
+                );
                 self.cx.out.end(Ending::Failed);
             }
             (Call::Write { .. } | Call::Fenced, Ok(_)) => {}

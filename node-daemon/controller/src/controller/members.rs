@@ -35,7 +35,9 @@ impl Controller {
             if self.cx.is_quorate() {
                 self.cx.ever_quorate = true;
             } else if self.cx.ever_quorate && self.panics_without_quorum {
-                log::error!("controller: quorum is lost; this machine is to be taken down");
+                log::error!(
+                    "controller: quorum lost with no-quorum-policy=fence and a watchdog; self-fencing this node"
+                );
                 return self.cx.out.end(Ending::Panic);
             }
             self.as_leader(|leader, cx| {
@@ -54,7 +56,9 @@ impl Controller {
         let here = view.members.contains(&self.cx.me);
         let was_here = self.cx.peers.get(self.cx.me).is_some_and(|me| me.online);
         if was_here && !here && !self.role.has_left() {
-            log::error!("controller: no longer in the group");
+            log::error!(
+                "controller: this node was removed from the controllers' process group; restarting the controller"
+            );
             return self.cx.out.end(Ending::Failed);
         }
         let changed = self.cx.peers.take_group(&view.members, self.cx.now.epoch());
@@ -143,7 +147,9 @@ impl Controller {
             notice.client,
         );
         if notice.result.ok && target == Some(self.cx.me) {
-            log::error!("controller: this node was allegedly just fenced");
+            log::error!(
+                "controller: the cluster reports that it fenced this node, which is still running; shutting down"
+            );
             return self.cx.out.end(if self.cx.options.panic_when_fenced {
                 Ending::Panic
             } else {
@@ -172,6 +178,6 @@ fn log_member(name: &str, member: bool) {
     if member {
         log::info!("crmd: new: node {name} is a member");
     } else {
-        log::info!("crmd: lost: node {name} is no member");
+        log::info!("crmd: lost: node {name} has left the cluster");
     }
 }

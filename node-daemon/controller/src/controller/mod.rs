@@ -264,13 +264,15 @@ impl Controller {
             Timer::Load => self.measure_load(),
             Timer::FencingHistory => self.share_fencing_history(),
             Timer::Escalation => {
-                log::error!("controller: shutdown takes too long; stopping now");
+                log::error!(
+                    "controller: shutdown timed out (shutdown-escalation); exiting although resources may still run here, so this node may be fenced"
+                );
                 self.give_up();
             }
             Timer::SlowShutdown => self.report_slow_shutdown(),
             Timer::Close => {
                 log::error!(
-                    "controller: the ring did not confirm this node's shutdown; it may be fenced"
+                    "controller: timeout waiting for the cluster to confirm this node's shutdown; it may be fenced"
                 );
                 self.exit();
             }

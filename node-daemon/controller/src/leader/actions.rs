@@ -114,7 +114,10 @@ impl Run {
                     "/cib/status/node_state[@uname='{on_node}']//lrm_rsc_op[@id='{key}']"
                 ))),
                 None => {
-                    log::error!("controller: {through} cannot be asked for {}", head.operation_key)
+                    log::error!(
+                        "controller: cannot send {} to {through}: the node is not online",
+                        head.operation_key
+                    )
                 }
             },
         }

@@ -32,7 +32,10 @@ pub(super) fn untie(transition: &mut Transition) {
     for circle in circles(transition) {
         let heads = transition.synapses().iter().map(|step| &step.action.head);
         let keys = heads.filter(|head| circle.contains(&head.id)).map(|head| &*head.operation_key);
-        log::warn!("controller: these wait for each other: {}", Vec::from_iter(keys).join(", "));
+        log::warn!(
+            "controller: ordering cycle: these actions wait for each other and cannot run: {}",
+            Vec::from_iter(keys).join(", ")
+        );
     }
 }
 

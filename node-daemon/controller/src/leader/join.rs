@@ -102,13 +102,19 @@ impl Leader {
         if cx.peers.get(from).is_none_or(|peer| peer.phase != Phase::Welcomed) {
             return;
         }
-        let refused = self.join.failed.contains(&from)
-            || !compatible(&cx.feature_set, feature_set)
-            || !integration.weigh(cx, from, &generation);
-        let active = cx.peers.is_active(from);
+        let refusal = if self.join.failed.contains(&from) {
+            Some("its CIB could not be synced".to_owned())
+        } else if !compatible(&cx.feature_set, feature_set) {
+            Some(format!("its feature set {feature_set} is not compatible with {}", cx.feature_set))
+        } else if !integration.weigh(cx, from, &generation) {
+            let schema = generation.schema.as_deref().unwrap_or("none");
+            Some(format!("its CIB is newer and has a schema that is unknown here ({schema})"))
+        } else {
+            (!cx.peers.is_active(from)).then(|| "it is not an active member".to_owned())
+        };
         let peer = cx.peers.entry(from);
-        if refused || !active {
-            log::error!("controller: {} is refused", peer.name);
+        if let Some(reason) = refusal {
+            log::error!("controller: rejected join of {}: {reason}", peer.name);
             peer.phase = Phase::Refused;
         } else {
             peer.phase = Phase::Integrated;
@@ -165,7 +171,9 @@ impl Leader {
         }
         finalization.synchronising = false;
         if let Some(error) = error {
-            log::error!("controller: the CIB of node {from} cannot be had: {error}");
+            log::error!(
+                "controller: failed to sync the CIB from node {from}: {error}; restarting the join"
+            );
             if !matches!(error, CibError::NotConnected) {
                 self.join.failed.push(from);
             }
@@ -250,7 +258,9 @@ impl Leader {
             return;
         }
         if let Some(error) = error {
-            log::error!("controller: the history of joining nodes cannot be recorded: {error}");
+            log::error!(
+                "controller: failed to write the resource history of joining nodes: {error}; restarting the join"
+            );
             return self.offer_to_all(cx);
         }
         for &node in nodes {
@@ -269,7 +279,10 @@ impl Leader {
     }
 
     fn ask_once_more(&mut self, cx: &mut Context, node: NodeId) {
-        log::info!("controller: {} confirms once more", cx.peers.name(node));
+        log::info!(
+            "controller: the resource history of {} changed during its join; repeating the join",
+            cx.peers.name(node)
+        );
         cx.peers.entry(node).phase = Phase::None;
         self.announced(cx, node);
     }
@@ -323,7 +336,10 @@ fn offer(cx: &mut Context, node: NodeId) {
 /// Gives up on nodes that do not answer the offer. If none has, a DC is elected anew.
 pub(super) fn go_on_without_the_silent(cx: &mut Context) -> Next {
     for (_, peer) in cx.peers.iter_mut().filter(|(_, peer)| peer.phase == Phase::Welcomed) {
-        log::warn!("controller: {} does not answer the offer", peer.name);
+        log::warn!(
+            "controller: timeout waiting for {} to answer the join offer; continuing without it",
+            peer.name
+        );
         peer.phase = Phase::None;
     }
     if cx.peers.any_in(Phase::Integrated) { Next::Stay } else { Next::Elect }

@@ -101,7 +101,7 @@ pub(crate) struct Leader {
 impl Leader {
     /// Leads from now on. A DC that is elected again goes on waiting for the actions that it has in flight.
     pub fn take_over(cx: &mut Context, previous: Option<Leader>) -> Leader {
-        log::info!("controller: this node is DC now");
+        log::info!("controller: this node is now the DC");
         cx.calls.await_none();
         cx.dc = Some(cx.me);
         cx.cib(CibOperation::Primary(true), None);
@@ -127,7 +127,7 @@ impl Leader {
     }
 
     pub fn release(self, cx: &mut Context) {
-        log::info!("controller: no longer DC");
+        log::info!("controller: this node is no longer the DC");
         cx.cib(CibOperation::Primary(false), None);
         cx.cib(CibOperation::Subscribe(Interest::Options), None);
     }
@@ -221,7 +221,9 @@ impl Leader {
             Stage::Finalization(_) => self.offer_to_all(cx),
             Stage::Planning(Planning::Gathering { token, .. }) => schedule::query_cib(cx, token),
             Stage::Planning(Planning::Calculating { .. }) => {
-                log::error!("controller: the scheduler does not answer");
+                log::error!(
+                    "controller: timeout waiting for the scheduler; restarting the controller"
+                );
                 cx.out.end(Ending::Failed);
             }
             Stage::Idle => self.want_calculation(),

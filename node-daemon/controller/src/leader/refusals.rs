@@ -127,7 +127,9 @@ impl Recovery {
     /// Without history the scheduler probes the holder, with the parameters that the resource has there.
     fn probe(self, cx: &mut Context, through: NodeId, node: String, claim: Claim, transition: i32) {
         let resource = claim.resource;
-        log::warn!("controller: probing {resource} on {node}, which holds a claim on it");
+        log::warn!(
+            "controller: {resource} may still run on {node}, which holds a claim on it; probing it there"
+        );
         cx.write(vec![status::resource_removal(&node, &resource)], Call::Write { what: "history" });
         let mut action = self.action;
         let is_same = action.resource.as_ref().is_some_and(|(id, _)| *id == resource);
@@ -151,7 +153,10 @@ fn have_fenced(cx: &mut Context, node: NodeId) {
     if cx.peers.entry(node).is_active() {
         return;
     }
-    log::warn!("controller: {} may run resources; treating it as unclean", cx.peers.name(node));
+    log::warn!(
+        "controller: {} left without a clean shutdown and may still run resources; treating it as unclean",
+        cx.peers.name(node)
+    );
     cx.suspect(node);
     let listing = status::node_entries(cx, &[node]);
     cx.write(vec![listing], Call::Write { what: "nodes" });
@@ -159,7 +164,9 @@ fn have_fenced(cx: &mut Context, node: NodeId) {
 
 /// The scheduler takes a remote node whose connection was stopped for cleanly offline, and cannot be made to fence it.
 fn fence_remote(cx: &mut Context, target: String) {
-    log::warn!("controller: {target} holds a claim and is unreachable; requesting its fencing");
+    log::warn!(
+        "controller: {target} is unreachable and may still run a resource that it has claimed; requesting fencing"
+    );
     let task = FencingTask::Fence {
         target,
         action: FenceVerb::Reboot,

@@ -77,13 +77,13 @@ impl Leader {
         if !internal && !CAREFUL.contains(&client) {
             if patch.changes.iter().any(tells_of_nodes) {
                 log::warn!(
-                    "controller: {client} changed the status by hand; all nodes tell theirs anew"
+                    "controller: {client} modified the CIB status; forcing all nodes to rejoin"
                 );
                 return self.tell_anew(cx);
             }
             if patch.changes.iter().any(tells_of_attributes) {
                 log::warn!(
-                    "controller: {client} changed attributes by hand; they are written anew"
+                    "controller: {client} modified transient attributes directly in the CIB; restoring them"
                 );
                 attributes::write_anew(cx);
             }
@@ -101,7 +101,9 @@ impl Leader {
                 if self.only_own_options(change, &changed.origin.client) {
                     continue;
                 }
-                return self.restart_transition(cx, "Configuration change");
+                let by = format!("by {client} on {}", changed.origin.node_name);
+                let reason = format!("Configuration change {by}: {}", describe(change));
+                return self.restart_transition(cx, &reason);
             }
             if path.contains("/tickets") || creates(change, "tickets") {
                 return self.restart_transition(cx, "Ticket attribute change");
@@ -111,7 +113,8 @@ impl Leader {
                 self.failures_counted(change);
                 self.timers.cancel(&Timer::Written);
                 if !(removed && self.is_expected_down(path)) {
-                    self.restart_transition(cx, "Transient attribute change");
+                    let reason = format!("Transient attribute change: {}", describe(change));
+                    self.restart_transition(cx, &reason);
                 } else if is_of_remote_node(cx, path) {
                     // A cluster node rejoins by itself. A remote node needs another transition, which starts its
                     // connection now that `shutdown` is gone. Priority 0 lets this one complete first.
@@ -250,7 +253,8 @@ impl Leader {
             self.restart_transition(cx, "Foreign event");
         } else if !current {
             let reason = if recurring { "Change in recurring result" } else { "Old event" };
-            self.restart_transition(cx, reason);
+            let operation = (entry.get)("operation_key").unwrap_or(&entry.resource);
+            self.restart_transition(cx, &format!("{reason}: {operation} on {}", entry.node));
         } else if let Some(action) = action {
             self.action_ended(cx, &action, rc != key.target_rc && !ignore);
         } else {
@@ -266,7 +270,9 @@ impl Leader {
         let run = self.run.as_ref();
         if failed {
             let priority = run.map_or(0, |run| run.executor.failure_priority(number));
-            self.abort(cx, priority, CompletionAction::Restart, "Event failed");
+            let node = action.head.node.as_deref().map_or("the cluster", |(name, _)| name);
+            let reason = format!("Event failed: {} on {node}", action.head.operation_key);
+            self.abort(cx, priority, CompletionAction::Restart, &reason);
         } else if run.is_some_and(|run| run.precedes_promotion(action)) {
             // The score that it has set was not planned with, and may come to the CIB later than its result.
             self.abort(cx, INFINITY, CompletionAction::Restart, "New promotion score");
@@ -307,7 +313,17 @@ impl Leader {
         let infinite = matches!(offset.as_str(), "INFINITY" | "+INFINITY" | "1000000");
         let value = if infinite { "INFINITY" } else { "value++" };
         let name = format!("{}#{task}_{interval}", entry.resource);
-        log::info!("controller: {} failed on {}", get("operation_key"), entry.node);
+        let exit = lrm::outcome::exit_status_text(get("rc-code").parse().unwrap_or(1));
+        let consequence = match (ignore, infinite) {
+            (true, _) => "ignored because of on-fail=ignore",
+            (false, true) => "setting its fail count to INFINITY",
+            (false, false) => "incrementing its fail count",
+        };
+        log::warn!(
+            "controller: {task} of {} failed on {} ({exit}); {consequence}",
+            entry.resource,
+            entry.node
+        );
         let epoch = cx.now.epoch().to_string();
         let (last, count) = (format!("last-failure-{name}"), format!("fail-count-{name}"));
         let mut values = vec![(last.as_str(), epoch.as_str())];
@@ -394,6 +410,20 @@ pub(super) fn record_lost(cx: &mut Context, action: &GraphAction, key: &str) {
     };
     let state = history_document(id, node, &resource.id, &agent, &[&entry], None);
     cx.write(vec![modify_status(state)], Call::Write { what: "lost action" });
+}
+
+/// The kind of a change and the element's id, without values: those can be secrets.
+fn describe(change: &Change) -> String {
+    let last = change.path().rsplit_once('/').map_or("", |(_, last)| last);
+    let last = last.replace("[@id='", " ").replace("']", "");
+    match change {
+        Change::Create { content: Content::Element(content), .. } => {
+            let root = content.root();
+            format!("created {} {}", root.name(), root.xml_id().unwrap_or_default())
+        }
+        Change::Delete { .. } => format!("deleted {last}"),
+        _ => format!("modified {last}"),
+    }
 }
 
 fn is_configuration(change: &Change) -> bool {

@@ -118,7 +118,7 @@ impl Leader {
         if !recent.are_in(&cib) {
             let until = *self.patience.get_or_insert(cx.now.elapsed + WRITTEN_WITHIN);
             if cx.now.elapsed < until {
-                log::debug!("controller: attributes are on their way to the CIB");
+                log::debug!("controller: waiting for attributes to be written to the CIB");
                 self.want_calculation();
                 return self.timers.arm(Timer::Written, until);
             }
@@ -158,13 +158,16 @@ impl Leader {
             {
                 (rules.clone(), std::mem::take(input))
             }
-            _ => return log::debug!("controller: an obsolete plan"),
+            _ => return log::debug!("controller: discarding an outdated transition"),
         };
         let start_is_over = cx.began + cx.options.dc_deadtime;
         match answer.transition.map(SharedTransition::into_transition) {
             // A node that is told to leave while it is alone leads at once, and may gain quorum before it is out.
             Ok(plan) if cx.now.elapsed < start_is_over && fences_any(&plan, &input.unseen) => {
-                log::info!("controller: waiting for {} to start", input.unseen.join(", "));
+                log::info!(
+                    "controller: {} not seen since the cluster started; delaying startup fencing until dc-deadtime expires",
+                    input.unseen.join(", ")
+                );
                 self.want_calculation();
                 self.timers.arm(Timer::TransitionDelay, start_is_over);
             }
@@ -181,7 +184,9 @@ impl Leader {
                 }
             }
             Err(error) => {
-                log::error!("controller: no plan: {error}");
+                log::error!(
+                    "controller: the scheduler failed: {error}; no resource is managed until the CIB is fixed"
+                );
                 self.enter(cx, Stage::Idle);
             }
         }

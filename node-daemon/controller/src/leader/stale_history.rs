@@ -31,7 +31,7 @@ pub(super) fn delete(cx: &mut Context, cib: &mut Document) -> Vec<String> {
     let (mut elements, mut paths): (Vec<ElementId>, _) = (Vec::new(), Vec::new());
     for (stale, element) in find(cib, is_fenced) {
         let path = path_of(element);
-        log::info!("controller: deleting stale history ({stale:?}): {path}");
+        log::info!("controller: deleting stale resource history ({stale:?}): {path}");
         if let Some(name) = element.parent().and_then(|state| state.attribute("uname"))
             && cx.peers.by_name(name).and_then(|id| cx.peers.get(id)).is_some_and(|it| !it.member)
         {

@@ -57,7 +57,7 @@ impl Leader {
             "crmd: Processing graph {} with {} steps, derived from {}",
             run.id,
             run.executor.transition().synapses().len(),
-            run.source.as_deref().unwrap_or("an input that is not kept")
+            run.source.as_deref().unwrap_or("an input that was not saved")
         );
         self.run = Some(run);
     }
@@ -201,7 +201,8 @@ impl Leader {
             return;
         }
         if planning || completion == CompletionAction::Restart {
-            log::debug!("controller: {reason}");
+            let level = if planning || self.wanted { log::Level::Debug } else { log::Level::Info };
+            log::log!(level, "controller: running the scheduler: {reason}");
             self.wanted = true;
             if !delay.is_zero() {
                 self.timers.arm(Timer::TransitionDelay, cx.now.elapsed + delay);
@@ -235,7 +236,10 @@ impl Leader {
         if run.over {
             return;
         }
-        log::error!("controller: no result of {} arrived in time", action.head.operation_key);
+        log::error!(
+            "controller: timeout waiting for the result of {}; treating the action as failed",
+            action.head.operation_key
+        );
         let key = run.transition_key(cx, &action);
         self.confirm_action(number, true);
         record_lost(cx, &action, &key);
@@ -249,7 +253,7 @@ impl Leader {
         match self.run.as_ref().and_then(|run| run.takes_down(&xml_id)) {
             Some(Task::Fence) => {}
             Some(_) => {
-                log::info!("controller: the shutdown of {name} is in progress");
+                log::info!("controller: {name} has left the cluster after a clean shutdown");
                 // Whatever else was under way there, a probe for instance, will not be heard of again.
                 self.fail_actions(&name, &xml_id);
             }

@@ -53,14 +53,16 @@ impl Leader {
         let (configuration, outcome) = decide(cx, cib);
         match &outcome {
             Outcome::Kept => {
-                log::info!("controller: keeping the change on trial: all resources are running")
+                log::info!(
+                    "controller: keeping the change from `apply --try`: all resources are running"
+                )
             }
             Outcome::Reverted(cause) => {
-                log::warn!("controller: reverting the change on trial: {cause}")
+                log::warn!("controller: reverting the change from `apply --try`: {cause}")
             }
             Outcome::RevertFailed(cause) => {
                 log::error!(
-                    "controller: failed to revert the change on trial: {cause}; the change stays"
+                    "controller: failed to revert the change from `apply --try`: {cause}; the change stays"
                 );
             }
         }

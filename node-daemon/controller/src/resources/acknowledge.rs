@@ -9,7 +9,7 @@ use crate::context::Context;
 
 pub fn refuse(cx: &mut Context, from: NodeId, action: &ActionRequest, reason: &str) {
     let (Some((resource, _)), Some(agent)) = (&action.resource, &action.agent) else { return };
-    log::info!("controller: {} of {resource} refused: {reason}", action.operation);
+    log::info!("controller: refused {} of {resource}: {reason}", action.operation);
     let key = &action.transition_key;
     let agent = agent.clone();
     let record = acknowledgement(

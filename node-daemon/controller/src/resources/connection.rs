@@ -44,7 +44,7 @@ impl Resources {
             }
             RemoteNews::Lost => self.connection_lost(cx, node),
             RemoteNews::Leaving => {
-                log::info!("controller: {node} wants to leave");
+                log::info!("controller: remote node {node} requested a shutdown");
                 attributes::set_remote(cx, &node, "shutdown", &cx.now.epoch().max(1).to_string());
                 cx.out.here(Room::Executor, RemoteRequest { node, order: RemoteOrder::LetGo });
             }
@@ -62,7 +62,7 @@ impl Resources {
         }
         if was_here {
             remote.host = None;
-            log::error!("controller: lost the connection to {node}");
+            log::error!("controller: lost the connection to remote node {node}");
             if !self.places.recurs(&ExecutorPlace::Here, &node) {
                 // No monitor will tell.
                 let provider = Some("pacemaker".to_owned());

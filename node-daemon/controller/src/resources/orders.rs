@@ -32,10 +32,13 @@ impl Resources {
         }
         cx.ordered_by = Some(from);
         let Some((resource, _)) = action.resource.clone() else {
-            return log::warn!("controller: {} without a resource", action.operation);
+            return log::warn!(
+                "controller: ignoring a {} action that names no resource",
+                action.operation
+            );
         };
         log::debug!(
-            "controller: {} of {resource} on {} is ordered by {} ({})",
+            "controller: {} of {resource} on {} requested by {} ({})",
             action.operation,
             action.on_node,
             cx.peers.name(from),

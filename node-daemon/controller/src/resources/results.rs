@@ -3,6 +3,7 @@
 use cluster_mailbox::{
     Acceptance, AgentName, ControllerPeer, ExecutorEvent, ExecutorPlace, OperationEnd,
 };
+use lrm::outcome::{ExecStatus, OcfExit, exit_status_text};
 
 use super::acknowledge::acknowledgement;
 use super::history::{CANCELLED, DONE, Entry, Known, history_document, id_of};
@@ -91,6 +92,7 @@ impl Resources {
             self.connection_acted(cx, &end);
         }
         let expected = lrm::history::expected_exit(&end.key);
+        log_result(cx.name_at(place), &end, expected);
         alerts::resource(cx, place, &end, expected);
         let recordable =
             lrm::history::is_recordable(&end.action) && !end.deleted && !end.entries.is_empty();
@@ -228,6 +230,34 @@ impl Resources {
         };
         self.executor_event(cx, place, ExecutorEvent::Ended(Box::new(end)));
     }
+}
+
+/// Logs a result that is not the expected one, on the node that ran the operation.
+fn log_result(node: &str, end: &OperationEnd, expected: i32) {
+    let exit = OcfExit::from_code(end.exit).map(OcfExit::healthy);
+    if end.status == DONE && exit.map(OcfExit::code) == Some(expected) {
+        return;
+    }
+    let is_probe = end.action == "monitor" && end.interval_ms == 0;
+    let is_finding = matches!(
+        exit,
+        Some(OcfExit::Ok | OcfExit::Promoted | OcfExit::NotRunning | OcfExit::NotInstalled)
+    );
+    let level = if is_probe && is_finding { log::Level::Info } else { log::Level::Error };
+    let result = match ExecStatus::from_code(end.status) {
+        Some(ExecStatus::Done) | None => exit_status_text(end.exit),
+        Some(status) => status.text(),
+    };
+    log::log!(
+        level,
+        "controller: Result of {} operation for {} on {node}: {result}{} (rc={}, took {} ms, timeout {} ms)",
+        if is_probe { "probe" } else { &end.action },
+        end.resource,
+        end.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default(),
+        end.exit,
+        end.exec_ms,
+        end.timeout_ms
+    );
 }
 
 fn record(

@@ -2,6 +2,7 @@
 //! was asked for whoever wants to know later.
 
 mod blocked_shutdown;
+mod decisions;
 pub mod inputs;
 mod parting;
 
@@ -18,6 +19,7 @@ use cluster_mailbox::{
 };
 use policy_engine::transition::Transition;
 
+use self::decisions::Decisions;
 use self::inputs::{Input, Inputs, Series};
 
 /// See the [module](self).
@@ -26,8 +28,7 @@ pub struct Scheduler {
     utc_offset: i32,
     inputs: Option<Box<dyn Inputs>>,
     unsupported: fn(&cib_model::Document) -> Vec<String>,
-    /// The warnings about the last input, which are not repeated.
-    warned: Vec<String>,
+    decisions: Decisions,
 }
 
 impl Scheduler {
@@ -38,7 +39,7 @@ impl Scheduler {
             utc_offset,
             inputs: None,
             unsupported: |_| Vec::new(),
-            warned: Vec::new(),
+            decisions: Decisions::default(),
         }
     }
 
@@ -61,12 +62,10 @@ impl Scheduler {
         self.transitions = self.transitions.wrapping_add(1);
         let date = DateTime::from_epoch(now.epoch(), self.utc_offset);
         let warnings = (self.unsupported)(&request.cib);
-        for warning in warnings.iter().filter(|warning| !self.warned.contains(warning)) {
-            log::warn!("scheduler: {warning}");
-        }
-        self.warned = warnings;
         let kept = self.inputs.is_some().then(|| request.cib.clone());
-        let (transition, series) = calculate(request.cib.into_document(), date, self.transitions);
+        let cib = request.cib.into_document();
+        let (transition, series) =
+            schedule(cib, date, self.transitions, &mut self.decisions, warnings);
         let input = kept.zip(self.inputs.as_mut()).and_then(|(cib, inputs)| {
             let limit = series_limit(&cib, series);
             let idle = transition.as_ref().is_ok_and(|transition| transition.synapses().is_empty());
@@ -94,9 +93,19 @@ fn series_limit(cib: &cib_model::Document, series: Series) -> i64 {
 /// The transition of this number for a CIB at a time, and what deserves a look in it. There is none when the CIB
 /// cannot be brought to the latest schema.
 pub fn calculate(
+    cib: cib_model::Document,
+    now: DateTime,
+    number: u32,
+) -> (Result<Transition, String>, Series) {
+    schedule(cib, now, number, &mut Decisions::default(), Vec::new())
+}
+
+fn schedule(
     mut cib: cib_model::Document,
     now: DateTime,
     number: u32,
+    decisions: &mut Decisions,
+    mut warnings: Vec<String>,
 ) -> (Result<Transition, String>, Series) {
     if let Err(error) = cib_model::schema::upgrade(&mut cib) {
         return (Err(error.to_string()), Series::Error);
@@ -104,20 +113,13 @@ pub fn calculate(
     let options =
         policy_engine::Options { transition_id: number, ..policy_engine::Options::default() };
     let plan = policy_engine::plan(&cib, now, &options);
-    let mut series = Series::Input;
-    for message in &plan.messages {
-        let (level, of) = match message.level {
-            policy_engine::Level::Error => (log::Level::Error, Series::Error),
-            policy_engine::Level::Warning => (log::Level::Warn, Series::Warning),
-            policy_engine::Level::Notice => (log::Level::Info, Series::Input),
-            policy_engine::Level::Info => (log::Level::Debug, Series::Input),
-        };
-        series = series.max(of);
-        log::log!(level, "scheduler: {}", message.text);
-    }
-    for warning in blocked_shutdown::warnings(&cib, now, &plan) {
-        log::warn!("scheduler: {warning}");
-    }
+    warnings.extend(blocked_shutdown::warnings(&cib, now, &plan));
+    decisions.log(&plan, warnings);
+    let series = match plan.worst() {
+        Some(policy_engine::Level::Error) => Series::Error,
+        Some(policy_engine::Level::Warning) => Series::Warning,
+        _ => Series::Input,
+    };
     let mut transition = parting::with_last_probes(plan.transition, &cib, now);
     drop_orderings_if_planted(&mut transition);
     (Ok(transition), series)

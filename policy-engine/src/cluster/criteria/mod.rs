@@ -10,6 +10,7 @@ mod stickiness;
 use crate::cluster::Cluster;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
+use crate::model::notes::Level;
 use crate::model::score_trace::Cause;
 use cib_model::Score;
 use std::ops::Bound;
@@ -50,10 +51,35 @@ fn ban_failed(cluster: &mut Cluster<'_>, top: ResourceId, node: NodeId) {
             continue;
         }
         cluster.check_failure_timeout(leaf, node, None);
+        note_fail_count(cluster, leaf, node);
         if cluster.reached_migration_threshold(leaf, node) {
             let unique = cluster.resource(leaf).flags.unique;
             let banned = if unique { leaf } else { cluster.top(leaf) };
             cluster.add_score(banned, node, Score::MINUS_INFINITY, Cause::FailLimit);
         }
     }
+}
+
+fn note_fail_count(cluster: &mut Cluster<'_>, leaf: ResourceId, node: NodeId) {
+    let count = cluster.counted_failures(leaf, node);
+    if count == Score::ZERO {
+        return;
+    }
+    let (resource, name) = (cluster.resource(leaf), &cluster.node(node).name);
+    // The instances of an anonymous clone share one fail count.
+    let id = if resource.flags.unique {
+        &resource.id
+    } else {
+        resource.id.split(':').next().unwrap_or_default()
+    };
+    let threshold = resource.migration_threshold;
+    let text = if count >= threshold {
+        format!(
+            "{id} cannot run on {name}: its fail count {count} has reached migration-threshold {threshold}; \
+             `crm_resource --cleanup` allows it again"
+        )
+    } else {
+        format!("{id} has fail count {count} on {name} (migration-threshold {threshold})")
+    };
+    cluster.message(Level::Notice, text);
 }

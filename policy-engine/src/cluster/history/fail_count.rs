@@ -77,11 +77,15 @@ impl<'d> Cluster<'d> {
     /// Has the resource failed on the node at least `migration-threshold` times? Outside bundles,
     /// failures of what it launches count, too.
     pub fn reached_migration_threshold(&self, resource: ResourceId, node: NodeId) -> bool {
+        self.has_migration_threshold(resource)
+            && self.counted_failures(resource, node) >= self.resource(resource).migration_threshold
+    }
+
+    /// The fail count that is compared with `migration-threshold`.
+    pub(crate) fn counted_failures(&self, resource: ResourceId, node: NodeId) -> Score {
         let r = self.resource(resource);
         let launched = r.launched.iter().filter(|_| !r.flags.in_bundle);
-        let count: Score =
-            [resource].iter().chain(launched).map(|r| self.fail_count(*r, node, None).count).sum();
-        self.has_migration_threshold(resource) && count >= r.migration_threshold
+        [resource].iter().chain(launched).map(|r| self.fail_count(*r, node, None).count).sum()
     }
 }
 
