@@ -34,7 +34,9 @@ pub enum NameError {
         at: usize,
     },
     /// Agents are looked up in one directory, so their names hold no path.
-    #[error("a fence agent name holds `/` at byte {at}; a bare file name is accepted")]
+    #[error(
+        "a fence agent name has `/` at byte {at}; expected a file name, or a Linux-HA plugin such as external/ipmi"
+    )]
     Path {
         /// Byte offset of the separator.
         at: usize,
@@ -153,19 +155,61 @@ impl fmt::Display for DeviceId {
     }
 }
 
-/// Name of a fence agent: the file name of an executable, without a path.
+/// The Linux-HA plugins that are compiled into cluster-glue.
+const BUILT_IN_PLUGINS: [&str; 20] = [
+    "apcmaster",
+    "apcmastersnmp",
+    "apcsmart",
+    "baytech",
+    "bladehpi",
+    "cyclades",
+    "drac3",
+    "ibmhmc",
+    "ipmilan",
+    "meatware",
+    "null",
+    "nw_rpc100s",
+    "rcd_serial",
+    "riloe",
+    "rps10",
+    "ssh",
+    "suicide",
+    "vacm",
+    "wti_mpc",
+    "wti_nps",
+];
+
+/// Whether the text names a script in one of cluster-glue's two plugin directories.
+fn is_script_plugin(text: &str) -> bool {
+    let script = text.strip_prefix("external/").or_else(|| text.strip_prefix("rhcs/"));
+    script.is_some_and(is_shell_word)
+}
+
+/// Whether the text is neither an option, a path nor shell syntax. cluster-glue puts the names of
+/// scripts and targets into shell commands without quoting them.
+pub(crate) fn is_shell_word(text: &str) -> bool {
+    text.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
+        && text.chars().all(|c| c.is_ascii_alphanumeric() || "_-.+:@".contains(c))
+}
+
+/// Name of a fence agent: the file name of an executable, or a Linux-HA plugin such as `external/sbd`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AgentName(Arc<str>);
 
 impl AgentName {
-    /// Checks and takes an agent name. A name with a path separator is refused, so that no
-    /// configuration can run a file outside the agent directory.
+    /// Checks and takes an agent name. A path is refused, so that no configuration can run a file
+    /// outside the directories of agents and plugins.
     pub fn new(text: &str) -> Result<Self, NameError> {
         check("fence agent name", text)?;
         match text.find('/') {
-            Some(at) => Err(NameError::Path { at }),
-            None => Ok(Self(text.into())),
+            Some(at) if !is_script_plugin(text) => Err(NameError::Path { at }),
+            _ => Ok(Self(text.into())),
         }
+    }
+
+    /// Whether this is a Linux-HA plugin, which runs through cluster-glue's `stonith` program.
+    pub fn is_plugin(&self) -> bool {
+        is_script_plugin(&self.0) || BUILT_IN_PLUGINS.contains(&&*self.0)
     }
 
     /// The watchdog agent as an administrator configures it.
@@ -259,7 +303,29 @@ mod tests {
         );
         assert!(matches!(NodeName::new(""), Err(NameError::Empty { .. })));
         assert!(matches!(DeviceId::new(&"x".repeat(256)), Err(NameError::TooLong { .. })));
-        assert!(AgentName::new("../../bin/sh").is_err());
+    }
+
+    #[test]
+    fn plugins_are_agent_names_and_paths_are_not() {
+        for plugin in ["external/sbd", "external/xen0-ha", "rhcs/fence_apc", "null", "suicide"] {
+            assert!(AgentName::new(plugin).unwrap().is_plugin(), "{plugin}");
+        }
+        assert!(!AgentName::new("fence_ipmilan").unwrap().is_plugin());
+        for path in [
+            "../../bin/sh",
+            "/bin/sh",
+            "bin/sh",
+            "external/",
+            "external/..",
+            "external/../../x",
+            "external/a/b",
+            "external/-x",
+            "external/a;b",
+            "external/a b",
+            "external/$(a)",
+        ] {
+            assert!(matches!(AgentName::new(path), Err(NameError::Path { .. })), "{path}");
+        }
     }
 
     #[test]

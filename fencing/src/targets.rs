@@ -35,6 +35,26 @@ pub fn parse_list(text: &str) -> (Vec<String>, Vec<String>) {
     (targets, refused)
 }
 
+/// Splits a host map at the separators that are not escaped, and removes the escapes.
+fn mappings(text: &str) -> Vec<String> {
+    let (mut mappings, mut current) = (Vec::new(), String::new());
+    let mut characters = text.chars().peekable();
+    while let Some(c) = characters.next() {
+        match c {
+            '\\' => current.push(characters.next_if(|next| !next.is_alphanumeric()).unwrap_or(c)),
+            ';' | ' ' | '\t' => mappings.push(std::mem::take(&mut current)),
+            _ => current.push(c),
+        }
+    }
+    mappings.push(current);
+    mappings
+}
+
+/// Whether a backslash of a host map reaches the agent.
+pub(crate) fn has_literal_backslash(text: &str) -> bool {
+    mappings(text).iter().any(|mapping| mapping.contains('\\'))
+}
+
 /// Which port of a device stands for which node (`pcmk_host_map`).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct HostMap {
@@ -44,10 +64,11 @@ pub struct HostMap {
 
 impl HostMap {
     /// Reads a map; mappings that are malformed are left out and returned as the second value.
+    ///
+    /// As in Pacemaker 2.1, a backslash makes a separator part of the port: `n1:my\ vm`.
     pub fn parse(text: &str) -> (Self, Vec<String>) {
         let (mut map, mut malformed) = (Self::default(), Vec::new());
-        let separator = |c: char| matches!(c, ';' | ' ' | '\t');
-        for mapping in text.split(separator).filter(|mapping| !mapping.is_empty()) {
+        for mapping in mappings(text).iter().filter(|mapping| !mapping.is_empty()) {
             let sides = mapping.split_once([':', '=']);
             let node = sides.and_then(|(node, _)| NodeName::new(node).ok());
             match (node, sides.map(|(_, port)| port)) {
@@ -133,6 +154,13 @@ mod tests {
         assert_eq!(map.port(&node("n5")), Some("a:b=c"), "split at the first only");
         assert_eq!(malformed, ["n3", ":4"]);
         assert_eq!(map.ports().collect::<Vec<_>>(), ["1,2", "3", "9", "a:b=c"]);
+    }
+
+    #[test]
+    fn a_backslash_escapes_what_is_special_in_a_host_map() {
+        let (map, malformed) = HostMap::parse(r"n1:a\ b;n2=c\;d n3:e\:f\(1\);n4:site\vm;n5:g\");
+        assert_eq!(map.ports().collect::<Vec<_>>(), ["a b", "c;d", "e:f(1)", r"site\vm", r"g\"]);
+        assert_eq!(malformed, [""; 0]);
     }
 
     #[test]

@@ -5,4 +5,4 @@ set -eu
 export DEBIAN_FRONTEND=noninteractive
 apt-get update
 apt-get install --yes --no-install-recommends \
-    fence-agents ipmitool openipmi iputils-ping strace
+    fence-agents cluster-glue ipmitool openipmi iputils-ping strace

@@ -28,9 +28,6 @@ pub fn build_parameters(
 ) -> Parameters {
     let mut parameters = Parameters::new();
     parameters.set("action", options.agent_action(action));
-    if configured.is_empty() {
-        return parameters;
-    }
     if let Some(target) = target {
         parameters.set("nodename", target.as_str());
         let argument = options.host_argument.as_deref().or(default_host_argument);
@@ -109,7 +106,7 @@ mod tests {
             .with("pcmk_off_timeout", "3")
             .with("CRM_meta_timeout", "20")
             .with("crm_feature_set", "3.20.0")
-            .with("action", "off")
+            .with("action", "reboot")
             .with("provides", "unfencing")
             .with("ip", "10.0.0.1");
         assert_eq!(
@@ -131,7 +128,8 @@ mod tests {
         ] {
             assert_eq!(stdin(&device, Some("plug"), Some("n1")), expected);
         }
-        assert_eq!(stdin(&Parameters::new(), Some("plug"), Some("n1")), "action=reboot\n");
+        let bare = stdin(&Parameters::new(), Some("plug"), Some("n1"));
+        assert_eq!(bare, "action=reboot\nnodename=n1\nplug=n1\n");
         assert_eq!(stdin(&device("a", "b"), Some("plug"), None), "action=reboot\na=b\nx=y\n");
     }
 

@@ -1,6 +1,8 @@
 //! What an agent says about itself.
 
+use crate::agent::Action;
 use crate::interval;
+use crate::name::AgentName;
 
 /// Longest metadata document read, in bytes; the largest agents print some 60 KiB.
 pub const MAX_METADATA: usize = 1024 * 1024;
@@ -97,6 +99,21 @@ impl Metadata {
             parameters: items("parameters", "parameter").filter_map(parameter).collect(),
             actions: items("actions", "action").filter_map(action).collect(),
         })
+    }
+
+    /// What a Linux-HA plugin can do. Its own metadata lists the operations of a resource instead.
+    pub(crate) fn of_plugin(plugin: &AgentName) -> Self {
+        let action = |action: Action| AgentAction {
+            name: action.as_str().to_owned(),
+            timeout_ms: None,
+            automatic: false,
+            on_target: false,
+        };
+        Self {
+            name: plugin.to_string(),
+            actions: Action::ALL.map(action).into(),
+            ..Self::default()
+        }
     }
 
     /// The action of that name.

@@ -116,6 +116,34 @@ fn per_action(name: &str) -> Option<(&str, ActionOption)> {
     }
 }
 
+/// A warning about a parameter that looks like one for the cluster, but does not do what it seems to.
+fn without_effect(name: &str, value: &str) -> Option<String> {
+    let why = match (name, per_action(name)) {
+        ("stonith-timeout", _) => "set pcmk_reboot_timeout and pcmk_off_timeout",
+        ("provides", _) => "it must be a meta-attribute",
+        ("pcmk_action_limit", _) if value.trim().parse::<i64>().is_err() => "expected an integer",
+        ("pcmk_host_check", _) if matches!(HostCheck::parse(value), HostCheck::Invalid(_)) => {
+            return Some(format!(
+                "pcmk_host_check={value} is not static-list, dynamic-list, status or none; the device fences no node"
+            ));
+        }
+        ("pcmk_host_map", _) if targets::has_literal_backslash(value) => {
+            return Some(
+                "pcmk_host_map: a backslash that escapes no separator reaches the agent; Pacemaker 2.1 removes it"
+                    .to_owned(),
+            );
+        }
+        (_, Some((action, _))) if Action::from_name(action).is_none() => {
+            "the actions are reboot, off, on, list, monitor and status"
+        }
+        _ if name.starts_with("pcmk_") && !DeviceOptions::is_hidden(name) => {
+            "it is not a device option, and is only passed to the agent"
+        }
+        _ => return None,
+    };
+    Some(format!("{name} has no effect: {why}"))
+}
+
 impl DeviceOptions {
     /// Reads the options from a device's parameters. Whatever is malformed falls back to its
     /// default; the second value says what, one line each.
@@ -150,6 +178,7 @@ impl DeviceOptions {
             actions: BTreeMap::new(),
         };
         for (name, value) in parameters.iter() {
+            warnings.extend(without_effect(name, value.expose()));
             if let Some((action, option)) = per_action(name) {
                 let entry = options.actions.entry(action.to_owned()).or_default();
                 let value = value.expose();
@@ -166,7 +195,28 @@ impl DeviceOptions {
                 }
             }
         }
+        warnings.extend(parameters.get("action").and_then(|action| options.apply_action(action)));
         (options, warnings)
+    }
+
+    /// Gives the parameter `action` its meaning of Pacemaker 2.1: the command for `reboot` and `off`,
+    /// unless `pcmk_reboot_action` or `pcmk_off_action` is set. Returns a warning if it is ignored.
+    fn apply_action(&mut self, command: &str) -> Option<String> {
+        const HARMLESS: [&str; 8] =
+            ["on", "poweron", "enable", "status", "monitor", "list", "metadata", "validate-all"];
+        if HARMLESS.iter().any(|harmless| command.eq_ignore_ascii_case(harmless)) {
+            // Its success would be taken for proof that the target is down.
+            return Some(format!(
+                "action={command} is ignored because it fences nothing; see pcmk_reboot_action and pcmk_off_action"
+            ));
+        }
+        if !matches!(command, "" | "reboot") {
+            for action in [Action::Reboot, Action::Off] {
+                let entry = self.actions.entry(action.as_str().to_owned()).or_default();
+                entry.command.get_or_insert_with(|| command.to_owned());
+            }
+        }
+        None
     }
 
     /// Whether a parameter is for the cluster and is kept from the agent.
@@ -280,6 +330,46 @@ mod tests {
         assert_eq!(options.tries(Action::Off), 5);
         assert_eq!(options.tries(Action::On), 1);
         assert_eq!(options.tries(Action::Reboot), DEFAULT_TRIES);
+    }
+
+    #[test]
+    fn action_means_what_it_does_in_pacemaker_2_1() {
+        for (parameters, commands) in [
+            (&[("action", "off")][..], ["off", "off", "on"]),
+            (&[("action", "reboot")], ["reboot", "off", "on"]),
+            (&[("action", "")], ["reboot", "off", "on"]),
+            (&[("action", "cycle")], ["cycle", "cycle", "on"]),
+            (&[("action", "off"), ("pcmk_reboot_action", "cycle")], ["cycle", "off", "on"]),
+            (&[("action", "OFF"), ("pcmk_off_action", "down")], ["OFF", "down", "on"]),
+            (&[("action", "status")], ["reboot", "off", "on"]),
+        ] {
+            let options = options(parameters);
+            let actions = [Action::Reboot, Action::Off, Action::On];
+            assert_eq!(actions.map(|action| options.agent_action(action)), commands);
+        }
+    }
+
+    #[test]
+    fn parameters_without_effect_are_named() {
+        let warnings = |name, value| DeviceOptions::parse(&Parameters::new().with(name, value)).1;
+        for (name, value) in [
+            ("action", "on"),
+            ("stonith-timeout", "60"),
+            ("provides", "unfencing"),
+            ("pcmk_poweroff_action", "off"),
+            ("pcmk_reboot_cmd", "off"),
+            ("pcmk_arg_map", "domain:uname"),
+            ("pcmk_hosts_list", "n1"),
+            ("pcmk_host_check", "static"),
+            ("pcmk_action_limit", "many"),
+            ("pcmk_host_map", r"n1:site\vm"),
+        ] {
+            let found = warnings(name, value);
+            assert!(matches!(&found[..], [one] if one.starts_with(name)), "{name}: {found:?}");
+        }
+        for (name, value) in [("action", "off"), ("pcmk_on_retries", "3"), ("ip", "x")] {
+            assert_eq!(warnings(name, value), [""; 0]);
+        }
     }
 
     #[test]

@@ -86,9 +86,24 @@ pub struct Device {
 impl Device {
     /// Builds a device from its definition.
     pub fn new(definition: DeviceDefinition) -> (Self, Vec<String>) {
-        let (options, warnings) = DeviceOptions::parse(&definition.parameters);
+        let (mut options, mut warnings) = DeviceOptions::parse(&definition.parameters);
+        if definition.agent.is_plugin() {
+            // The target is an argument of `stonith`; a plugin's `port` means something else.
+            let argument = options.host_argument.take();
+            let has_argument = argument.is_some_and(|name| !name.eq_ignore_ascii_case("none"));
+            let has = |name| definition.parameters.get(name).is_some();
+            let ignored = [("pcmk_host_argument", has_argument), ("stonith", has("stonith"))];
+            warnings.extend(
+                ignored
+                    .iter()
+                    .filter(|(_, is_set)| *is_set)
+                    .map(|(name, _)| format!("{name} has no effect on a Linux-HA plugin")),
+            );
+        }
         let knowledge = if definition.agent == AgentName::watchdog_internal() {
             AgentKnowledge::Internal
+        } else if definition.agent.is_plugin() {
+            AgentKnowledge::Known(Arc::new(Metadata::of_plugin(&definition.agent)))
         } else {
             AgentKnowledge::Asked
         };
@@ -156,7 +171,15 @@ impl Device {
 
     /// The agent parameter that takes the target, if the device does not say.
     pub fn default_host_argument(&self) -> Option<&'static str> {
-        self.metadata().and_then(Metadata::default_host_argument)
+        let metadata = self.metadata()?;
+        // `port` is the older name of `plug`, and Pacemaker 2.1's choice. Setting `plug` beside a
+        // configured `port` would give the agent two targets.
+        let is_set = |name| self.definition.parameters.get(name).is_some();
+        let has_port = metadata.parameters.iter().any(|parameter| parameter.name == "port");
+        match has_port && is_set("port") && !is_set("plug") {
+            true => Some("port"),
+            false => metadata.default_host_argument(),
+        }
     }
 
     /// How this device's targets are found: as configured, else by the host list or map, else by
@@ -298,6 +321,22 @@ mod tests {
         let device = device(&[("pcmk_host_map", "n2:3")], &[]);
         for (name, known) in [("n2", true), ("N2", true), ("3", true), ("n3", false)] {
             assert_eq!(device.is_static_target(&NodeName::new(name).unwrap()), known, "{name}");
+        }
+    }
+
+    #[test]
+    fn a_configured_port_is_not_overruled_by_plug() {
+        let both = "<resource-agent><parameters><parameter name='plug'/><parameter name='port'/>\
+                    </parameters></resource-agent>";
+        for (parameters, argument) in [
+            (&[("ip", "x")][..], "plug"),
+            (&[("port", "5")], "port"),
+            (&[("port", "dynamic")], "port"),
+            (&[("port", "5"), ("plug", "6")], "plug"),
+        ] {
+            let mut device = device(parameters, &[]);
+            device.knowledge = AgentKnowledge::Known(Arc::new(Metadata::parse(both).unwrap()));
+            assert_eq!(device.default_host_argument(), Some(argument), "{parameters:?}");
         }
     }
 

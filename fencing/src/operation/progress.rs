@@ -211,8 +211,9 @@ impl Conduct {
         if !self.all_replied(view) {
             return Next::Wait;
         }
-        match (&self.route, self.executing, self.last.take()) {
-            (Route::Any, true, Some(last)) => self.fail(last),
+        match self.last.take() {
+            // A success is that of one device in a level that could not be completed.
+            Some(last) if self.executing && !last.is_ok() => self.fail(last),
             _ => {
                 // Tools say "No such device", and no more.
                 let text = format!("No device can fence target '{}'", self.target);
@@ -289,7 +290,10 @@ impl Conduct {
                     self.target
                 );
                 self.say(Level::Warn, text);
-                self.next_level();
+                if matches!(self.next_level(), Step::More) {
+                    // The last level decides the result.
+                    self.last = None;
+                }
                 self.next(view)
             }
         }

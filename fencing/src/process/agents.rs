@@ -1,6 +1,7 @@
 //! All running agents of one fencer, on one `mio` poll.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -9,12 +10,13 @@ use agent_process::End;
 use mio::Registry;
 use mio::event::Event;
 
-use crate::agent::{Metadata, StdinScript};
+use crate::agent::Metadata;
 use crate::executor::{AgentReport, AgentRun, RunId};
 use crate::interval::readable;
 use crate::name::AgentName;
 use crate::outcome::{ExecutionStatus, MAX_OUTPUT, Outcome, bounded, exit};
 use crate::process::child::{Ended, RunningAgent, TOKENS_PER_CHILD};
+use crate::process::program::{Environment, Program};
 use crate::process::secrets::{SecretStore, redactor};
 use crate::secret::{Parameters, Redactor};
 
@@ -49,6 +51,7 @@ enum Asked {
 pub struct ProcessDriver {
     directory: PathBuf,
     secrets: SecretStore,
+    environment: Environment,
     first_token: usize,
     children: BTreeMap<usize, (RunningAgent, Asked)>,
     next_child: usize,
@@ -61,11 +64,19 @@ impl ProcessDriver {
         Self {
             directory: directory.into(),
             secrets,
+            environment: Vec::new(),
             first_token,
             children: BTreeMap::new(),
             next_child: 0,
             done: Vec::new(),
         }
+    }
+
+    /// Sets variables for every agent, over those of this process; one without a value is unset.
+    #[must_use]
+    pub fn with_environment(mut self, environment: Vec<(String, Option<OsString>)>) -> Self {
+        self.environment = environment;
+        self
     }
 
     /// Starts an agent; its end comes from [`ProcessDriver::take_finished`].
@@ -76,15 +87,13 @@ impl ProcessDriver {
         });
         let prepared = prepared.and_then(|(parameters, revealed)| {
             let redactor = redactor(&parameters, &revealed);
-            let script = StdinScript::new(&parameters)
-                .map_err(|error| Outcome::invalid(exit::INVALID_PARAMETER, error.to_string()))?;
-            Ok((script, redactor))
+            Ok((Program::new(&self.directory, &run.agent, &parameters)?, redactor))
         });
         let timeout = run.timeout.duration();
         match prepared {
-            Ok((script, redactor)) => {
+            Ok((program, redactor)) => {
                 let asked = Asked::Run { run: run.run, redactor, timeout };
-                self.start(registry, now + timeout, &run.agent, script, asked);
+                self.start(registry, now + timeout, program, asked);
             }
             Err(outcome) => self.done.push(Finished::Run(run.run, outcome.into())),
         }
@@ -93,32 +102,24 @@ impl ProcessDriver {
     /// Asks an agent for its metadata.
     pub fn read_metadata(&mut self, registry: &Registry, now: Duration, agent: AgentName) {
         let parameters = Parameters::new().with("action", "metadata");
-        match StdinScript::new(&parameters) {
-            Ok(script) => {
-                let asked = Asked::Metadata(agent.clone());
-                self.start(registry, now + METADATA_TIMEOUT, &agent, script, asked);
+        match Program::new(&self.directory, &agent, &parameters) {
+            Ok(program) => {
+                self.start(registry, now + METADATA_TIMEOUT, program, Asked::Metadata(agent));
             }
-            Err(error) => self.done.push(Finished::Metadata(agent, Err(error.to_string()))),
+            Err(refusal) => self.done.push(Finished::Metadata(agent, Err(refusal.summary()))),
         }
     }
 
-    fn start(
-        &mut self,
-        registry: &Registry,
-        deadline: Duration,
-        agent: &AgentName,
-        script: StdinScript,
-        asked: Asked,
-    ) {
-        let path = self.directory.join(agent.as_str());
+    fn start(&mut self, registry: &Registry, deadline: Duration, program: Program, asked: Asked) {
+        let program = program.with_environment(&self.environment);
         let number = self.next_child;
         self.next_child += 1;
         let first_token = self.first_token + number * TOKENS_PER_CHILD;
-        match RunningAgent::start(registry, &path, &script, first_token, deadline) {
+        match RunningAgent::start(registry, &program, first_token, deadline) {
             Ok(child) => {
                 self.children.insert(number, (child, asked));
             }
-            Err(error) => self.not_started(&path, asked, &error),
+            Err(error) => self.not_started(&program.path, asked, &error),
         }
     }
 

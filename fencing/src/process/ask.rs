@@ -6,13 +6,16 @@ use std::time::{Duration, Instant};
 
 use mio::{Events, Poll};
 
-use crate::agent::StdinScript;
 use crate::executor::AgentReport;
 use crate::name::AgentName;
 use crate::outcome::{ExecutionStatus, Outcome, exit};
 use crate::process::agents::{report, start_failure};
 use crate::process::child::{Ended, RunningAgent};
-use crate::secret::Parameters;
+use crate::process::program::Program;
+use crate::secret::{Parameters, Redactor};
+
+/// Time for `stonith` to list its plugins.
+const LIST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Runs an agent of a directory with these parameters, the action among them, and waits for its
 /// end. Nothing is tried twice. Its whole output is in the report, secrets stripped.
@@ -22,11 +25,23 @@ pub fn ask_agent(
     parameters: &Parameters,
     timeout: Duration,
 ) -> AgentReport {
-    let path = directory.join(agent.as_str());
-    let script = match StdinScript::new(parameters) {
-        Ok(script) => script,
-        Err(error) => return Outcome::invalid(exit::INVALID_PARAMETER, error.to_string()).into(),
-    };
+    match Program::new(directory, agent, parameters) {
+        Ok(program) => run(&program, &parameters.redactor(), timeout),
+        Err(refusal) => refusal.into(),
+    }
+}
+
+/// The Linux-HA plugins of the program `stonith` in a directory, sorted; none without cluster-glue.
+pub fn installed_plugins(directory: &Path) -> Vec<AgentName> {
+    let program = Program::stonith(directory, &["-L"]);
+    let listed = run(&program, &Parameters::new().redactor(), LIST_TIMEOUT).outcome.output;
+    let names = listed.lines().filter_map(|line| AgentName::new(line.trim()).ok());
+    let mut plugins: Vec<AgentName> = names.filter(AgentName::is_plugin).collect();
+    plugins.sort();
+    plugins
+}
+
+fn run(program: &Program, redactor: &Redactor, timeout: Duration) -> AgentReport {
     let failed = |error: io::Error| {
         Outcome::failed(ExecutionStatus::Error, exit::ERROR, error.to_string()).into()
     };
@@ -34,13 +49,13 @@ pub fn ask_agent(
         Ok(poll) => poll,
         Err(error) => return failed(error),
     };
-    let child = match RunningAgent::start(poll.registry(), &path, &script, 0, timeout) {
+    let child = match RunningAgent::start(poll.registry(), program, 0, timeout) {
         Ok(child) => child,
-        Err(error) => return start_failure(&path, &error).into(),
+        Err(error) => return start_failure(&program.path, &error).into(),
     };
     let pid = child.pid();
     match wait(&mut poll, child) {
-        Ok(ended) => report(pid, ended, &parameters.redactor(), timeout),
+        Ok(ended) => report(pid, ended, redactor, timeout),
         Err(error) => failed(error),
     }
 }

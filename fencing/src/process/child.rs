@@ -1,14 +1,13 @@
 //! One running agent.
 
 use std::io;
-use std::path::Path;
 use std::time::Duration;
 
-use agent_process::{Command, End, Launcher, LeftBehind, Process, Stream, Turn};
+use agent_process::{End, Launcher, LeftBehind, Process, Stream, Turn};
 use mio::{Registry, Token};
 use rustix::process::Signal;
 
-use crate::agent::StdinScript;
+use crate::process::program::Program;
 
 /// Most of what an agent prints that is kept, of each stream; the rest is read and dropped.
 const MAX_CAPTURE: usize = 1024 * 1024;
@@ -20,6 +19,7 @@ pub const TOKENS_PER_CHILD: usize = 3;
 pub struct RunningAgent {
     process: Process,
     first_token: usize,
+    exit_convention: fn(End) -> End,
     timed_out: bool,
     /// The last turn ended before the data did.
     more: bool,
@@ -41,24 +41,29 @@ pub struct Ended {
 }
 
 impl RunningAgent {
-    /// Starts an agent in a process group of its own. Its command line is its path alone, and its
-    /// environment is the driver's, so its parameters show in no process list.
+    /// Starts an agent in a process group of its own.
     pub fn start(
         registry: &Registry,
-        path: &Path,
-        script: &StdinScript,
+        program: &Program,
         first_token: usize,
         deadline: Duration,
     ) -> io::Result<Self> {
-        let command = Command { input: script.as_bytes(), ..Command::new(path) };
-        let process = Launcher::new()?.launch(&command, MAX_CAPTURE)?;
+        let process = Launcher::new()?.launch(&program.command(), MAX_CAPTURE)?;
+        let exit_convention = program.exit_convention();
         let [stdout, stderr, end] = [0, 1, 2].map(|number| Token(first_token + number));
         let watched = process
             .watch(Stream::Output, registry, stdout)
             .and_then(|()| process.watch(Stream::Error, registry, stderr))
             .and_then(|()| process.watch_end(registry, end));
         match watched {
-            Ok(()) => Ok(Self { process, first_token, timed_out: false, more: false, deadline }),
+            Ok(()) => Ok(Self {
+                process,
+                first_token,
+                exit_convention,
+                timed_out: false,
+                more: false,
+                deadline,
+            }),
             Err(error) => {
                 // Unwatched it would never be reaped.
                 process.end();
@@ -119,7 +124,7 @@ impl RunningAgent {
         let (stdout, stderr) = self.process.into_output(&mut [0; 16 * 1024]);
         let [stdout, stderr] =
             [stdout, stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-        Ended { end, timed_out, stdout, stderr }
+        Ended { end: (self.exit_convention)(end), timed_out, stdout, stderr }
     }
 
     /// Ends the process and its group without a result.

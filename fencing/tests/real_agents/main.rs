@@ -5,4 +5,5 @@ mod controllers;
 mod debian;
 mod lone;
 mod misbehaving;
+mod plugins;
 mod secrets;

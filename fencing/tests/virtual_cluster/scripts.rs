@@ -432,7 +432,7 @@ macro_rules! scripts {
 
 scripts! {
     devices: 12,
-    topology: 9,
+    topology: 12,
     timeouts: 2,
     merging: 6,
     unfencing: 8,

@@ -63,6 +63,7 @@ impl AgentPaths {
             Standard::Lsb | Standard::Service => {
                 Some(self.init_script(agent.kind())).filter(|path| path.exists())
             }
+            Standard::Stonith if agent.kind().contains('/') => None,
             Standard::Stonith => Some(self.fence.join(agent.kind())).filter(|path| path.is_file()),
             _ => None,
         }
@@ -247,6 +248,7 @@ mod tests {
         assert_eq!(find("ocf:alpha:missing"), None);
         assert_eq!(find("lsb:web"), Some(scratch.path().join("init/web")));
         assert_eq!(find("lsb:/bin/sh"), Some("/bin/sh".into()));
+        assert_eq!(find("stonith:../init/web"), None);
         assert_eq!(find("stonith:fence_x"), Some(scratch.path().join("sbin/fence_x")));
     }
 }

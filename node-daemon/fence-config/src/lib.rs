@@ -60,7 +60,9 @@ fn definition(device: FenceDevice) -> Option<DeviceDefinition> {
     }
     Some(DeviceDefinition {
         id: DeviceId::new(&device.id).ok()?,
-        agent: AgentName::new(&device.agent).ok()?,
+        agent: AgentName::new(&device.agent)
+            .inspect_err(|error| log::warn!("fencer: ignoring device {}: {error}", device.id))
+            .ok()?,
         parameters,
         provides_unfencing: device.provides.as_deref() == Some("unfencing"),
     })

@@ -219,7 +219,7 @@ impl Agents for InstalledAgents {
 fn installed(agent: &str) -> Option<AgentLookup> {
     let (spec, paths) = (agent.parse::<AgentSpec>().ok()?, agents::paths());
     let names = |prefix: String, provider: Option<&str>| {
-        let kinds = paths.agents(Some(spec.standard()), provider, &[]).unwrap_or_default();
+        let kinds = agents::installed(spec.standard(), provider, &[]);
         kinds.into_iter().map(move |kind| format!("{prefix}:{kind}"))
     };
     let installed: Vec<String> = match spec.standard() {

@@ -10,7 +10,7 @@ use cluster_client::{Cause, ClientError, Cluster, Fence, Place};
 use fencing::agent::normalised_xml;
 use fencing::name::AgentName;
 use fencing::outcome::ExecutionStatus;
-use fencing::process::{AGENT_DIRECTORY, ask_agent, installed_agents};
+use fencing::process::{AGENT_DIRECTORY, ask_agent, installed_agents, installed_plugins};
 use fencing::secret::Parameters;
 
 use super::commands::{flag, given, long_value, text, tool, value};
@@ -445,10 +445,16 @@ fn agents() -> PathBuf {
     std::env::var_os(AGENTS_VARIABLE).map_or_else(|| AGENT_DIRECTORY.into(), PathBuf::from)
 }
 
+/// The names of the installed Linux-HA plugins.
+pub fn plugins() -> Vec<String> {
+    installed_plugins(&agents()).iter().map(ToString::to_string).collect()
+}
+
 fn installed(out: &mut Output) -> u8 {
     match installed_agents(&agents()) {
         Ok(names) => {
-            let names: Vec<String> = names.iter().map(|name| name.as_str().to_owned()).collect();
+            let names = plugins().into_iter().chain(names.iter().map(ToString::to_string));
+            let names: Vec<String> = names.collect();
             list("installed fence devices", Some("device"), "fence device", &names, out);
             exit::OK
         }
@@ -502,7 +508,9 @@ fn metadata(matches: &ArgMatches, out: &mut Output) -> u8 {
 /// # Errors
 /// When there is no such agent, or it says nothing that makes sense.
 pub fn describe(agent: &str) -> Result<String, String> {
-    let agent = AgentName::new(agent).map_err(|_| "No such device".to_owned())?;
+    // `stonith` invents metadata for a plugin that does not exist.
+    let may_exist = |name: &AgentName| !name.is_plugin() || plugins().iter().any(|p| p == agent);
+    let agent = AgentName::new(agent).ok().filter(may_exist).ok_or("No such device")?;
     let mut parameters = Parameters::new();
     parameters.set("action".to_owned(), "metadata".to_owned());
     let outcome = ask_agent(&agents(), &agent, &parameters, Duration::from_secs(10)).outcome;
@@ -510,12 +518,20 @@ pub fn describe(agent: &str) -> Result<String, String> {
         ExecutionStatus::NotInstalled => Err("No such device".to_owned()),
         ExecutionStatus::Timeout => Err("Timer expired".to_owned()),
         _ if outcome.output.trim().is_empty() => Err("No data available".to_owned()),
+        _ if agent.is_plugin() => Ok(outcome.output),
         _ => normalised_xml(&outcome.output).map_err(|error| error.to_string()),
     }
 }
 
 fn validate(matches: &ArgMatches, out: &mut Output) -> u8 {
     let Some(agent) = text(matches, "agent") else { return agent_missing(out) };
+    if AgentName::new(agent).is_ok_and(|agent| agent.is_plugin()) {
+        out.error("Cannot validate Linux-HA fence agents: Operation not supported (95)");
+        if !out.quiet {
+            out.line(format!("Validation of {agent} failed"));
+        }
+        return exit::UNSUPPORTED;
+    }
     let report = run_agent(matches, "validate-all", parameters(matches).unwrap_or_default());
     let report = report.filter(|report| report.outcome.status != ExecutionStatus::NotInstalled);
     let Some(report) = report else {

@@ -20,6 +20,7 @@ pub(super) fn check(node: &NodeSettings, environment: &Environment, findings: &m
         }
     };
     unsupported(&cib).into_iter().for_each(|setting| findings.warning(setting));
+    super::fence_devices::check(&cib, &node.name, &node.fence_agents, findings);
     if node.cluster().nodes.len() > 1 {
         unsafe_options(&cib, findings);
     }

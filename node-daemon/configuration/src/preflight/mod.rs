@@ -4,6 +4,7 @@
 
 mod cib;
 mod environment;
+pub mod fence_devices;
 mod files;
 mod limits;
 mod quorum;

@@ -212,6 +212,28 @@ pub struct FencingResult {
     pub output: String,
 }
 
+impl FencingResult {
+    /// The negative error number that Pacemaker's clients and alert agents get for this result.
+    #[doc(hidden)]
+    pub fn error_number(&self) -> i32 {
+        match (self.ok, self.status, self.exit) {
+            (true, ..) => 0,
+            (_, -1, _) => -115,
+            (_, 1, _) => -125,
+            (_, 2, _) => -62,
+            (_, 3, _) => -95,
+            (_, 7, _) => -2,
+            (_, 8, _) => -107,
+            (_, 10, _) => -19,
+            (_, 11, _) | (_, 9, 4) => -13,
+            (_, 9, 2) => -22,
+            (_, 9, 76) => -71,
+            (_, 9, 110) => -113,
+            _ => -61,
+        }
+    }
+}
+
 /// A fencing operation, past or under way.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FencingRecord {

@@ -248,6 +248,7 @@ impl Clients {
             }
             Kind::Attributes
             | Kind::Fencer(_)
+            | Kind::FencePermission(..)
             | Kind::Controller(_)
             | Kind::Permission(_)
             | Kind::Supervisor(_) => {}

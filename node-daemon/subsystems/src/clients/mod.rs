@@ -75,6 +75,8 @@ enum Kind {
     /// Whether the controller may be asked.
     Permission(controller::Call),
     Fencer(fencer::Call),
+    /// Whether the fencer may be given the task.
+    FencePermission(fencer::Call, cluster_mailbox::FencingTask),
     Supervisor(envelope::Request),
 }
 
@@ -230,6 +232,7 @@ impl Clients {
         match envelope.body {
             Body::CibAnswer(answer) if self.permission(now, &answer, out) => {}
             Body::CibAnswer(answer) if self.subscription_answer(&answer) => {}
+            Body::CibAnswer(answer) if self.fence_permission(&answer, out) => {}
             Body::CibAnswer(answer) => self.cib_answer(answer),
             Body::CibChanged(changed) => self.cib_changed(&changed, out),
             Body::AttributesAnswer(answer) => self.attributes_answer(answer),

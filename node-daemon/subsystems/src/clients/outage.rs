@@ -11,7 +11,7 @@ impl Kind {
     /// The subsystem whose answer is awaited.
     fn server(&self) -> Room {
         match self {
-            Kind::Cib(_) | Kind::Permission(_) => Room::Cib,
+            Kind::Cib(_) | Kind::Permission(_) | Kind::FencePermission(..) => Room::Cib,
             Kind::Attributes => Room::Attributes,
             Kind::Controller(_) | Kind::Supervisor(_) => Room::Controller,
             Kind::Fencer(_) => Room::Fencer,
@@ -58,7 +58,10 @@ impl Clients {
             Kind::Cib(_) => self.cib_answer(not_connected),
             Kind::Permission(_) => drop(self.permission(now, &not_connected, out)),
             Kind::Supervisor(_) => self.supervisor_state(now, token, None),
-            Kind::Attributes | Kind::Controller(_) | Kind::Fencer(_) => self.close(pending.session),
+            Kind::Attributes
+            | Kind::Controller(_)
+            | Kind::Fencer(_)
+            | Kind::FencePermission(..) => self.close(pending.session),
         }
     }
 }

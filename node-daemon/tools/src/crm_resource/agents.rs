@@ -61,18 +61,27 @@ pub fn alternatives(agent: &str, out: &mut Output) -> u8 {
     exit::OK
 }
 
+/// The installed agents of a standard; for `stonith`, the Linux-HA plugins first.
+pub fn installed(standard: &Standard, provider: Option<&str>, units: &[String]) -> Vec<String> {
+    let mut names = paths().agents(Some(standard), provider, units).unwrap_or_default();
+    if *standard == Standard::Stonith {
+        names.splice(0..0, crate::stonith_admin::plugins());
+    }
+    names
+}
+
 /// `--list-agents`
 pub fn agents(of: &str, out: &mut Output) -> u8 {
     let (standard, provider) = match of.split_once(':') {
         Some((standard, provider)) => (standard, Some(provider)),
         None => (of, None),
     };
-    let found = paths().agents(Some(&Standard::from_name(standard)), provider, &units());
-    let Ok(names) = found else {
+    let names = installed(&Standard::from_name(standard), provider, &units());
+    if names.is_empty() {
         let provider = provider.map(|p| format!(" and provider '{p}'")).unwrap_or_default();
         let text = format!("No agents found for standard '{standard}'{provider}");
         return refused(out, &text, exit::ERROR);
-    };
+    }
     let of_provider = provider.map(|p| format!(" provider=\"{}\"", escape(p))).unwrap_or_default();
     let open = format!("agents standard=\"{}\"{of_provider}", escape(standard));
     listed(&open, "agents", "agent", &names, out);

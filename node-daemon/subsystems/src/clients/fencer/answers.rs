@@ -47,26 +47,7 @@ pub(super) fn with_result(tag: Tag, result: &FencingResult) -> Tag {
         .attribute("rc-code", &result.exit.to_string())
         .maybe("exit-reason", result.reason.as_deref())
         .maybe("st_output", output)
-        .attribute("st_rc", &legacy_code(result).to_string())
-}
-
-/// The negative error number that older clients read in place of the result.
-fn legacy_code(result: &FencingResult) -> i32 {
-    match (result.ok, result.status, result.exit) {
-        (true, ..) => 0,
-        (_, -1, _) => -115,
-        (_, 1, _) => -125,
-        (_, 2, _) => -62,
-        (_, 3, _) => -95,
-        (_, 7, _) => -2,
-        (_, 8, _) => -107,
-        (_, 10, _) => -19,
-        (_, 11, _) | (_, 9, 4) => -13,
-        (_, 9, 2) => -22,
-        (_, 9, 76) => -71,
-        (_, 9, 110) => -113,
-        _ => -61,
-    }
+        .attribute("st_rc", &result.error_number().to_string())
 }
 
 fn fine() -> FencingResult {

@@ -2,6 +2,7 @@
 
 mod answers;
 mod orders;
+mod permission;
 
 use cib_model::{Document, Element};
 
@@ -119,6 +120,9 @@ impl Clients {
             }
             "poke" => {}
             _ => match orders::task(self.is_privileged(id), root, &call) {
+                Ok(task) if !self.is_privileged(id) && permission::is_needed(&task) => {
+                    self.ask_fence_permission(id, message, call, task, out);
+                }
                 Ok(task) => self.order(id, message, call, task, out),
                 Err(result) => self.fence_reply(id, &message, &call, &result, None, ""),
             },

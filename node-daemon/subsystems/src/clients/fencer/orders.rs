@@ -27,6 +27,11 @@ fn refused(exit: i32, reason: &str) -> FencingResult {
     }
 }
 
+/// The result for a user whom the ACLs do not let fence.
+pub(super) fn denied() -> FencingResult {
+    refused(PERMISSION, "The ACLs give this user no write access to the node's status")
+}
+
 fn missing() -> FencingResult {
     refused(PROTOCOL, "Fencer API request missing required information (bug?)")
 }
@@ -37,13 +42,11 @@ pub(super) fn task(
     root: Element<'_>,
     call: &Call,
 ) -> Result<FencingTask, FencingResult> {
-    let changes = match call.operation.as_str() {
-        "st_fence" | "st_device_register" | "st_device_remove" | "st_level_add"
-        | "st_level_remove" => true,
-        "st_fence_history" => !call.lists || call.options & BROADCAST != 0,
-        _ => false,
-    };
-    if changes && !privileged {
+    let configures = matches!(
+        call.operation.as_str(),
+        "st_device_register" | "st_device_remove" | "st_level_add" | "st_level_remove"
+    );
+    if configures && !privileged {
         return Err(refused(PERMISSION, "Unprivileged users must register device via CIB"));
     }
     let timeout_s =
