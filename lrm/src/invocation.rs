@@ -71,10 +71,13 @@ impl CommandLine {
                 environment.extend(ocf(None, agent.kind(), agent.provider(), ocf_root));
             }
             Task::Alert(alert) => {
-                let given = alert.environment.iter();
-                environment.extend(
-                    given.map(|(name, value)| (name.clone(), value.clone().map(Into::into))),
-                );
+                for (name, value) in &alert.environment {
+                    // Pacemaker 2.1 also sets each variable under its name from before alerts.
+                    let old =
+                        name.strip_prefix("CRM_alert_").map(|key| format!("CRM_notify_{key}"));
+                    let names = [name.clone()].into_iter().chain(old);
+                    environment.extend(names.map(|name| (name, value.clone().map(Into::into))));
+                }
             }
         }
         Self { path: path.into(), arguments, environment, input }
@@ -106,6 +109,25 @@ pub fn log_environment(
             ["HA", "PCMK"].map(|prefix| (format!("{prefix}_{name}"), Some(value.into())))
         })
         .collect()
+}
+
+/// The variables that Pacemaker 2.1's daemon of this name passes to all agents, besides those of
+/// [`log_environment`]. An inherited `debug` option is left as it is.
+#[doc(hidden)]
+#[must_use]
+pub fn daemon_environment(
+    daemon: &str,
+    debug: bool,
+    is_inherited: impl Fn(&str) -> bool,
+) -> Vec<(String, Option<OsString>)> {
+    // Agents parse the output of other programs, and of the CLI tools.
+    let mut variables =
+        vec![("LC_ALL", "C"), ("OCF_OUTPUT_FORMAT", "text"), ("PCMK_service", daemon)];
+    let names = ["HA_debug", "PCMK_debug"];
+    if !names.into_iter().any(is_inherited) {
+        variables.extend(names.map(|name| (name, if debug { "1" } else { "0" })));
+    }
+    variables.into_iter().map(|(name, value)| (name.to_owned(), Some(value.into()))).collect()
 }
 
 fn ocf(

@@ -28,6 +28,8 @@ use crate::process::Process;
 const STACK: usize = 64 * 1024;
 /// The highest signal number of Linux.
 const LAST_SIGNAL: c_int = 64;
+/// That of Pacemaker: what an agent creates is not readable by everybody.
+const UMASK: libc::mode_t = 0o026;
 const SHELL: &CStr = c"/bin/sh";
 
 /// A user and group to run as.
@@ -101,8 +103,8 @@ impl Launcher {
         Ok(Self { null, places, stack: Box::new_uninit_slice(STACK / size_of::<u128>()) })
     }
 
-    /// Makes a process that leads its own group, with normal scheduling whatever this process has. Of
-    /// each of its outputs so many bytes are kept.
+    /// Makes a process that leads its own group, with umask 026 and normal scheduling whatever this
+    /// process has. Of each of its outputs so many bytes are kept.
     ///
     /// # Errors
     /// When no process can be made, or it cannot become what the command says.
@@ -267,6 +269,7 @@ impl Plan {
             }
             default_signals();
             libc::setpgid(0, 0);
+            libc::umask(UMASK);
             if let Some(User { uid, gid }) = self.user {
                 // The C library's own functions would set all threads of the parent.
                 let failed = libc::syscall(libc::SYS_setgid, gid) != 0

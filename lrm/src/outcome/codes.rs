@@ -111,6 +111,30 @@ impl OcfExit {
     }
 }
 
+/// A result in the words of Pacemaker 2.1, which alert agents match: `CRM_alert_desc`.
+#[doc(hidden)]
+#[must_use]
+pub fn alert_text(status: Option<ExecStatus>, exit: i32) -> &'static str {
+    match (status.unwrap_or(ExecStatus::Done), exit) {
+        (ExecStatus::Done, 0) => "ok",
+        (ExecStatus::Done, 2) => "invalid parameter",
+        (ExecStatus::Done, 3) => "unimplemented feature",
+        (ExecStatus::Done, 4) => "insufficient privileges",
+        (ExecStatus::Done, 5) => "not installed",
+        (ExecStatus::Done, 6) => "not configured",
+        (ExecStatus::Done, 7) => "not running",
+        (ExecStatus::Done, 8) => "promoted",
+        (ExecStatus::Done, 9) => "promoted (failed)",
+        (ExecStatus::Done, 190) => "OCF_DEGRADED",
+        (ExecStatus::Done, 191) => "promoted (degraded)",
+        (ExecStatus::Done, _) => "error",
+        (ExecStatus::Pending, _) => "pending",
+        (ExecStatus::Timeout, _) => "Timed Out",
+        (ExecStatus::NotSupported, _) => "NOT SUPPORTED",
+        (other, _) => other.text(),
+    }
+}
+
 /// The text of an exit status in events and logs, for any number.
 #[must_use]
 pub fn exit_status_text(code: i32) -> &'static str {

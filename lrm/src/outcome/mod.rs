@@ -3,6 +3,8 @@
 mod codes;
 mod interpret;
 
+#[doc(hidden)]
+pub use codes::alert_text;
 pub use codes::{ExecStatus, NoSuchCode, OcfExit, exit_status_text};
 pub use interpret::{
     Outcome, ProcessEnd, ProcessKind, StartError, StartErrorKind, duration_text, exit_reason,

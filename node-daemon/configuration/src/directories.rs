@@ -86,6 +86,17 @@ fn give(directory: &Path, give: impl Fn(Option<u32>, Option<u32>) -> io::Result<
     }
 }
 
+/// Pacemaker's log file, if the node with this state directory writes it.
+pub fn pacemaker_log(state: &Path) -> Option<PathBuf> {
+    // Pacemaker's package makes this directory, and rotates the log in it.
+    let directory = Path::new("/var/log/pacemaker");
+    let usual = state == crate::settings::default_state() && directory.is_dir();
+    match std::env::var_os("PCMK_logfile").filter(|named| !named.is_empty()) {
+        Some(named) => (named != "none").then(|| named.into()),
+        None => usual.then(|| directory.join("pacemaker.log")),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

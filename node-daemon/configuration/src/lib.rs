@@ -24,6 +24,8 @@
 
 pub mod settings;
 
+mod agent_environment;
+
 mod known_keys;
 
 pub mod advice;

@@ -8,15 +8,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster_ipc::Place;
-use cluster_ipc::endpoint::DIRECTORY_VARIABLE;
 use cluster_mailbox::{NodeId, NodeName};
 use cpg::configuration::{
-    ClusterConfiguration, ConfigurationError, ConfigurationMap, ConfiguredNode, Debug, Facility,
-    IpVersion, LocalHost, Logging, Names,
+    ClusterConfiguration, ConfigurationError, ConfigurationMap, ConfiguredNode, IpVersion,
+    LocalHost, Logging, Names,
 };
 use cpg::driver::{DriverConfiguration, LoadError, read_key};
 use cpg::security::Key;
-use lrm::invocation::log_environment;
 use quorum::device::net::NetSettings;
 use quorum::options::{Entry, NodeVotes, Section, Settings};
 
@@ -175,22 +173,6 @@ fn own_addresses(map: &ConfigurationMap) -> Vec<IpAddr> {
     addresses.filter(|address| std::net::UdpSocket::bind((*address, 0)).is_ok()).collect()
 }
 
-/// Agents call command lines, which must find this node and print text, and log where it does.
-fn environment(places: &Places, logging: &Logging) -> Vec<(String, Option<OsString>)> {
-    let (LogSettings { facility, file, debug }, configured) = (&places.log, &logging.global);
-    let own_facility = configured.syslog_facility.filter(|_| configured.to_syslog != Some(false));
-    let facility = facility.as_deref().or(own_facility.as_ref().map(Facility::name));
-    let own_file = configured.logfile.as_deref().filter(|_| configured.to_logfile == Some(true));
-    let file = file.as_deref().and_then(Path::to_str).or(own_file);
-    let own_debug = configured.debug.is_some_and(|debug| debug != Debug::Off);
-    let mut variables = log_environment(facility, file, debug.unwrap_or(own_debug));
-    variables.push(("OCF_OUTPUT_FORMAT".to_owned(), Some("text".into())));
-    if let Some(path) = &places.ipc_directory {
-        variables.push((DIRECTORY_VARIABLE.to_owned(), Some(path.clone().into_os_string())));
-    }
-    variables
-}
-
 /// What the file says for the classic daemon and not for this one.
 fn without_effect(map: &ConfigurationMap) -> Vec<String> {
     let mut warnings = Vec::new();
@@ -268,7 +250,7 @@ impl NodeSettings {
             schema: places.schema.clone(),
             ipc: places.ipc_directory.clone().map_or(Place::Namespace, Place::Directory),
             watchdog: places.watchdog.clone(),
-            environment: environment(places, &cluster.logging),
+            environment: crate::agent_environment::of_node(places, &cluster.logging),
             path,
             given_name: places.name.clone(),
             cluster,
@@ -425,50 +407,6 @@ pub fn secrets_of(state: &Path) -> PathBuf {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    /// Agents log where the node does; what the command line says wins.
-    #[test]
-    fn agents_are_told_where_the_configuration_has_the_node_log() {
-        let text = "logging {\n to_logfile: yes\n logfile: /log\n syslog_facility: local2\n debug: on\n}\n";
-        let map = ConfigurationMap::parse("corosync.conf", text.as_bytes()).unwrap();
-        let logging = Logging::read(&map).unwrap();
-        let places = |log| Places {
-            config: PathBuf::new(),
-            name: None,
-            state: PathBuf::new(),
-            ocf_root: PathBuf::new(),
-            fence_agents: PathBuf::new(),
-            ipc_directory: None,
-            schema: String::new(),
-            watchdog: None,
-            log,
-        };
-        let told = |log: LogSettings, logging: &Logging| -> Vec<String> {
-            let told = environment(&places(log), logging).into_iter();
-            let mut told: Vec<String> = told
-                .filter(|(name, _)| name.starts_with("HA_"))
-                .map(|(name, value)| format!("{name}={}", value.unwrap().display()))
-                .collect();
-            told.sort_unstable();
-            told
-        };
-        let everything = |facility: &str, file: &str| {
-            [
-                format!("HA_DEBUGLOG={file}"),
-                format!("HA_LOGFACILITY={facility}"),
-                format!("HA_LOGFILE={file}"),
-                format!("HA_logfacility={facility}"),
-                format!("HA_logfile={file}"),
-            ]
-        };
-        assert_eq!(told(LogSettings::default(), &logging), everything("local2", "/log"));
-        let (facility, file) = (Some("user".to_owned()), Some("/mine".into()));
-        let given = LogSettings { facility, file, debug: None };
-        assert_eq!(told(given, &logging), everything("user", "/mine"));
-        assert_eq!(told(LogSettings::default(), &Logging::default()), [] as [&str; 0]);
-        let quiet = LogSettings { debug: Some(false), ..LogSettings::default() };
-        assert!(!told(quiet, &logging).iter().any(|told| told.starts_with("HA_DEBUGLOG")));
-    }
 
     /// As Pacemaker names them, so that an existing CIB fits.
     #[test]

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use cluster_mailbox::{
-    AlertRun, ExecutorPlace, ExecutorRequest, FencerNotice, NodeId, OperationEnd, Room,
+    AlertRun, ExecutorPlace, ExecutorRequest, FencerNotice, NodeId, OperationEnd, PACEMAKER, Room,
     WrittenValue,
 };
 use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};
-use lrm::outcome::{ExecStatus, OcfExit};
+use lrm::outcome::{ExecStatus, alert_text};
 
 use crate::context::Context;
 use crate::options::alerts::{Alert, Kind, TIMESTAMP_FORMAT};
@@ -45,7 +45,7 @@ fn request(
     let mut environment = alert.environment.clone();
     let fixed = [
         ("kind", kind.name().to_owned()),
-        ("version", env!("CARGO_PKG_VERSION").to_owned()),
+        ("version", PACEMAKER.to_owned()),
         ("recipient", alert.recipient.clone().unwrap_or_default()),
         ("timestamp_epoch", cx.now.epoch().to_string()),
         ("timestamp_usec", format!("{:06}", cx.now.wall.subsec_micros())),
@@ -97,15 +97,17 @@ pub fn member(cx: &mut Context, node: &str, id: &str, member: bool) {
 }
 
 pub fn fencing(cx: &mut Context, notice: &FencerNotice) {
-    let how = if notice.result.ok { "OK" } else { "failed" };
+    let FencerNotice { action, target, client, origin, operation, result, .. } = notice;
+    let by = notice.delegate.as_deref().unwrap_or("the cluster");
+    let how = if result.ok { "OK" } else { "Error" };
+    let desc = format!(
+        "Operation {action} of {target} by {by} for {client}@{origin}: {how} (ref={operation})"
+    );
     let variables = [
-        ("node", notice.target.clone()),
-        ("task", notice.action.clone()),
-        (
-            "desc",
-            format!("Operation {} of {} by {}: {how}", notice.action, notice.target, notice.origin),
-        ),
-        ("rc", notice.result.exit.to_string()),
+        ("node", target.clone()),
+        ("task", "st_notify_fence".to_owned()),
+        ("desc", desc),
+        ("rc", result.error_number().to_string()),
     ];
     send_alerts(cx, Kind::Fencing, &variables);
 }
@@ -115,12 +117,7 @@ pub fn resource(cx: &mut Context, place: &ExecutorPlace, end: &OperationEnd, exp
     if cx.options.alerts.is_empty() || (probe && end.exit == expected) {
         return;
     }
-    let (status, exit) = (ExecStatus::from_code(end.status), OcfExit::from_code(end.exit));
-    let desc = match (status, exit) {
-        (None | Some(ExecStatus::Done), Some(exit)) => exit.text().to_owned(),
-        (Some(status), _) => status.text().to_owned(),
-        (None, None) => String::new(),
-    };
+    let status = ExecStatus::from_code(end.status);
     let never_ran = status == Some(ExecStatus::Timeout) && end.exec_ms == 0;
     let exec_ms = if never_ran { end.timeout_ms } else { end.exec_ms };
     let variables = [
@@ -132,7 +129,7 @@ pub fn resource(cx: &mut Context, place: &ExecutorPlace, end: &OperationEnd, exp
         ("status", end.status.to_string()),
         ("rc", end.exit.to_string()),
         ("exec_time", exec_ms.to_string()),
-        ("desc", desc),
+        ("desc", alert_text(status, end.exit).to_owned()),
     ];
     send_alerts(cx, Kind::Resource, &variables);
 }

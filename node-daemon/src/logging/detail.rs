@@ -3,22 +3,9 @@
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use cluster_configuration::settings::default_state;
 use nix::libc::{O_NOFOLLOW, O_NONBLOCK};
-
-/// Pacemaker's package makes this directory, and rotates the log in it.
-const DIRECTORY: &str = "/var/log/pacemaker";
-
-/// The file of the node with this state directory, if it has one.
-pub(super) fn path(state: &Path) -> Option<PathBuf> {
-    let usual = state == default_state() && Path::new(DIRECTORY).is_dir();
-    match std::env::var_os("PCMK_logfile").filter(|named| !named.is_empty()) {
-        Some(named) => (named != "none").then(|| named.into()),
-        None => usual.then(|| Path::new(DIRECTORY).join("pacemaker.log")),
-    }
-}
 
 /// The classic daemon that does the work of a subsystem; none for what corosync does.
 pub(super) fn daemon(subsystem: &str) -> Option<&'static str> {

@@ -237,7 +237,7 @@ pub(crate) fn add_detail(node: &NodeSettings) {
 
 fn add_detail_of(state: &Path, node: &str) {
     if let Some(logger) = LOGGER.get().filter(|logger| logger.given.file.is_none())
-        && let Some(path) = detail::path(state)
+        && let Some(path) = cluster_configuration::directories::pacemaker_log(state)
     {
         logger.detail.get_or_init(|| (path, node.to_owned()));
     }

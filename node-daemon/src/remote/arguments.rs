@@ -9,7 +9,7 @@ use clap::Args;
 use cluster_configuration::settings::default_state;
 use cluster_ipc::Place;
 use cluster_ipc::endpoint::DIRECTORY_VARIABLE;
-use lrm::invocation::log_environment;
+use lrm::invocation::{daemon_environment, log_environment};
 use lrm::protocol::REMOTE_PORT;
 use lrm::remote::{KEY_FILE, KeyError, PresharedKey};
 
@@ -80,8 +80,10 @@ impl RemoteArguments {
         let file = self.log_file().and_then(Path::to_str).or(inherited.as_deref());
         let debug = self.level().is_some_and(|level| level >= log::LevelFilter::Debug);
         let facility = std::env::var("PCMK_logfacility").ok();
-        let mut variables = log_environment(facility.as_deref(), file, debug);
-        variables.push(("OCF_OUTPUT_FORMAT".to_owned(), Some("text".into())));
+        let usual = (self.place() == Place::Namespace).then_some("daemon");
+        let mut variables = log_environment(facility.as_deref().or(usual), file, debug);
+        let is_inherited = |name: &str| std::env::var_os(name).is_some();
+        variables.extend(daemon_environment("pacemaker-remoted", debug, is_inherited));
         if let Place::Directory(path) = self.place() {
             variables.push((DIRECTORY_VARIABLE.to_owned(), Some(path.into_os_string())));
         }

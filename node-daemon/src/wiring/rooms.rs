@@ -153,7 +153,11 @@ pub fn run(
         }
         Room::Fencer => {
             let secrets = SecretStore::new(settings::secrets_of(&node.state));
+            let mut environment = node.environment.clone();
+            environment.push(("PCMK_service".to_owned(), Some("pacemaker-fenced".into())));
+            environment.push(("NOTIFY_SOCKET".to_owned(), None));
             let processes = ProcessDriver::new(&node.fence_agents, secrets, FIRST_TOKEN);
+            let processes = processes.with_environment(environment);
             let agents = RealAgents::new(processes, inside.registry(), FIRST_TOKEN)?;
             let fencer = FencerRoom::new(me, name, agents, seed).map_err(io::Error::other)?;
             let fencer = fencer.with_watchdog(watchdog_time(node)).with_utc_offset(utc_offset());

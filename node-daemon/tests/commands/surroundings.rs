@@ -12,14 +12,14 @@ case $1 in
 meta-data) echo '<resource-agent name=\"Around\" version=\"1\"><version>1.1</version>\
 <longdesc/><shortdesc/><parameters/><actions><action name=\"start\" timeout=\"20s\"/>\
 <action name=\"stop\" timeout=\"20s\"/><action name=\"monitor\" timeout=\"20s\"/></actions></resource-agent>' ;;
-start) env >\"$0.part\" && mv \"$0.part\" \"$0.env\" ;;
+start) { env; echo umask=$(umask); } >\"$0.part\" && mv \"$0.part\" \"$0.env\" ;;
 stop) rm -f \"$0.env\" ;;
 monitor) [ -e \"$0.env\" ] || exit 7 ;;
 *) exit 3 ;;
 esac
 ";
 
-fn without_fencing(node: &LiveNode) {
+pub fn without_fencing(node: &LiveNode) {
     let options = "<crm_config><cluster_property_set id='o'>\
         <nvpair id='o1' name='fencing-enabled' value='false'/></cluster_property_set></crm_config>";
     let mut command = node.tool("cibadmin");
@@ -34,7 +34,7 @@ fn run_resource(node: &LiveNode) {
     assert!(command.args(["-o", "resources", "-C", "-X", resource]).status().unwrap().success());
 }
 
-fn wait(complaint: &str, done: impl Fn() -> bool) {
+pub fn wait(complaint: &str, done: impl Fn() -> bool) {
     let end = Instant::now() + Duration::from_secs(60);
     while !done() {
         assert!(Instant::now() < end, "{complaint}");
@@ -79,13 +79,26 @@ fn agents_are_told_where_the_node_logs() {
     assert_eq!(told, expected);
     let has = |line: &str| text.lines().any(|other| other == line);
     assert!(has("OCF_OUTPUT_FORMAT=text") && has("OCF_RESOURCE_INSTANCE=a"), "{text}");
+    for line in [
+        "HA_cluster_type=corosync",
+        "HA_debug=1",
+        "HA_mcp=true",
+        "HA_quorum_type=corosync",
+        "LC_ALL=C",
+        "PCMK_cluster_type=corosync",
+        "PCMK_service=pacemaker-execd",
+        "PCMK_watchdog=false",
+        "umask=0026",
+    ] {
+        assert!(has(line), "no {line}: {text}");
+    }
     assert!(!text.contains("NOTIFY_SOCKET"), "{text}");
 }
 
 /// Notes in a file of its own what it is told, and as whom.
 const ALERT: &str = "#!/bin/sh
 id -un >\"$to/$CRM_alert_node_sequence.part\"
-env | grep -e ^CRM_alert >>\"$to/$CRM_alert_node_sequence.part\"
+env | grep -e ^CRM_alert -e ^CRM_notify >>\"$to/$CRM_alert_node_sequence.part\"
 mv \"$to/$CRM_alert_node_sequence.part\" \"$to/$CRM_alert_node_sequence.told\"
 ";
 
@@ -159,7 +172,9 @@ fn alerts_run_as_the_clusters_user_and_tell_of_resources_and_attributes() {
             "CRM_alert_rsc=a",
             "CRM_alert_task=start",
             "CRM_alert_interval=0",
-            "CRM_alert_desc=OK",
+            "CRM_alert_desc=ok",
+            "CRM_notify_desc=ok",
+            "CRM_notify_node_sequence=1",
             "CRM_alert_status=0",
             "CRM_alert_rc=0",
             "CRM_alert_target_rc=0",
