@@ -249,7 +249,11 @@ impl Cluster {
             selector.id = Some(selector.new_id(name) + "-1");
         }
         let edits = match value {
-            Some(value) => selector.assign(old.as_slice(), value),
+            Some(value) => {
+                let entry =
+                    attribute::missing_entry(status.cib(), &node.id).filter(|_| node.remote);
+                entry.into_iter().chain(selector.assign(old.as_slice(), value)).collect::<Vec<_>>()
+            }
             None => old.iter().map(|old| selector.unset(old)).collect(),
         };
         Ok(cib.apply(&edits)?)

@@ -23,7 +23,9 @@
 //! `RECORD_SESSIONS=1` the sessions are written anew from what our tools print.
 
 mod classic;
+mod fence_devices;
 mod live;
+mod monitor_daemon;
 mod policy;
 #[path = "../power/mod.rs"]
 mod power;
@@ -134,6 +136,11 @@ fn the_status_in_all_its_forms() {
 #[test]
 fn what_is_wrong_with_a_configuration_and_what_needs_a_cluster() {
     check("others.session");
+}
+
+#[test]
+fn spellings_and_precedence_of_options_are_those_of_pacemaker_2_1() {
+    check("options.session");
 }
 
 #[test]

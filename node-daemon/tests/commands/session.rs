@@ -9,7 +9,7 @@ use regex::Regex;
 
 use super::live::LiveNode;
 
-const TOOLS: [&str; 21] = [
+const TOOLS: [&str; 22] = [
     "attrd_updater",
     "cibadmin",
     "cibsecret",
@@ -30,6 +30,7 @@ const TOOLS: [&str; 21] = [
     "crm_verify",
     "crmadmin",
     "iso8601",
+    "pacemakerd",
     "stonith_admin",
 ];
 

@@ -9,7 +9,7 @@ use cluster_client::attributes::{Task, Update};
 
 use super::commands::{flag, given, last_given, long_value, text, tool, value};
 use super::output::Output;
-use super::{exit, node};
+use super::{exit, node, source};
 
 const COMMANDS: [&str; 6] = ["update", "update-both", "update-delay", "query", "delete", "refresh"];
 
@@ -75,6 +75,9 @@ fn check(matches: &ArgMatches, command: &str) -> Result<(), String> {
 }
 
 fn execute(matches: &ArgMatches, command: &str, out: &mut Output) -> u8 {
+    if let Err(code) = source::require_local("attrd_updater") {
+        return code;
+    }
     let cluster = node::cluster("attrd_updater");
     let node = text(matches, "node").filter(|node| !matches!(*node, "auto" | "localhost"));
     let node = node.map(str::to_owned).or_else(node::of_agent);

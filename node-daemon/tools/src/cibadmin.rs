@@ -92,7 +92,9 @@ pub fn run(arguments: &[OsString]) -> u8 {
 
 fn execute(matches: &ArgMatches, out: &mut Output) -> u8 {
     let command = last_given(matches, &COMMANDS).unwrap_or("query");
-    if matches!(command, "delete-all" | "erase" | "upgrade") && !given(matches, "force") {
+    let is_dangerous =
+        last_given(matches, &["delete-all", "erase", "upgrade", "no-bcast"]).is_some();
+    if is_dangerous && !given(matches, "force") {
         out.error(
             "cibadmin: The supplied command is considered dangerous. To prevent accidental destruction of \
              the cluster, the --force flag is required in order to proceed.",

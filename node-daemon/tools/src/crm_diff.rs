@@ -20,7 +20,7 @@ pub fn command() -> Command {
         .arg(value("patch", 'p', "File with a patch to apply to the original"))
         .arg(flag("cib", 'c', "Take both for the CIB of a cluster, with its versions"))
         .arg(flag("no-version", 'u', "Leave versions out of the difference"))
-        .arg(flag("stdin", 's', "Accepted for compatibility").hide(true))
+        .arg(flag("stdin", 's', "Read the XML that is not given as a string from standard input"))
 }
 
 /// Runs the tool with these arguments and returns its exit code.
@@ -41,7 +41,8 @@ fn input(
     out: &mut Output,
 ) -> Result<Document, u8> {
     let inline = text(matches, string).filter(|_| string != file);
-    let bytes = match (inline, text(matches, file)) {
+    let path = if given(matches, "stdin") { Some("-") } else { text(matches, file) };
+    let bytes = match (inline, path) {
         (Some(text), _) => Ok(text.as_bytes().to_vec()),
         (None, Some(path)) => source::read(Path::new(path)).map_err(|e| format!("{path}: {e}")),
         (None, None) => Err(format!("neither --{file} nor --{string} is given")),

@@ -6,7 +6,7 @@ use cib_model::Document;
 use clap::{Arg, Command};
 use nix::errno::Errno;
 
-use super::commands::{flag, given, tool};
+use super::commands::{flag, given, last_given, tool};
 use super::exit;
 use super::output::Output;
 
@@ -166,10 +166,10 @@ pub fn run(arguments: &[OsString]) -> u8 {
         Ok(begun) => begun,
         Err(code) => return code,
     };
-    let meaning = match (given(&matches, "exit"), given(&matches, "rc")) {
-        (true, _) => Meaning::Exit,
-        (false, true) => Meaning::Return,
-        (false, false) => Meaning::Call,
+    let meaning = match last_given(&matches, &["exit", "rc"]) {
+        Some("exit") => Meaning::Exit,
+        Some(_) => Meaning::Return,
+        None => Meaning::Call,
     };
     let codes: Vec<i32> = matches.get_many("codes").into_iter().flatten().copied().collect();
     let (with_name, list) = (given(&matches, "name"), given(&matches, "list") || codes.is_empty());

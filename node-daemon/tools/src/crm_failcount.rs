@@ -37,7 +37,7 @@ pub fn run(arguments: &[OsString]) -> u8 {
         Some("update") if text(&matches, "update") == Some("0") => Some("delete"),
         Some("update") => {
             eprintln!("crm_failcount: a fail count can only be set to 0; see crm_resource --fail");
-            None
+            last_given(&matches, &["query", "delete"])
         }
         other => other,
     };

@@ -59,6 +59,9 @@ fn execute(command: &str, matches: &ArgMatches, out: &mut Output) -> Result<u8, 
         out.error("The supplied command is considered dangerous.  To prevent accidental destruction of the cluster, the --force flag is required in order to proceed.");
         return Ok(exit::USAGE);
     }
+    if let Err(code) = super::source::require_local("crm_node") {
+        return Ok(code);
+    }
     let mut controller = node::controller("crm_node")?;
     let ask = Request { system: "crmd", ..Request::default() };
     match command {

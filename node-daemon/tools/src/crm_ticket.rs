@@ -7,7 +7,7 @@ use cib_model::operation::{CallOptions, Operation};
 use cib_model::{Document, Element};
 use clap::{ArgMatches, Command};
 
-use super::commands::{flag, given, text, tool, value};
+use super::commands::{flag, given, last_given, text, tool, value};
 use super::exit;
 use super::output::Output;
 use super::source::{self, Call, Failure, Source};
@@ -33,6 +33,7 @@ pub fn command() -> Command {
         .arg(value("default", 'd', "With --get-attr: what to show if there is no such attribute"))
         .arg(value("ticket", 't', "The ticket"))
         .arg(flag("force", 'f', "Do it, even if it is dangerous"))
+        .arg(value("xml-file", 'x', "Work on the CIB in this file").hide(true))
         .arg(flag("quiet", 'Q', "Accepted for compatibility").hide(true))
         .arg(value("set-name", 'n', "Accepted for compatibility").hide(true))
         .arg(value("nvpair", 'i', "Accepted for compatibility").hide(true))
@@ -105,27 +106,31 @@ fn tickets(cib: &Document) -> BTreeMap<String, Ticket> {
 }
 
 fn execute(matches: &ArgMatches, out: &mut Output) -> Result<u8, u8> {
-    const QUERIES: [&str; 5] = ["info", "details", "raw", "query-xml", "constraints"];
+    // The last of these counts, and changes are made only without any.
+    const COMMANDS: [&str; 7] =
+        ["info", "details", "raw", "query-xml", "constraints", "get-attr", "cleanup"];
     const CHANGES: [&str; 6] =
         ["grant", "revoke", "standby", "activate", "set-attr", "delete-attr"];
     let any = |options: &[&str]| options.iter().any(|option| given(matches, option));
-    let mut source = Source::open("crm_ticket").map_err(|failure| {
-        out.error(format!("crm_ticket: Could not connect to the CIB: {}", failure.text()));
-        failure.exit()
-    })?;
+    let mut source =
+        Source::open_named(text(matches, "xml-file"), "crm_ticket").map_err(|failure| {
+            out.error(format!("crm_ticket: Could not connect to the CIB: {}", failure.text()));
+            failure.exit()
+        })?;
     let id = text(matches, "ticket");
-    if let Some(query) = QUERIES.into_iter().rev().find(|query| given(matches, query)) {
+    let command = last_given(matches, &COMMANDS);
+    if let Some(query) = command.filter(|command| *command != "cleanup") {
         return match query {
+            "get-attr" => {
+                let Some(id) = id else { return Err(no_ticket(exit::NO_SUCH, out)) };
+                get(&mut source, matches, id, text(matches, query).unwrap_or_default(), out)
+            }
             "constraints" => show_xml(&mut source, Shown::Constraints, id, out),
             "query-xml" => show_xml(&mut source, Shown::State, id, out),
             _ => list(&mut source, matches, query, id, out),
         };
     }
-    if let Some(attribute) = text(matches, "get-attr") {
-        let Some(id) = id else { return Err(no_ticket(exit::NO_SUCH, out)) };
-        return get(&mut source, matches, id, attribute, out);
-    }
-    let cleanup = given(matches, "cleanup");
+    let cleanup = command.is_some();
     if !cleanup && !any(&CHANGES) {
         out.error("crm_ticket: Must supply a command");
         return Err(exit::USAGE);
@@ -378,13 +383,9 @@ fn clean_up(
 /// `-g`, `-r`, `-s`, `-a`, `-S`, `-D`, all that are given.
 fn change(source: &mut Source, matches: &ArgMatches, id: &str, out: &mut Output) -> Result<u8, u8> {
     let mut sets: Vec<(&str, &str)> = Vec::new();
-    for (option, name, value) in [
-        ("grant", "granted", "true"),
-        ("revoke", "granted", "false"),
-        ("standby", "standby", "true"),
-        ("activate", "standby", "false"),
-    ] {
-        sets.extend(given(matches, option).then_some((name, value)));
+    for (name, on, off) in [("granted", "grant", "revoke"), ("standby", "standby", "activate")] {
+        let last = last_given(matches, &[on, off]);
+        sets.extend(last.map(|option| (name, if option == on { "true" } else { "false" })));
     }
     let mut values = matches.get_many::<String>("attr-value").into_iter().flatten();
     for name in matches.get_many::<String>("set-attr").into_iter().flatten() {
@@ -408,13 +409,13 @@ fn change(source: &mut Source, matches: &ArgMatches, id: &str, out: &mut Output)
     let all = read(source, out)?;
     let old = all.get(id).cloned().unwrap_or_default();
     let mut new = old.clone();
+    new.0.retain(|(name, _)| !deletes.contains(&name));
     if grants == Some(true) && !old.is("granted") {
         new.set("last-granted", &source::now().epoch().to_string());
     }
     for (name, value) in sets {
         new.set(name, value);
     }
-    new.0.retain(|(name, _)| !deletes.contains(&name));
     store(source, id, &old, &new).map_err(|failure| fail(&failure, out))?;
     Ok(exit::OK)
 }

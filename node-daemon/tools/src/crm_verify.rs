@@ -1,6 +1,6 @@
 //! `crm_verify`: checks a configuration.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::ffi::OsString;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
@@ -156,12 +156,6 @@ fn check(document: &mut Document, findings: &mut Findings) -> bool {
         let root = document.root_id();
         document.append_element(root, "status");
     }
-    let is_recorded = document.root().child("status").is_some_and(|status| !status.is_empty());
-    if !is_recorded && document.root().attribute("have-quorum").is_none() {
-        // Written without a cluster: that it has no quorum is no fault of the configuration.
-        let root = document.root_id();
-        document.set_attribute(root, "have-quorum", "1");
-    }
     match schema::claimed(document) {
         Ok(claimed) => {
             for finding in validate::validate(document, claimed) {
@@ -181,15 +175,35 @@ fn check(document: &mut Document, findings: &mut Findings) -> bool {
         return false;
     }
     let conforms = !findings.invalid;
-    let now = source::now();
-    let messages = match had_status {
-        true => plan(document, now, &Options::default()).messages,
-        false => monitor(document, now, &Display::monitor()).messages,
+    let schedule = |document: &Document| match had_status {
+        true => plan(document, source::now(), &Options::default()).messages,
+        false => monitor(document, source::now(), &Display::monitor()).messages,
     };
+    let mut messages = schedule(document);
+    // A warning about the state of the cluster, such as lost quorum, is no fault of the configuration.
+    if messages.iter().any(|message| message.level == Level::Warning) {
+        let lasting: HashSet<String> =
+            schedule(&without_state(document)).into_iter().map(|message| message.text).collect();
+        messages.retain(|m| m.level != Level::Warning || lasting.contains(&m.text));
+    }
     for message in &messages {
         findings.add(message);
     }
     conforms
+}
+
+/// The configuration in a quorate cluster that has recorded nothing.
+fn without_state(cib: &Document) -> Document {
+    let mut bare = Document::new("cib");
+    let root = bare.root_id();
+    for (name, value) in cib.root().attributes().chain([("have-quorum", "1")]) {
+        bare.set_attribute(root, name, value);
+    }
+    if let Some(configuration) = cib.root().child("configuration") {
+        bare.copy_subtree(root, configuration);
+    }
+    bare.append_element(root, "status");
+    bare
 }
 
 fn shortened(finding: &str) -> String {

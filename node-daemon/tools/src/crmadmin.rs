@@ -50,6 +50,11 @@ pub fn run(arguments: &[OsString]) -> u8 {
         .filter(|ms| *ms > 0)
         .map_or(cluster_client::TIMEOUT, Duration::from_millis);
     let command = last_given(&matches, &["status", "pacemakerd", "dc_lookup", "nodes"]);
+    if command.is_some_and(|command| command != "nodes")
+        && let Err(code) = super::source::require_local("crmadmin")
+    {
+        return out.finish(code);
+    }
     let done = match command {
         Some("nodes") => Ok(nodes(&matches, &mut out)),
         Some("pacemakerd") => supervisor(&matches, &mut out),

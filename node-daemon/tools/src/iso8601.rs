@@ -6,7 +6,7 @@ use cib_model::DateTime;
 use cib_model::date::{DateError, Duration};
 use clap::{ArgMatches, Command};
 
-use super::commands::{flag, given, text, tool, value};
+use super::commands::{flag, given, last_given, text, tool, value};
 use super::output::Output;
 use super::{exit, source};
 
@@ -44,7 +44,8 @@ fn execute(matches: &ArgMatches, out: &mut Output) -> Result<u8, Invalid> {
     let now = source::now();
     let shown = |date: DateTime| show(matches, date, given(matches, "local"));
     let mut date = None;
-    match text(matches, "date").filter(|text| *text != "now") {
+    let is_now = last_given(matches, &["now", "date"]) == Some("now");
+    match text(matches, "date").filter(|text| *text != "now" && !is_now) {
         Some(text) => {
             let invalid = |_| Invalid("date/time", text.to_owned());
             let read = read(text, now).map_err(invalid)?;
@@ -139,7 +140,7 @@ fn show(matches: &ArgMatches, date: DateTime, own_offset: bool) -> String {
     let date = if own_offset { date } else { date.with_offset(0) };
     let whole = date.to_string();
     let Some((_, time)) = whole.split_once(' ') else { return whole };
-    if given(matches, "ordinal") {
+    if given(matches, "ordinal") && !given(matches, "week") {
         return format!("{:04}-{:03} {time}", date.year(), date.day_of_year());
     }
     if given(matches, "week") {

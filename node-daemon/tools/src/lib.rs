@@ -65,10 +65,12 @@ pub mod ring;
 #[doc(hidden)]
 pub mod simulate;
 mod source;
+mod spellings;
 mod stonith_admin;
 #[doc(hidden)]
 pub mod survey;
 mod validity;
+mod version;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -101,14 +103,14 @@ pub const TOOLS: &[Tool] = &[
     tool("crm_diff", crm_diff::run, crm_diff::command),
     tool("crm_error", crm_error::run, crm_error::command),
     tool("crm_failcount", crm_failcount::run, crm_failcount::command),
-    tool("crm_master", crm_attribute::run_as_master, crm_attribute::command),
+    tool("crm_master", crm_attribute::run_as_master, crm_attribute::master_command),
     tool("crm_mon", crm_mon::run, crm_mon::command),
     tool("crm_node", crm_node::run, crm_node::command),
     tool("crm_report", crm_report::run, crm_report::command),
     tool("crm_resource", crm_resource::run, crm_resource::command),
     tool("crm_rule", crm_rule::run, crm_rule::command),
     tool("crm_shadow", crm_shadow::run, crm_shadow::command),
-    tool("crm_standby", crm_attribute::run_as_standby, crm_attribute::command),
+    tool("crm_standby", crm_attribute::run_as_standby, crm_attribute::standby_command),
     tool("crm_ticket", crm_ticket::run, crm_ticket::command),
     tool("crm_verify", crm_verify::run, crm_verify::command),
     tool("crmadmin", crmadmin::run, crmadmin::command),

@@ -6,6 +6,7 @@ use std::io::{self, Write};
 
 use cib_model::{Document, Element};
 use clap::{ArgMatches, Command};
+use cluster_mailbox::PACEMAKER;
 
 use super::{commands, exit};
 
@@ -28,6 +29,7 @@ pub enum Format {
 }
 
 /// Collects output until the end.
+#[derive(Clone)]
 pub struct Output {
     /// The form asked for.
     pub format: Format,
@@ -36,8 +38,11 @@ pub struct Output {
     text: String,
     request: String,
     errors: Vec<String>,
-    to: Option<String>,
+    /// The file to write instead of standard output.
+    pub to: Option<String>,
     held: bool,
+    /// XML has the root `crm_mon` and no status, as from `crm_mon --as-xml`.
+    pub legacy: bool,
 }
 
 impl Output {
@@ -70,18 +75,16 @@ impl Output {
             eprintln!("{}: this form of output is not available here", program(arguments));
             return Err(exit::USAGE);
         }
-        let words = arguments.iter().skip(1).map(|word| quoted(&word.to_string_lossy()));
-        let request =
-            std::iter::once(program(arguments)).chain(words).collect::<Vec<_>>().join(" ");
         let to = commands::text(matches, "output-to").filter(|to| *to != "-").map(str::to_owned);
         Ok(Output {
             format,
             quiet: false,
             text: String::new(),
-            request,
+            request: request(arguments),
             errors: Vec::new(),
             to,
             held: false,
+            legacy: commands::given(matches, "xml-legacy"),
         })
     }
 
@@ -113,7 +116,7 @@ impl Output {
     /// An error: at once to standard error, or with the status.
     pub fn error(&mut self, text: impl AsRef<str>) {
         match self.format {
-            Format::Xml => self.errors.push(text.as_ref().to_owned()),
+            Format::Xml if !self.legacy => self.errors.push(text.as_ref().to_owned()),
             _ => eprintln!("{}", text.as_ref()),
         }
     }
@@ -160,13 +163,26 @@ impl Output {
         }
     }
 
+    /// Everything that was collected, for a tool that exits with this code.
+    pub fn text(&self, code: u8) -> String {
+        match self.format {
+            Format::Xml if self.legacy && self.text.is_empty() => {
+                format!("<crm_mon version=\"{PACEMAKER}\"/>\n")
+            }
+            Format::Xml if self.legacy => {
+                format!("<crm_mon version=\"{PACEMAKER}\">\n{}</crm_mon>\n", self.text)
+            }
+            Format::Xml => result(&self.request, &self.text, &self.errors, code),
+            _ => self.text.clone(),
+        }
+    }
+
     /// Writes everything; gives the code with which to end.
     pub fn finish(self, code: u8) -> u8 {
-        let text = match self.format {
-            Format::None => return code,
-            Format::Xml => result(&self.request, &self.text, &self.errors, code),
-            _ => self.text,
-        };
+        if self.format == Format::None {
+            return code;
+        }
+        let text = self.text(code);
         let written = match &self.to {
             None => io::stdout().lock().write_all(text.as_bytes()),
             Some(path) => File::create(path).and_then(|mut file| file.write_all(text.as_bytes())),
@@ -179,6 +195,12 @@ impl Output {
             _ => code,
         }
     }
+}
+
+/// The command line as XML output repeats it.
+pub fn request(arguments: &[OsString]) -> String {
+    let words = arguments.iter().skip(1).map(|word| quoted(&word.to_string_lossy()));
+    std::iter::once(program(arguments)).chain(words).collect::<Vec<_>>().join(" ")
 }
 
 /// The whole of an XML result: `body` are its elements, indented by one level.

@@ -25,6 +25,8 @@ const FILE_VARIABLE: &str = "CIB_file";
 const SHADOW_VARIABLE: &str = "CIB_shadow";
 /// Names the user on whose behalf files are read and changed, as far as their access control lets it.
 pub(crate) const USER_VARIABLE: &str = "CIB_user";
+/// Name a cluster that Pacemaker's tools reach over TCP.
+const REMOTE_VARIABLES: [&str; 2] = ["CIB_server", "CIB_port"];
 /// Names the directory of such copies.
 const SHADOW_DIRECTORY_VARIABLE: &str = "CIB_shadow_dir";
 /// Where root and the cluster's user have them otherwise, as the classic tools do.
@@ -151,7 +153,23 @@ fn explained(error: CibError) -> Failure {
     error.into()
 }
 
+/// Refuses to use the local cluster when the environment names another: the user means that one.
+///
+/// # Errors
+/// With the exit status, after printing why.
+pub fn require_local(program: &str) -> Result<(), u8> {
+    let Some(name) = REMOTE_VARIABLES.into_iter().find(|name| variable(name).is_some()) else {
+        return Ok(());
+    };
+    eprintln!(
+        "{program}: {name} is set, but remote administration is not supported; \
+         run the tool on a node of that cluster, or unset {name} to use the local one"
+    );
+    Err(exit::DISCONNECTED)
+}
+
 fn live(program: &str) -> Result<Source, Failure> {
+    require_local(program).map_err(|_| Failure::of(-107))?;
     Ok(Source::Live(Box::new(Cib::connect(&Place::from_environment(), program)?)))
 }
 
@@ -161,7 +179,15 @@ impl Source {
     /// # Errors
     /// When the file is no usable CIB, or no daemon answers.
     pub fn open(program: &str) -> Result<Source, Failure> {
-        match file() {
+        Source::open_named(None, program)
+    }
+
+    /// The file that `--xml-file` names, or else the CIB that the environment names.
+    ///
+    /// # Errors
+    /// As for [`Source::open`].
+    pub fn open_named(named: Option<&str>, program: &str) -> Result<Source, Failure> {
+        match named.map(PathBuf::from).or_else(file) {
             Some(path) => FileCib::open(path).map(Source::File),
             None => live(program),
         }

@@ -118,6 +118,9 @@ fn ask(command: &str, matches: &ArgMatches, out: &mut Output) -> u8 {
     if needs_agent {
         return agent_missing(out);
     }
+    if let Err(code) = super::source::require_local("stonith_admin") {
+        return code;
+    }
     let name = match text(matches, "tag") {
         Some(tag) => format!("stonith_admin.{tag}"),
         None => "stonith_admin".to_owned(),

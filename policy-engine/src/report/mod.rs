@@ -4,6 +4,8 @@
 
 #[doc(hidden)]
 pub mod digests;
+#[doc(hidden)]
+pub mod inventory;
 pub(crate) mod modification;
 pub mod monitor;
 #[doc(hidden)]

@@ -46,6 +46,20 @@ pub fn query(xpath: &str) -> Call<'_> {
     Call { section: Some(xpath), options: CallOptions::XPATH.0, data: None }
 }
 
+/// Creates the `node` entry of a known node if there is none. Only a remote or guest node has none,
+/// until it gets its first permanent attribute.
+pub fn missing_entry(cib: &Document, node_id: &str) -> Option<Edit> {
+    let nodes = cib.root().child("configuration")?.child("nodes")?;
+    if nodes.children_named("node").any(|node| node.xml_id() == Some(node_id)) {
+        return None;
+    }
+    let entry = element("node", &[("type", "remote"), ("id", node_id), ("uname", node_id)]);
+    Some(Edit {
+        options: CallOptions::CAN_CREATE.0,
+        ..Edit::new(Operation::Modify, "nodes", entry)
+    })
+}
+
 impl Selector {
     /// A permanent attribute of a node.
     pub fn of_node(node_id: &str, name: &str) -> Selector {

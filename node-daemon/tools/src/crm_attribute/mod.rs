@@ -8,13 +8,15 @@ use std::ffi::OsString;
 
 use cib_model::Document;
 use cib_model::operation::CallOptions;
-use clap::{Arg, ArgAction, ArgMatches, Command};
+use clap::{ArgMatches, Command};
 use cluster_client::attributes::Update;
-use cluster_client::edit::attribute::{Selector, Setting};
+use cluster_client::edit::attribute::{Selector, Setting, missing_entry};
 use regex::Regex;
 
 use self::subject::Subject;
-use super::commands::{self, flag, given, last_given, long_flag, long_value, text, tool, value};
+use super::commands::{
+    self, flag, given, last_given, long_flag, long_value, optional, text, tool, value,
+};
 use super::options::{self, Listing};
 use super::output::Output;
 use super::source::{Failure, Source};
@@ -27,18 +29,11 @@ pub fn command() -> Command {
         .arg(flag("query", 'G', "Show the value"))
         .arg(value("update", 'v', "Set the value").visible_alias("attr-value"))
         .arg(flag("delete", 'D', "Delete the attribute"))
+        .arg(optional("delete-attr", "The same as --delete").require_equals(true).hide(true))
         .arg(value("node", 'N', "A node's attribute").alias("uname").short_alias('U'))
         .arg(value("type", 't', "Section of the configuration"))
         .arg(value("lifetime", 'l', "How long it lasts: reboot or forever"))
-        .arg(
-            Arg::new("promotion")
-                .long("promotion")
-                .short('p')
-                .num_args(0..=1)
-                .action(ArgAction::Append)
-                .value_name("RESOURCE")
-                .help("A promotion score"),
-        )
+        .arg(optional("promotion", "A promotion score").short('p').value_name("RESOURCE"))
         .arg(flag("utilization", 'z', "A utilization attribute"))
         .arg(value("set-name", 's', "Id of the attribute set"))
         .arg(value("id", 'i', "Id of the attribute").alias("attr-id"))
@@ -56,25 +51,27 @@ pub fn run(arguments: &[OsString]) -> u8 {
     run_as(command(), arguments)
 }
 
+/// The options of `crm_master`: those of `crm_attribute`, and one for the resource.
+pub fn master_command() -> Command {
+    command()
+        .name("crm_master")
+        .about("Query, update or delete the promotion score of a resource")
+        .arg(value("resource", 'r', "The resource, instead of the one whose agent calls"))
+}
+
 /// Runs `crm_master`: the promotion score of the resource whose agent calls, which is kept with the node.
 pub fn run_as_master(arguments: &[OsString]) -> u8 {
-    let mut line = arguments.to_vec();
-    // The resource has an option of its own there.
-    let named = line.iter().position(|word| word == "-r" || word == "--resource-id");
-    match named {
-        Some(at) => line[at] = "--promotion".into(),
-        None => line.push("--promotion".into()),
-    }
-    run_as(command().mut_arg("lifetime", |lifetime| lifetime.default_value("forever")), &line)
+    run_as(master_command(), arguments)
 }
 
 fn run_as(command: Command, arguments: &[OsString]) -> u8 {
+    let is_master = command.get_name() == "crm_master";
     let (matches, mut out) = match Output::begin(command, arguments) {
         Ok(begun) => begun,
         Err(code) => return code,
     };
     out.quiet = given(&matches, "quiet");
-    let code = execute(&matches, &mut out);
+    let code = execute(&matches, is_master, &mut out);
     out.finish(code)
 }
 
@@ -93,11 +90,11 @@ const LISTINGS: &[Listing] = &[Listing {
     options: options::cluster,
 }];
 
-fn execute(matches: &ArgMatches, out: &mut Output) -> u8 {
+fn execute(matches: &ArgMatches, is_master: bool, out: &mut Output) -> u8 {
     if let Some(word) = text(matches, "list-options") {
         return options::list(LISTINGS, word, given(matches, "all"), "crm_attribute", out);
     }
-    let mut subject = match subject(matches, out) {
+    let mut subject = match subject(matches, is_master, out) {
         Ok(subject) => subject,
         Err(code) => return code,
     };
@@ -116,37 +113,48 @@ fn execute(matches: &ArgMatches, out: &mut Output) -> u8 {
     code
 }
 
-fn subject(matches: &ArgMatches, out: &mut Output) -> Result<Subject, u8> {
-    let promotion = given(matches, "promotion");
-    let lifetime = text(matches, "lifetime");
+/// The section of the CIB. `--type`, `--lifetime` and `--utilization` all name it, and the last counts.
+fn section(matches: &ArgMatches, is_master: bool) -> Result<&str, String> {
+    let option = last_given(matches, &["type", "lifetime", "utilization"]);
+    Ok(match option.map(|option| (option, text(matches, option).unwrap_or("nodes"))) {
+        Some((_, "reboot" | "status")) => "status",
+        Some((_, "forever" | "nodes")) => "nodes",
+        Some((_, "crm_config" | "options")) => "crm_config",
+        Some((_, section @ ("rsc_defaults" | "op_defaults" | "tickets")) | ("type", section)) => {
+            section
+        }
+        Some((_, other)) => {
+            return Err(format!("Invalid lifetime '{other}'; use reboot or forever"));
+        }
+        None if is_master => "nodes",
+        None if given(matches, "promotion") => "status",
+        None if given(matches, "node") => "nodes",
+        None => "crm_config",
+    })
+}
+
+/// The name of the attribute. `--name` and `--promotion` both give it, and the last counts.
+fn name(matches: &ArgMatches, is_master: bool) -> Result<Option<String>, String> {
+    if !is_master && last_given(matches, &["name", "promotion"]) != Some("promotion") {
+        let name = text(matches, "name").filter(|_| !given(matches, "pattern"));
+        return Ok(name.map(str::to_owned));
+    }
+    let named = text(matches, "resource").or(text(matches, "promotion")).map(str::to_owned);
+    let agent = std::env::var("OCF_RESOURCE_INSTANCE").ok();
+    match named.into_iter().chain(agent).find(|resource| !resource.is_empty()) {
+        Some(resource) => Ok(Some(format!("master-{resource}"))),
+        None => Err("-p/--promotion must be called from an OCF resource agent or with a resource ID specified".to_owned()),
+    }
+}
+
+fn subject(matches: &ArgMatches, is_master: bool, out: &mut Output) -> Result<Subject, u8> {
     let kind = if given(matches, "utilization") { "utilization" } else { "instance_attributes" };
-    let section = match (text(matches, "type"), lifetime) {
-        _ if promotion && lifetime.is_none() => "status",
-        (_, Some("reboot" | "status")) => "status",
-        (_, Some("forever" | "nodes")) => "nodes",
-        (_, Some(other)) => {
-            out.error(format!("crm_attribute: Invalid lifetime '{other}'; use reboot or forever"));
-            return Err(exit::USAGE);
-        }
-        (Some("crm_config" | "options"), None) => "crm_config",
-        (Some(other), None) => other,
-        (None, None) if given(matches, "node") || kind == "utilization" => "nodes",
-        (None, None) => "crm_config",
+    let mut usage = |text: String| {
+        out.error(format!("crm_attribute: {text}"));
+        exit::USAGE
     };
-    let name = match promotion {
-        true => {
-            let resource = text(matches, "promotion").filter(|resource| !resource.is_empty());
-            let resource = resource.map(str::to_owned);
-            let agent =
-                || std::env::var("OCF_RESOURCE_INSTANCE").ok().filter(|name| !name.is_empty());
-            let Some(resource) = resource.or_else(agent) else {
-                out.error("crm_attribute: -p/--promotion must be called from an OCF resource agent or with a resource ID specified");
-                return Err(exit::USAGE);
-            };
-            Some(format!("master-{resource}"))
-        }
-        false => text(matches, "name").map(str::to_owned),
-    };
+    let section = section(matches, is_master).map_err(&mut usage)?;
+    let name = name(matches, is_master).map_err(&mut usage)?;
     let pattern = match text(matches, "pattern").map(expression).transpose() {
         Ok(pattern) => pattern,
         Err(error) => {
@@ -171,7 +179,10 @@ fn expression(pattern: &str) -> Result<Regex, regex::Error> {
 }
 
 fn act(matches: &ArgMatches, subject: &Subject, source: &mut Source, out: &mut Output) -> u8 {
-    let command = last_given(matches, &["query", "update", "delete"]).unwrap_or("query");
+    let command = match last_given(matches, &["query", "update", "delete", "delete-attr"]) {
+        Some("delete-attr") => "delete",
+        other => other.unwrap_or("query"),
+    };
     let changes = command != "query";
     if changes
         && subject.selector.name.is_none()
@@ -227,9 +238,9 @@ fn query(matches: &ArgMatches, subject: &Subject, found: &[Setting], out: &mut O
         if out.quiet {
             out.line(value);
         } else {
-            let set =
-                subject.selector.set.as_deref().map(|set| format!("id={set} ")).unwrap_or_default();
-            out.line(format!("scope={}  {set}name={name} value={value}", subject.selector.section));
+            let Selector { id, section, .. } = &subject.selector;
+            let id = id.as_deref().map(|id| format!("id={id}")).unwrap_or_default();
+            out.line(format!("scope={section} {id} name={name} value={value}"));
         }
         let mut element = Document::new("attribute");
         let root = element.root_id();
@@ -253,6 +264,14 @@ fn update(
     let mut edits = subject.selector.assign(found, value);
     // `value++` and `value+=N` add to the current value.
     edits.iter_mut().for_each(|edit| edit.options = CallOptions::SCORE_UPDATE.0);
+    if let (Some(node), "nodes", []) =
+        (&subject.selector.node_id, &*subject.selector.section, found)
+    {
+        match source.whole() {
+            Ok(cib) => drop(edits.splice(0..0, missing_entry(&cib, node))),
+            Err(failure) => return fail(&failure, out),
+        }
+    }
     source.apply(&edits).map_or_else(|failure| fail(&failure, out), |()| exit::OK)
 }
 
@@ -304,17 +323,20 @@ fn tell_attribute_manager(
     }
 }
 
-/// Runs `crm_standby`: the attribute of that name, for ever or until reboot.
-pub fn run_as_standby(arguments: &[OsString]) -> u8 {
-    let command = tool("crm_standby", "Query and set whether a node is in standby")
+pub fn standby_command() -> Command {
+    tool("crm_standby", "Query and set whether a node is in standby")
         .arg(flag("query", 'G', "Show whether it is"))
         .arg(value("update", 'v', "Set it: on or off"))
         .arg(flag("delete", 'D', "Do not set it any more"))
         .arg(value("node", 'N', "The node").short_alias('U'))
         .arg(value("lifetime", 'l', "How long it lasts: reboot or forever"))
         .arg(value("id", 'i', "Id of the attribute"))
-        .arg(flag("quiet", 'q', "Print the value only").short_alias('Q'));
-    let matches = match commands::parse(command, arguments) {
+        .arg(flag("quiet", 'q', "Print the value only").short_alias('Q'))
+}
+
+/// Runs `crm_standby`: the attribute of that name, for ever or until reboot.
+pub fn run_as_standby(arguments: &[OsString]) -> u8 {
+    let matches = match commands::parse(standby_command(), arguments) {
         Ok(matches) => matches,
         Err(code) => return code,
     };

@@ -41,6 +41,11 @@ impl Fencing {
         }
     }
 
+    /// The operations, newest first.
+    pub fn events(&self) -> &[FencingEvent] {
+        &self.events
+    }
+
     /// What is shown: all, or the last of each kind.
     fn shown(&self, view: &View) -> Vec<FencingEvent> {
         let events = match view.all_fencing {

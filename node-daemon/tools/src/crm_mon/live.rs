@@ -6,22 +6,19 @@ use std::thread;
 use std::time::Duration;
 
 use clap::ArgMatches;
-use cluster_client::Watch;
 use crossterm::event::{Event, KeyCode, KeyEvent, KeyModifiers};
 use crossterm::terminal::{self, Clear, ClearType, EnterAlternateScreen, LeaveAlternateScreen};
 use crossterm::{cursor, execute, queue, style};
 
+use super::external::Agent;
 use super::{Look, View, listing};
-use crate::commands::text;
 use crate::{exit, node};
 
-/// How often to redraw when nothing changes.
-const INTERVAL: Duration = Duration::from_secs(5);
 /// Changes within this time are shown together.
 const TOGETHER: Duration = Duration::from_millis(50);
 
-/// What makes the screen change.
-enum News {
+/// What makes the output change.
+pub(super) enum News {
     /// The cluster has changed, or may have.
     Changed,
     /// The screen has another size.
@@ -84,10 +81,7 @@ fn expanded(line: &str) -> String {
 
 /// Shows the status until the user types q or Ctrl-C, or a signal comes.
 pub fn run(view: &View, matches: &ArgMatches) -> u8 {
-    let interval = text(matches, "interval")
-        .and_then(|text| cib_model::scalar::parse_interval_ms(text).ok())
-        .map_or(INTERVAL, |ms| Duration::from_millis(ms.max(100)));
-    match Screen::open().and_then(|screen| follow(view, interval, &screen)) {
+    match Screen::open().and_then(|screen| follow(view, matches, &screen)) {
         Ok(()) => exit::OK,
         Err(error) => {
             eprintln!("crm_mon: {error}");
@@ -96,11 +90,10 @@ pub fn run(view: &View, matches: &ArgMatches) -> u8 {
     }
 }
 
-fn follow(view: &View, interval: Duration, screen: &Screen) -> io::Result<()> {
+fn follow(view: &View, matches: &ArgMatches, screen: &Screen) -> io::Result<()> {
     let (sender, news) = channel();
     listen_to_user(sender.clone());
-    listen_to_signals(sender.clone())?;
-    listen_to_cluster(node::cluster("crm_mon").watch().map_err(io::Error::other)?, sender);
+    listen(view, matches, sender)?;
     loop {
         let shown = match Look::take(view) {
             Ok(look) => listing(view, &look),
@@ -108,7 +101,7 @@ fn follow(view: &View, interval: Duration, screen: &Screen) -> io::Result<()> {
         };
         screen.show(&shown)?;
         loop {
-            match news.recv_timeout(interval) {
+            match news.recv_timeout(view.interval) {
                 Ok(News::Quit) | Err(RecvTimeoutError::Disconnected) => return Ok(()),
                 Ok(News::Resized) => screen.show(&shown)?,
                 Ok(News::Changed) if !gather(&news) => return Ok(()),
@@ -119,7 +112,7 @@ fn follow(view: &View, interval: Duration, screen: &Screen) -> io::Result<()> {
 }
 
 /// Takes the changes that follow at once; false if the user wants an end.
-fn gather(news: &Receiver<News>) -> bool {
+pub(super) fn gather(news: &Receiver<News>) -> bool {
     thread::sleep(TOGETHER);
     !news.try_iter().any(|news| matches!(news, News::Quit))
 }
@@ -159,8 +152,18 @@ fn listen_to_signals(news: Sender<News>) -> io::Result<()> {
     Ok(())
 }
 
-fn listen_to_cluster(mut watch: Watch, news: Sender<News>) {
-    thread::spawn(move || watch.try_for_each(|_| news.send(News::Changed)));
+/// Sends signals and the changes of the cluster, and runs the external agent for these.
+pub(super) fn listen(view: &View, matches: &ArgMatches, news: Sender<News>) -> io::Result<()> {
+    listen_to_signals(news.clone())?;
+    let mut watch = node::cluster("crm_mon").watch().map_err(io::Error::other)?;
+    let agent = Agent::start(matches, view.interval);
+    thread::spawn(move || {
+        watch.try_for_each(|event| {
+            agent.iter().for_each(|agent| agent.notify(&event));
+            news.send(News::Changed)
+        })
+    });
+    Ok(())
 }
 
 #[cfg(test)]

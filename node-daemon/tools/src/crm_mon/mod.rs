@@ -1,6 +1,8 @@
 //! `crm_mon`: the status of a cluster, once or as it changes.
 
+mod daemon;
 pub(crate) mod document;
+mod external;
 mod fencing;
 mod live;
 mod page;
@@ -8,9 +10,10 @@ mod sections;
 mod summary;
 
 use std::ffi::OsString;
+use std::time::Duration;
 
 use cib_model::{Document, schema};
-use clap::{Arg, ArgAction, ArgMatches, Command};
+use clap::{ArgMatches, Command};
 use policy_engine::report::monitor::{Monitored, monitor_some};
 use policy_engine::report::selection::Filter;
 use policy_engine::report::status::Display;
@@ -18,7 +21,7 @@ use policy_engine::report::text::{Entry, Style, render};
 
 use self::fencing::Fencing;
 use self::sections::{Section, Sections};
-use super::commands::{self, flag, given, text, tool, value};
+use super::commands::{self, flag, given, last_given, long_flag, long_value, text, tool, value};
 use super::output::{Format, Output};
 use super::source::{self, Source};
 use super::{crmadmin, exit, node};
@@ -26,24 +29,34 @@ use super::{crmadmin, exit, node};
 /// Title of the section with negative location constraints.
 const BANS: &str = "Negative Location Constraints";
 
+/// How often to refresh when nothing changes.
+const INTERVAL: Duration = Duration::from_secs(5);
+
 pub fn command() -> Command {
-    let level = |id: &'static str, short: char, help: &'static str| {
-        Arg::new(id)
-            .long(id)
-            .short(short)
-            .num_args(0..=1)
-            .action(ArgAction::Append)
-            .value_name("VALUE")
-            .help(help)
-    };
+    let level = |id, short: char, help| commands::optional(id, help).short(short);
     tool("crm_mon", "Show the status of the cluster")
         .arg(flag("one-shot", '1', "Show the status once and exit"))
         .arg(value("interval", 'i', "Seconds between refreshes"))
-        .arg(flag("daemonize", 'd', "Accepted for compatibility").hide(true))
+        .arg(flag(
+            "daemonize",
+            'd',
+            "Keep --output-to current, or run --external-agent, in the background",
+        ))
+        .arg(value("pid-file", 'p', "With --daemonize: file for the process id"))
+        .arg(value("external-agent", 'E', "Program to run for each result of a resource operation"))
+        .arg(value("external-recipient", 'e', "Passed to that program as CRM_notify_recipient"))
+        .arg(flag("watch-fencing", 'W', "Run that program for fencing, too"))
+        .arg(long_value("html-title", "With --output-as=html: title of the page"))
+        .arg(long_value("html-stylesheet", "With --output-as=html: link to a style sheet"))
+        .arg(long_flag("html-cgi", "With --output-as=html: begin with a CGI header"))
+        .arg(value("as-html", 'h', "Write HTML to this file").hide(true))
+        .arg(flag("web-cgi", 'w', "Write HTML with a CGI header").hide(true))
+        .arg(flag("disable-ncurses", 'N', "Write plain text").hide(true))
+        .arg(value("xml-file", 'x', "Show the CIB in this file").hide(true))
         .arg(value("include", 'I', "Sections to show"))
         .arg(value("exclude", 'U', "Sections not to show"))
-        .arg(commands::long_value("node", "Show only what is about this node"))
-        .arg(commands::long_value("resource", "Show only what is about this resource"))
+        .arg(long_value("node", "Show only what is about this node"))
+        .arg(long_value("resource", "Show only what is about this resource"))
         .arg(flag("group-by-node", 'n', "Group resources by node"))
         .arg(flag("inactive", 'r', "Show inactive resources, too"))
         .arg(flag("failcounts", 'f', "Show fail counts"))
@@ -54,7 +67,7 @@ pub fn command() -> Command {
         .arg(flag("show-node-attributes", 'A', "Show node attributes"))
         .arg(flag("hide-headers", 'D', "Leave the summary out"))
         .arg(flag("show-detail", 'R', "Show more detail"))
-        .arg(commands::long_flag("show-description", "Show descriptions of resources"))
+        .arg(long_flag("show-description", "Show descriptions of resources"))
         .arg(flag("brief", 'b', "Show counts"))
         .arg(flag("pending", 'j', "Show pending operations (always so)").hide(true))
         .arg(level("fence-history", 'm', "How much of fencing to show: 0 to 3"))
@@ -74,32 +87,49 @@ pub fn run(arguments: &[OsString]) -> u8 {
         Ok(out) => out,
         Err(code) => return code,
     };
-    if given(&matches, "as-xml") {
-        out.format = Format::Xml;
+    // These older options overrule --output-as, and the last of them counts.
+    let older = ["as-xml", "as-html", "web-cgi", "disable-ncurses", "simple-status"];
+    let older = last_given(&matches, &older);
+    match older {
+        Some("as-xml") => (out.format, out.legacy) = (Format::Xml, true),
+        Some("as-html") => {
+            (out.format, out.to) = (Format::Html, text(&matches, "as-html").map(str::to_owned));
+        }
+        Some("web-cgi") => out.format = Format::Html,
+        Some("simple-status") => out.format = Format::Text,
+        _ => {}
     }
-    let view = match View::of(&matches) {
+    let view = match View::of(&matches, out.format, older) {
         Ok(view) => view,
         Err(unknown) => {
             out.error(format!("crm_mon: {unknown}"));
             return out.finish(exit::USAGE);
         }
     };
-    let console = text(&matches, "output-as").is_none_or(|format| format == "console");
-    let once = given(&matches, "one-shot") || view.one_line || !console || source::file().is_some();
-    if !once && std::io::IsTerminal::is_terminal(&std::io::stdout()) {
-        return live::run(&view, &matches);
+    if view.is_live() {
+        if let Err(code) = source::require_local("crm_mon") {
+            return code;
+        }
+        let mode = last_given(&matches, &["one-shot", "daemonize"]);
+        let console = text(&matches, "output-as").is_none_or(|format| format == "console");
+        let is_terminal = std::io::IsTerminal::is_terminal(&std::io::stdout());
+        match mode {
+            Some("daemonize") => return daemon::run(&view, &matches, &out),
+            None if console && older.is_none() && is_terminal => return live::run(&view, &matches),
+            _ => {}
+        }
     }
-    let code = match Look::take(&view) {
-        Ok(look) => {
-            show(&view, &look, &mut out);
-            exit::OK
-        }
-        Err((text, code)) => {
-            out.error(format!("crm_mon: {text}"));
-            code
-        }
-    };
+    let code = report(&view, &mut out).unwrap_or_else(|(text, code)| {
+        out.error(format!("crm_mon: {text}"));
+        code
+    });
     out.finish(code)
+}
+
+/// Adds the present status to the output, or returns the error with its exit status.
+fn report(view: &View, out: &mut Output) -> Result<u8, (String, u8)> {
+    show(view, &Look::take(view)?, out);
+    Ok(exit::OK)
 }
 
 /// What is to be shown.
@@ -114,12 +144,28 @@ struct View {
     detail: bool,
     /// Nothing but whether all is well.
     one_line: bool,
+    /// The file of `--xml-file`.
+    file: Option<String>,
+    /// The time between refreshes when nothing changes.
+    interval: Duration,
+    page: page::Options,
 }
 
 impl View {
-    fn of(matches: &ArgMatches) -> Result<View, String> {
-        let data =
-            matches!(text(matches, "output-as"), Some("xml" | "json")) || given(matches, "as-xml");
+    /// Whether a running cluster is shown, and not a file.
+    fn is_live(&self) -> bool {
+        self.file.is_none() && source::file().is_none()
+    }
+
+    /// `older` is the option that has set the format in place of `--output-as`.
+    fn of(matches: &ArgMatches, format: Format, older: Option<&str>) -> Result<View, String> {
+        let data = matches!(format, Format::Xml | Format::Json);
+        let interval = match text(matches, "interval") {
+            None => INTERVAL,
+            Some(text) => cib_model::scalar::parse_interval_ms(text)
+                .map(|ms| Duration::from_millis(ms.max(100)))
+                .map_err(|_| format!("Invalid value for -i: {text}"))?,
+        };
         let sections = Sections::of(matches, data)?;
         let detail = given(matches, "show-detail");
         let shows = |section| sections.has(section);
@@ -150,7 +196,14 @@ impl View {
             resource: filter("resource"),
             all_fencing: data || sections::fencing_level(matches).is_some_and(|level| level >= 3),
             detail,
-            one_line: given(matches, "simple-status"),
+            one_line: older == Some("simple-status"),
+            file: filter("xml-file"),
+            interval,
+            page: page::Options {
+                title: filter("html-title"),
+                stylesheet: filter("html-stylesheet"),
+                cgi: older == Some("web-cgi") || given(matches, "html-cgi"),
+            },
         })
     }
 }
@@ -172,7 +225,7 @@ impl Look {
         let mut supervisor = None;
         let mut local = None;
         let mut fencing = Fencing::default();
-        if source::file().is_none() {
+        if view.is_live() {
             let lost =
                 || ("Error: cluster is not available on this node".to_owned(), exit::DISCONNECTED);
             let (state, _) = crmadmin::ping_supervisor("crm_mon").map_err(|_| lost())?;
@@ -185,7 +238,7 @@ impl Look {
         let refused = |failure: source::Failure| {
             (format!("Connection to cluster failed: {}", failure.text()), failure.exit())
         };
-        let mut source = Source::open("crm_mon").map_err(refused)?;
+        let mut source = Source::open_named(view.file.as_deref(), "crm_mon").map_err(refused)?;
         let cib = source.legible().map_err(refused)?;
         let mut current = cib.clone();
         if let Err(error) = schema::upgrade(&mut current) {
@@ -218,7 +271,7 @@ fn show(view: &View, look: &Look, out: &mut Output) {
     }
     match out.format {
         Format::Xml => document::write(view, look, out),
-        Format::Html => out.raw(&page::html(&entries(view, look), look)),
+        Format::Html => out.raw(&page::html(&entries(view, look), look, &view.page)),
         Format::Json => out.raw(&document::json(view, look)),
         _ => out.raw(&listing(view, look)),
     }

@@ -5,12 +5,7 @@ use policy_engine::report::text::Entry;
 use super::Look;
 use crate::output::escape;
 
-const HEAD: &str = r#"<!DOCTYPE html>
-<html lang="en">
-<head>
-<title>Cluster Status</title>
-<meta charset="utf-8">
-<style>.bold { font-weight: bold }
+const STYLE: &str = r#"<style>.bold { font-weight: bold }
 .online { color: green }
 .offline { color: red }
 .maint { color: blue }
@@ -23,13 +18,36 @@ const HEAD: &str = r#"<!DOCTYPE html>
 .rsc-multiple { color: orange }
 .rsc-ok { color: green }
 .warning { color: red; font-weight: bold }</style>
-</head>
-<body>
 "#;
 
+/// The `--html-*` options.
+pub struct Options {
+    pub title: Option<String>,
+    pub stylesheet: Option<String>,
+    pub cgi: bool,
+}
+
+/// The page up to its content.
+fn head(options: &Options) -> String {
+    let header = if options.cgi { "Content-Type: text/html\n\n" } else { "" };
+    let title = escape(options.title.as_deref().unwrap_or("Cluster Status"));
+    let link = options.stylesheet.as_deref().map(|address| escape(address).replace('"', "&quot;"));
+    let link = link.map(|address| format!("<link rel=\"stylesheet\" href=\"{address}\">\n"));
+    format!(
+        "{header}<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<title>{title}</title>\n\
+         <meta charset=\"utf-8\">\n{STYLE}{}</head>\n<body>\n",
+        link.unwrap_or_default()
+    )
+}
+
+/// A page that shows an error in place of the status.
+pub fn error(text: &str, options: &Options) -> String {
+    format!("{}<span class=\"warning\">{}</span>\n</body>\n</html>\n", head(options), escape(text))
+}
+
 /// The page of a listing.
-pub fn html(entries: &[Entry], look: &Look) -> String {
-    let mut out = HEAD.to_owned();
+pub fn html(entries: &[Entry], look: &Look, options: &Options) -> String {
+    let mut out = head(options);
     for entry in entries {
         match entry {
             Entry::List { title, entries } if title == "Node List" => {

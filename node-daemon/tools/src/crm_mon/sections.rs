@@ -60,6 +60,16 @@ pub struct Sections {
     pub bans: Option<String>,
 }
 
+/// The switches that add sections.
+const SWITCHES: [(&str, &[Section]); 6] = [
+    ("show-node-attributes", &[Attributes]),
+    ("tickets", &[Tickets]),
+    ("failcounts", &[FailCounts]),
+    ("operations", &[FailCounts, Operations]),
+    ("timing-details", &[FailCounts, Operations]),
+    ("neg-locations", &[Bans]),
+];
+
 impl Sections {
     /// As the command line says; `data` for forms that programs read.
     ///
@@ -68,45 +78,44 @@ impl Sections {
     pub fn of(matches: &ArgMatches, data: bool) -> Result<Sections, String> {
         let bans = text(matches, "neg-locations").map(str::to_owned);
         let mut shown = Sections { shown: defaults(data), bans };
-        shown.fencing(matches);
-        let switches: [(&str, &[Section]); 6] = [
-            ("show-node-attributes", &[Attributes]),
-            ("tickets", &[Tickets]),
-            ("failcounts", &[FailCounts]),
-            ("operations", &[FailCounts, Operations]),
-            ("timing-details", &[FailCounts, Operations]),
-            ("neg-locations", &[Bans]),
-        ];
-        for (switch, sections) in switches {
-            if given(matches, switch) {
-                shown.shown.extend(sections);
-            }
-        }
-        if given(matches, "hide-headers") {
-            shown.shown.retain(|section| !SUMMARY.contains(section));
-        }
         if given(matches, "quiet") {
             shown.shown.remove(&Times);
         }
-        let mut changes: Vec<(usize, bool, &str)> = Vec::new();
-        for (id, add) in [("include", true), ("exclude", false)] {
+        // Switches, --include and --exclude apply from left to right.
+        let mut changes: Vec<(usize, &str, &str)> = Vec::new();
+        for id in ["include", "exclude"] {
             let values = matches.get_many::<String>(id).into_iter().flatten();
             let indices = matches.indices_of(id).into_iter().flatten();
-            changes.extend(indices.zip(values).map(|(index, value)| (index, add, value.as_str())));
+            changes.extend(indices.zip(values).map(|(index, value)| (index, id, value.as_str())));
         }
-        changes.sort_by_key(|(index, ..)| *index);
-        for (_, add, names) in changes {
-            for name in names.split(',').map(str::trim).filter(|name| !name.is_empty()) {
-                shown.change(name, add, data)?;
+        let switches = SWITCHES.iter().map(|(id, _)| *id).chain(["hide-headers", "fence-history"]);
+        for id in switches.filter(|id| given(matches, id)) {
+            changes.extend(matches.indices_of(id).and_then(Iterator::max).map(|at| (at, id, "")));
+        }
+        changes.sort_unstable();
+        for (_, id, names) in changes {
+            match id {
+                "include" | "exclude" => {
+                    for name in names.split(',').map(str::trim).filter(|name| !name.is_empty()) {
+                        shown.change(name, id == "include", data)?;
+                    }
+                }
+                "hide-headers" => shown.shown.retain(|section| !SUMMARY.contains(section)),
+                "fence-history" => shown.fencing(matches)?,
+                _ => {
+                    let own = SWITCHES.iter().filter(|(switch, _)| *switch == id);
+                    shown.shown.extend(own.flat_map(|(_, sections)| *sections));
+                }
             }
         }
         Ok(shown)
     }
 
     /// `-m`: 0 shows no fencing, 1 what has failed and what is pending, 2 and more what succeeded, too.
-    fn fencing(&mut self, matches: &ArgMatches) {
+    fn fencing(&mut self, matches: &ArgMatches) -> Result<(), String> {
         let sections = [FencingFailed, FencingPending, FencingSucceeded];
-        let Some(level) = fencing_level(matches) else { return };
+        let level = fencing_level(matches).filter(|level| *level <= 3);
+        let level = level.ok_or("Fence history must be 0-3")?;
         for (least, section) in [1, 1, 2].into_iter().zip(sections) {
             if level >= least {
                 self.shown.insert(section);
@@ -114,6 +123,7 @@ impl Sections {
                 self.shown.remove(&section);
             }
         }
+        Ok(())
     }
 
     /// Whether a section is shown.

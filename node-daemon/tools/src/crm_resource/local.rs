@@ -1,5 +1,6 @@
 //! Agents run here and now, behind the cluster's back: `--validate`, `--force-check` and the like.
 
+use std::ffi::OsString;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +11,8 @@ use lrm::executor::{EventKind, OperationResult};
 use lrm::operation::{Action, ClientId, Parameters, Request, Resource, ResourceId};
 use lrm::outcome::ExecStatus;
 use policy_engine::report::digests::digests;
+use policy_engine::report::inventory::meta_attributes;
+use policy_engine::transition::FEATURE_SET;
 
 use super::{Work, agents, failed};
 use crate::commands::{given, text};
@@ -151,8 +154,36 @@ fn parameters(work: &Work, resource: &str) -> Vec<(String, String)> {
     let here = local(work).unwrap_or_default();
     let found = digests(&work.current, source::now(), resource, &here, &[]);
     let mut parameters = found.map(|found| found.all.parameters).unwrap_or_default();
-    parameters.push(("CRM_meta_on_node".to_owned(), here));
+    let meta = meta_attributes(&work.current, source::now(), resource);
+    let meta = meta.into_iter().chain([("on_node".to_owned(), here)]);
     parameters
+        .extend(meta.map(|(name, value)| (format!("CRM_meta_{}", name.replace('-', "_")), value)));
+    parameters
+}
+
+/// The parameters that the words after the options set: `NAME=VALUE`, or a number as the check level.
+fn overrides<'m>(matches: &'m ArgMatches, option: &str) -> Result<Vec<(&'m str, &'m str)>, String> {
+    let words = matches.get_many::<String>("overrides").into_iter().flatten().map(String::as_str);
+    let read = |word: &'m str| match word.split_once('=') {
+        Some(pair) => Ok(pair),
+        None if word.parse::<u32>().is_ok() => Ok(("OCF_CHECK_LEVEL", word)),
+        None => Err(format!("Invalid check level setting: {word}")),
+    };
+    text(matches, option).into_iter().chain(words).map(read).collect()
+}
+
+/// The agent logs to its standard error; `-V` adds its debug messages, and `-VV` a trace.
+fn environment(verbosity: u8) -> Vec<(String, Option<OsString>)> {
+    let mut variables = vec![
+        ("HA_debug", if verbosity > 0 { "1" } else { "0" }),
+        ("HA_logfacility", "none"),
+        ("PCMK_logfacility", "none"),
+        ("PCMK_service", "crm_resource"),
+        ("OCF_OUTPUT_FORMAT", "text"),
+        ("OCF_TRACE_FILE", "/dev/stderr"),
+    ];
+    variables.extend((verbosity > 1).then_some(("OCF_TRACE_RA", "1")));
+    variables.into_iter().map(|(name, value)| (name.to_owned(), Some(value.into()))).collect()
 }
 
 impl Job {
@@ -177,29 +208,42 @@ impl Job {
             ));
             return failed(out, exit::text(exit::UNSUPPORTED), exit::UNSUPPORTED);
         }
-        match self.execute(matches) {
+        let overrides = match overrides(matches, self.option) {
+            Ok(overrides) => overrides,
+            Err(text) => {
+                out.error(format!("crm_resource: {text}"));
+                return exit::USAGE;
+            }
+        };
+        match self.execute(matches, &overrides) {
             Ok(result) => self.report(&result, matches, out),
             Err(error) => failed(out, &error, exit::ERROR),
         }
     }
 
-    fn execute(&self, matches: &ArgMatches) -> Result<OperationResult, String> {
+    fn execute(
+        &self,
+        matches: &ArgMatches,
+        overrides: &[(&str, &str)],
+    ) -> Result<OperationResult, String> {
         let words = |error: &dyn std::fmt::Display| error.to_string();
-        let config = DriverConfig { paths: agents::paths(), ..DriverConfig::default() };
+        let environment = environment(matches.get_count("verbose"));
+        let config =
+            DriverConfig { paths: agents::paths(), environment, ..DriverConfig::default() };
         let mut driver = Driver::new(config).map_err(|error| words(&error))?;
         let id =
             ResourceId::new(self.resource.as_deref().unwrap_or("test")).map_err(|e| words(&e))?;
         let agent = Arc::new(self.agent.clone());
         driver.register(Resource { id: id.clone(), agent, drop_recurring: true });
-        let mut parameters = Parameters::new();
-        for (name, value) in &self.parameters {
-            parameters.insert(name, value).map_err(|error| words(&error))?;
-        }
-        if let Some(level) = text(matches, self.option) {
-            parameters.insert("OCF_CHECK_LEVEL", level).map_err(|error| words(&error))?;
-        }
         let seconds = text(matches, "timeout").and_then(|t| t.trim_end_matches('s').parse().ok());
         let timeout = seconds.map_or(TIMEOUT, Duration::from_secs);
+        let millis = timeout.as_millis().to_string();
+        let configured = self.parameters.iter().map(|(name, value)| (&**name, &**value));
+        let fixed = [("CRM_meta_timeout", &*millis), ("crm_feature_set", FEATURE_SET)];
+        let mut parameters = Parameters::new();
+        for (name, value) in configured.chain(fixed).chain(overrides.iter().copied()) {
+            parameters.insert(name, value).map_err(|error| words(&error))?;
+        }
         let action = Action::new(self.action).map_err(|error| words(&error))?;
         let request = Request::once(id, action, timeout).with(parameters);
         driver.execute(ClientId(1), request).map_err(|error| words(&error))?;

@@ -15,12 +15,13 @@ pub use cluster_client::leaves;
 use std::ffi::OsString;
 
 use cib_model::{Document, Element, schema};
-use clap::{Arg, ArgMatches, Command};
+use clap::{Arg, ArgAction, ArgMatches, Command};
 use cluster_client::edit::{self, Edit};
+use policy_engine::report::inventory;
 use policy_engine::report::monitor::{Monitored, PrimitiveLine, monitor};
 use policy_engine::report::status::Display;
 
-use super::commands::{flag, given, last_given, long_flag, long_value, text, tool, value};
+use super::commands::{self, flag, given, last_given, long_flag, long_value, text, tool, value};
 use super::exit;
 use super::options::{self, Listing};
 use super::output::Output;
@@ -71,14 +72,15 @@ const COMMANDS: [&str; 39] = [
 
 /// An option that may have a value.
 fn level(id: &'static str, help: &'static str) -> Arg {
-    Arg::new(id).long(id).num_args(0..=1).require_equals(true).value_name("LEVEL").help(help)
+    commands::optional(id, help).require_equals(true).value_name("LEVEL")
 }
 
 pub fn command() -> Command {
     tool("crm_resource", "Query and manage the cluster's resources")
         .arg(flag("list", 'L', "List all resources with their states"))
         .arg(flag("list-raw", 'l', "List the ids of all resources"))
-        .arg(flag("list-cts", 'c', "Accepted for compatibility").hide(true))
+        .arg(flag("list-cts", 'c', "List resources and colocations for test suites").hide(true))
+        .arg(value("xml-file", 'x', "Work on the CIB in this file").hide(true))
         .arg(flag("list-operations", 'O', "List active operations"))
         .arg(flag("list-all-operations", 'o', "List all operations"))
         .arg(flag("locate", 'W', "Show where a resource runs"))
@@ -137,7 +139,7 @@ pub fn command() -> Command {
         .arg(long_value("provider", "With --validate: provider of the agent"))
         .arg(long_value("agent", "With --validate: the agent"))
         .arg(long_value("option", "With --validate: parameter, NAME=VALUE"))
-        .arg(Arg::new("overrides").num_args(0..).value_name("NAME=VALUE").hide(true))
+        .arg(Arg::new("overrides").action(ArgAction::Append).value_name("NAME=VALUE").hide(true))
         .arg(long_flag("recursive", "With meta-attributes: of what is below, too"))
 }
 
@@ -180,8 +182,8 @@ fn look(
 
 impl Work {
     /// Looks for the first time; says what is in the way.
-    fn begin(out: &mut Output) -> Result<Work, u8> {
-        let mut source = Source::open("crm_resource").map_err(|failure| {
+    fn begin(file: Option<&str>, out: &mut Output) -> Result<Work, u8> {
+        let mut source = Source::open_named(file, "crm_resource").map_err(|failure| {
             let text = format!("Could not connect to the CIB: {}", failure.text());
             refused(out, &text, failure.exit())
         })?;
@@ -257,11 +259,16 @@ fn failed(out: &mut Output, text: &str, code: u8) -> u8 {
 fn execute(matches: &ArgMatches, out: &mut Output) -> u8 {
     let command = last_given(matches, &COMMANDS).unwrap_or("list");
     let others: Vec<&String> = matches.get_many("overrides").into_iter().flatten().collect();
-    if !others.is_empty() && command != "digests" {
+    let runs_agent = local::ACTIONS.iter().any(|(option, _)| *option == command);
+    if !others.is_empty() && command != "digests" && !runs_agent {
         let listed = others.iter().enumerate();
         let listed =
             listed.map(|(at, other)| format!("\n[{} of {}] {other}", at + 1, others.len()));
         out.error(format!("crm_resource: non-option ARGV-elements:{}", listed.collect::<String>()));
+        return exit::USAGE;
+    }
+    if given(matches, "expired") && command != "clear" {
+        out.error("crm_resource: --expired requires --clear or -U");
         return exit::USAGE;
     }
     let subject = text(matches, command).unwrap_or_default();
@@ -279,14 +286,13 @@ fn execute(matches: &ArgMatches, out: &mut Output) -> u8 {
     if ["class", "agent", "provider"].iter().any(|option| given(matches, option)) {
         let misused = match command {
             _ if given(matches, "resource") => "cannot be used with -r/--resource",
-            "validate" | "force-check" | "force-stop" | "force-start" | "force-promote"
-            | "force-demote" => return local::agent(matches, command, out),
+            _ if runs_agent => return local::agent(matches, command, out),
             _ => "can only be used with --validate and --force-*",
         };
         out.error(format!("crm_resource: --class, --agent, and --provider {misused}"));
         return exit::USAGE;
     }
-    let mut work = match Work::begin(out) {
+    let mut work = match Work::begin(text(matches, "xml-file"), out) {
         Ok(work) => work,
         Err(code) => return code,
     };
@@ -315,7 +321,11 @@ fn execute(matches: &ArgMatches, out: &mut Output) -> u8 {
     ];
     let code = match (command, resource) {
         ("list", _) => queries::list(&work, out),
-        ("list-raw" | "list-cts", _) => queries::list_raw(&work, out),
+        ("list-raw", _) => queries::list_raw(&work, out),
+        ("list-cts", _) => {
+            inventory::lines(&work.current, source::now()).iter().for_each(|line| out.line(line));
+            exit::OK
+        }
         ("list-operations", _) => queries::operations(&work, matches, true, out),
         ("list-all-operations", _) => queries::operations(&work, matches, false, out),
         ("why", resource) => match changes::known_node(&work, matches, out) {
@@ -350,11 +360,7 @@ fn execute(matches: &ArgMatches, out: &mut Output) -> u8 {
         }
         ("restart", Some(resource)) => restart::run(&mut work, matches, resource, out),
         ("digests", Some(resource)) => queries::digests_of(&work, matches, resource, out),
-        (
-            "validate" | "force-check" | "force-stop" | "force-start" | "force-promote"
-            | "force-demote",
-            Some(resource),
-        ) => local::run(&work, matches, command, resource, out),
+        (_, Some(resource)) if runs_agent => local::run(&work, matches, command, resource, out),
         ("move", Some(resource)) => changes::relocate(&mut work, matches, resource, out),
         ("ban", Some(resource)) => changes::ban(&mut work, matches, resource, out),
         ("clear", Some(resource)) => changes::clear(&mut work, matches, Some(resource), out),

@@ -11,7 +11,7 @@ use policy_engine::report::relations::{Relations, relations};
 use policy_engine::report::settings::{Purpose, setting};
 
 use super::{Work, changes, failed, refused};
-use crate::commands::{given, text};
+use crate::commands::{given, last_given, text};
 use crate::output::{Output, escape};
 use crate::{exit, source};
 
@@ -19,12 +19,10 @@ const META: &str = "meta_attributes";
 const UTILIZATION: &str = "utilization";
 
 fn kind(matches: &ArgMatches) -> &'static str {
-    if given(matches, "meta") {
-        META
-    } else if given(matches, "utilization") {
-        UTILIZATION
-    } else {
-        "instance_attributes"
+    match last_given(matches, &["meta", "utilization"]) {
+        Some("meta") => META,
+        Some(_) => UTILIZATION,
+        None => "instance_attributes",
     }
 }
 

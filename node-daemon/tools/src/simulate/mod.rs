@@ -52,7 +52,7 @@ struct Tool {
     version: Option<bool>,
     /// Print help
     #[arg(short = '?', long, hide = true, action = clap::ArgAction::Help)]
-    #[arg(aliases = ["help-source", "help-operations", "help-synthetic", "help-artifact", "help-output"])]
+    #[arg(aliases = ["help-source", "help-operation", "help-operations", "help-synthetic", "help-artifact", "help-output"])]
     help_all: Option<bool>,
     #[arg(hide = true)]
     ignored: Vec<OsString>,
@@ -65,18 +65,13 @@ pub fn command() -> clap::Command {
 
 /// Runs as `crm_simulate`, which ignores arguments that are no options.
 pub fn main_as_tool(args: Vec<OsString>) -> ExitCode {
-    let parsed = Tool::command().try_get_matches_from(args);
-    match parsed.and_then(|given| Ok((Tool::from_arg_matches(&given)?, given))) {
-        Ok((tool, given)) => {
-            let arguments = Arguments { input: None, ..tool.arguments }.with_last_source(&given);
-            start(Voice { tool: "crm_simulate", classic: true }, &arguments)
-        }
-        Err(error) => {
-            let code = if error.use_stderr() { exit::USAGE } else { 0 };
-            let _ = error.print();
-            ExitCode::from(code)
-        }
-    }
+    let given = match crate::commands::parse(Tool::command(), &args) {
+        Ok(given) => given,
+        Err(code) => return ExitCode::from(code),
+    };
+    let Ok(tool) = Tool::from_arg_matches(&given) else { return ExitCode::from(exit::USAGE) };
+    let arguments = Arguments { input: None, ..tool.arguments }.with_last_source(&given);
+    start(Voice { tool: "crm_simulate", classic: true }, &arguments)
 }
 
 /// Now, with the local offset from UTC.
