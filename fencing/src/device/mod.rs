@@ -171,15 +171,17 @@ impl Device {
 
     /// The agent parameter that takes the target, if the device does not say.
     pub fn default_host_argument(&self) -> Option<&'static str> {
-        let metadata = self.metadata()?;
-        // `port` is the older name of `plug`, and Pacemaker 2.1's choice. Setting `plug` beside a
-        // configured `port` would give the agent two targets.
-        let is_set = |name| self.definition.parameters.get(name).is_some();
-        let has_port = metadata.parameters.iter().any(|parameter| parameter.name == "port");
-        match has_port && is_set("port") && !is_set("plug") {
-            true => Some("port"),
-            false => metadata.default_host_argument(),
+        let agent = &self.definition.agent;
+        if agent.is_plugin() || agent.as_str() == "fence_legacy" {
+            return None;
         }
+        // `port` is the older name of `plug`, and Pacemaker 2.1's default even where the metadata
+        // lacks it. Setting `plug` beside a configured `port` would give the agent two targets.
+        let is_set = |name| self.definition.parameters.get(name).is_some();
+        let declared = self.metadata().into_iter().flat_map(|metadata| &metadata.parameters);
+        let declares = |name| declared.clone().any(|parameter| parameter.name == name);
+        let uses_port = declares("port") && is_set("port") && !is_set("plug");
+        Some(if declares("plug") && !uses_port { "plug" } else { "port" })
     }
 
     /// How this device's targets are found: as configured, else by the host list or map, else by
@@ -325,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn a_configured_port_is_not_overruled_by_plug() {
+    fn the_target_goes_into_plug_unless_port_is_configured_or_plug_is_unknown() {
         let both = "<resource-agent><parameters><parameter name='plug'/><parameter name='port'/>\
                     </parameters></resource-agent>";
         for (parameters, argument) in [
@@ -338,6 +340,7 @@ mod tests {
             device.knowledge = AgentKnowledge::Known(Arc::new(Metadata::parse(both).unwrap()));
             assert_eq!(device.default_host_argument(), Some(argument), "{parameters:?}");
         }
+        assert_eq!(device(&[], &["off"]).default_host_argument(), Some("port"), "undeclared");
     }
 
     #[test]
