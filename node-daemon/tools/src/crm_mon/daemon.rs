@@ -80,6 +80,8 @@ fn is_running(pid_file: &Path) -> bool {
 fn follow(view: &View, matches: &ArgMatches, blank: &Output) -> io::Result<()> {
     // Fails only in the leader of a process group, which a child of `detach` is not.
     let _ = rustix::process::setsid();
+    // For `pgrep crm_mon`: the process is named after the file, not after the link to it.
+    let _ = fs::write("/proc/self/comm", "crm_mon");
     let (sender, news) = channel();
     listen(view, matches, sender)?;
     loop {
