@@ -17,7 +17,7 @@
 //! masked there.
 //!
 //! Beside the sessions, [`secrets`] looks for a secret in all that a node shows, and [`surroundings`] at what
-//! agents find around them.
+//! agents find around them; [`fence_devices`] and [`monitor_daemon`] need a running node, too.
 //!
 //! Where the classic tools 2.1.5 are installed, they run beside ours on a copy of the same file. With
 //! `RECORD_SESSIONS=1` the sessions are written anew from what our tools print.
