@@ -267,7 +267,20 @@ impl Collector<'_> {
         let version = format!("understudy {}\n", env!("CARGO_PKG_VERSION"));
         self.put("version.txt", &version)?;
         self.inputs(&state.join("pengine"))?;
+        self.journal()?;
         self.logs(&settings)
+    }
+
+    /// The whole journal of the period: agents, services and the kernel log there too.
+    fn journal(&self) -> io::Result<()> {
+        let seconds = |at: SystemTime| {
+            at.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs()
+        };
+        let (since, until) = (seconds(self.span.0), seconds(self.span.1) + 1);
+        let line = format!(
+            "journalctl --no-pager -o short-iso-precise --since @{since} --until @{until} | tail -c {MAX_LOG}"
+        );
+        self.output("journal.log", Path::new("sh"), &["-c", &line])
     }
 
     fn is_of_then(&self, path: &Path) -> bool {
