@@ -11,6 +11,7 @@ const MAX_LENGTH: usize = 2000;
 pub(super) struct AgentLog {
     /// `AGENT(RESOURCE)[PID]`, as the agents' own log functions write it.
     tag: String,
+    resource: String,
     /// How many bytes of the stream were looked at.
     position: usize,
     /// Where the line starts that is not complete yet.
@@ -23,11 +24,18 @@ impl AgentLog {
         let agent = command.path.file_name().unwrap_or_default().display();
         let mut variables = command.environment.iter();
         let resource = variables.find(|(name, _)| name == "OCF_RESOURCE_INSTANCE");
-        let tag = match resource.and_then(|(_, value)| value.as_ref()) {
-            Some(resource) => format!("{agent}({})[{pid}]", resource.display()),
+        let resource = resource.and_then(|(_, value)| Some(value.as_ref()?.display().to_string()));
+        let tag = match &resource {
+            Some(resource) => format!("{agent}({resource})[{pid}]"),
             None => format!("{agent}[{pid}]"),
         };
-        AgentLog { tag, position: 0, line_start: 0, lines: 0 }
+        AgentLog {
+            tag,
+            resource: resource.unwrap_or_default(),
+            position: 0,
+            line_start: 0,
+            lines: 0,
+        }
     }
 
     /// Logs the new complete lines. `stream` is everything that the agent has written so far.
@@ -57,7 +65,7 @@ impl AgentLog {
         }
         let text = String::from_utf8_lossy(&bytes[..bytes.len().min(MAX_LENGTH)]);
         let cut = if bytes.len() > MAX_LENGTH { " [truncated]" } else { "" };
-        log::log!(level(&text), "{}: {text}{cut}", self.tag);
+        log::log!(level(&text), resource = &*self.resource; "{}: {text}{cut}", self.tag);
     }
 }
 

@@ -1,11 +1,12 @@
 //! The format of a log line: the node's own where the command line says where to log, and
 //! corosync's where the configuration does.
 
-use cpg::configuration::Timestamp;
+use cpg::configuration::{Facility, Timestamp};
 use jiff::Zoned;
 use log::{Level, Record};
 
 use super::routes::{Destination, subsystem};
+use super::{detail, journal};
 
 /// The name in front of lines that the configuration sends somewhere; filters of operators look for it.
 const PROGRAM: &str = "corosync";
@@ -55,15 +56,11 @@ fn reference_level(level: Level, subsystem: &str) -> (&'static str, u8) {
 impl Style {
     /// The line for a destination, with its end where it needs one.
     pub fn line(&self, record: &Record<'_>, to: &Destination, now: &Zoned) -> String {
-        if let (true, Destination::System(facility)) = (self.is_remote, to) {
-            let (level, severity) = reference_level(record.level(), "");
+        if let Destination::System(facility) = to {
+            let (program, severity, text) = self.for_system(record);
             let (priority, time) =
                 (facility.number() * 8 + severity, now.strftime("%b %e %H:%M:%S"));
-            return format!(
-                "<{priority}>{time} {REMOTE_PROGRAM}[{}]: {level}: {}",
-                self.pid,
-                record.args()
-            );
+            return format!("<{priority}>{time} {program}[{}]: {text}", self.pid);
         }
         if !self.reference {
             let (time, level) = (now.timestamp(), word(record.level()));
@@ -76,22 +73,48 @@ impl Style {
         }
         let subsystem = subsystem(record.target());
         let text = format!("[{subsystem:<6}] {}{}", self.place(record), record.args());
-        let (level, severity) = reference_level(record.level(), subsystem);
+        let (level, _) = reference_level(record.level(), subsystem);
         match to {
-            Destination::Stderr => format!("{}{level:<7} {text}\n", self.time(now)),
             Destination::File(_) => format!(
                 "{}[{}] {} {PROGRAM} {level:<7} {text}\n",
                 self.time(now),
                 self.pid,
                 self.node
             ),
-            Destination::System(facility) => format!(
-                "<{}>{} {PROGRAM}[{}]:   {text}",
-                facility.number() * 8 + severity,
-                now.strftime("%b %e %H:%M:%S"),
-                self.pid
-            ),
+            _ => format!("{}{level:<7} {text}\n", self.time(now)),
         }
+    }
+
+    /// The tag, severity and text for syslog. Each subsystem has the tag of the daemon that it replaces.
+    fn for_system(&self, record: &Record<'_>) -> (&'static str, u8, String) {
+        let subsystem = subsystem(record.target());
+        let (level, severity) = reference_level(record.level(), subsystem);
+        let (place, text) = (self.place(record), record.args().to_string());
+        let is_supervisor = subsystem == "CLIENTS" || text.starts_with("supervisor: ");
+        let daemon = detail::daemon(subsystem).or(is_supervisor.then_some("pacemakerd"));
+        match daemon {
+            _ if self.is_remote => (REMOTE_PROGRAM, severity, format!("{level}: {place}{text}")),
+            Some(daemon) => {
+                // The tag already names the subsystem.
+                let own =
+                    text.split_once(": ").filter(|(tag, _)| tag.eq_ignore_ascii_case(subsystem));
+                let text = own.map_or(text.as_str(), |(_, rest)| rest);
+                (daemon, severity, format!("{level}: {place}{text}"))
+            }
+            None => (PROGRAM, severity, format!("  [{subsystem:<6}] {place}{text}")),
+        }
+    }
+
+    pub fn journal_entry(&self, record: &Record<'_>, facility: Facility) -> journal::Entry {
+        let (program, severity, text) = self.for_system(record);
+        journal::Entry::default()
+            .field("MESSAGE", text)
+            .field("PRIORITY", severity)
+            .field("SYSLOG_FACILITY", facility.number())
+            .field("SYSLOG_IDENTIFIER", program)
+            .field("SYSLOG_PID", self.pid)
+            .field("UNDERSTUDY_SUBSYSTEM", subsystem(record.target()))
+            .fields_of(record)
     }
 
     /// The line for Pacemaker's log file. `crm history` reads no time with a fraction of a second.
@@ -130,7 +153,6 @@ impl Style {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cpg::configuration::Facility;
 
     /// As the reference's daemon, 3.1.7, writes them.
     #[test]
@@ -164,7 +186,14 @@ mod tests {
         let both = Style { timestamp: Timestamp::Off, function_name: true, ..seconds.clone() };
         let own = Style { reference: false, ..style.clone() };
         let remote = Style { is_remote: true, ..own.clone() };
+        let controller = record(Level::Error, "cluster_controller::leader");
         for (style, record, to, expected) in [
+            (
+                &style,
+                &controller,
+                &system,
+                "<27>Dec  1 05:24:36 pacemaker-controld[2526]: error: what happened",
+            ),
             (
                 &remote,
                 &main,

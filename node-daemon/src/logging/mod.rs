@@ -5,7 +5,9 @@
 //! counted; [`flush`] waits for the rest before a process ends.
 
 mod detail;
+mod journal;
 mod line;
+mod repeats;
 mod routes;
 mod writer;
 
@@ -13,8 +15,9 @@ pub use routes::Given;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use std::thread;
+use std::time::Instant;
 
 use cluster_configuration::NodeSettings;
 use cpg::configuration::{LogTarget, Logging};
@@ -25,6 +28,7 @@ use signal_hook::consts::SIGHUP;
 use signal_hook::iterator::Signals;
 
 use self::line::{REMOTE_PROGRAM, Style};
+use self::repeats::{Line, Repeats};
 use self::routes::{Destination, Route, routes, subsystem};
 use self::writer::{Sink, Writer};
 
@@ -110,6 +114,7 @@ struct Logger {
     detail: OnceLock<(PathBuf, String)>,
     plan: RwLock<Arc<Plan>>,
     writer: Writer,
+    repeats: Mutex<Repeats>,
 }
 
 static LOGGER: OnceLock<Logger> = OnceLock::new();
@@ -117,6 +122,33 @@ static LOGGER: OnceLock<Logger> = OnceLock::new();
 impl Logger {
     fn plan(&self) -> Arc<Plan> {
         self.plan.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn write(&self, record: &Record<'_>) {
+        let plan = self.plan();
+        let now = Timestamp::now().to_zoned(plan.zone.clone());
+        for (route, sink) in plan.outlets(record.target()) {
+            if record.level() <= route.level {
+                match &route.to {
+                    Destination::System(facility) if sink.is_journal() => {
+                        self.writer.write(sink, plan.style.journal_entry(record, *facility).0);
+                    }
+                    to => self.writer.write(sink, plan.style.line(record, to, &now)),
+                }
+            }
+        }
+        if let Some((sink, node)) = &plan.detail
+            && let Some(daemon) = plan.detail_daemon(record)
+        {
+            self.writer.write(sink, plan.style.detail_line(record, node, daemon, &now));
+        }
+    }
+
+    fn write_all(&self, lines: Vec<Line>) {
+        for (level, target, text) in lines {
+            let mut record = Record::builder();
+            self.write(&record.level(level).target(&target).args(format_args!("{text}")).build());
+        }
     }
 }
 
@@ -127,21 +159,23 @@ impl Log for Logger {
     }
 
     fn log(&self, record: &Record<'_>) {
-        let plan = self.plan();
-        let now = Timestamp::now().to_zoned(plan.zone.clone());
-        for (route, sink) in plan.outlets(record.target()) {
-            if record.level() <= route.level {
-                self.writer.write(sink, plan.style.line(record, &route.to, &now));
-            }
-        }
-        if let Some((sink, node)) = &plan.detail
-            && let Some(daemon) = plan.detail_daemon(record)
-        {
-            self.writer.write(sink, plan.style.detail_line(record, node, daemon, &now));
+        let now = Instant::now();
+        let line = (record.level() <= LevelFilter::Warn)
+            .then(|| (record.level(), record.target().to_owned(), record.args().to_string()));
+        let mut repeats = self.repeats.lock().unwrap_or_else(PoisonError::into_inner);
+        let summaries = if repeats.is_due(now) { repeats.take_summaries() } else { Vec::new() };
+        let is_admitted = line.is_none_or(|line| repeats.admit(now, line));
+        drop(repeats);
+        self.write_all(summaries);
+        if is_admitted {
+            self.write(record);
         }
     }
 
     fn flush(&self) {
+        let summaries =
+            self.repeats.lock().unwrap_or_else(PoisonError::into_inner).take_summaries();
+        self.write_all(summaries);
         self.writer.flush();
     }
 }
@@ -173,6 +207,7 @@ pub fn start(given: Given, node: &str, room: Option<&str>) -> std::io::Result<()
         detail: OnceLock::new(),
         plan: RwLock::new(Arc::new(plan)),
         writer: Writer::start()?,
+        repeats: Mutex::default(),
     };
     let twice = || std::io::Error::other("this process has a log already");
     LOGGER.set(logger).map_err(|_| twice())?;
@@ -215,7 +250,7 @@ fn replace_plan(logger: &Logger, logging: &Logging, style: Style) -> Result<(), 
     let mut plan = Plan::open(logging, &logger.given, journal, style)?;
     if let Some((path, node)) = logger.detail.get() {
         match detail::open(path) {
-            Ok(file) => plan.detail = Some((Arc::new(Sink::File(file)), node.clone())),
+            Ok(file) => plan.detail = Some((Arc::new(Sink::file(file)), node.clone())),
             Err(error) => log::warn!("nothing is logged to {}: {error}", path.display()),
         }
     }

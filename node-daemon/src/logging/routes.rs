@@ -86,7 +86,7 @@ fn filter(priority: Priority) -> LevelFilter {
 /// The subsystem whose line it is, by the module that wrote it. Messaging has the names of the reference,
 /// the others those of the node's own subsystems.
 pub(super) fn subsystem(target: &str) -> &'static str {
-    const PREFIXES: [(&str, &str); 19] = [
+    const PREFIXES: [(&str, &str); 20] = [
         ("cpg::link", "KNET"),
         ("cpg::driver::socket", "KNET"),
         ("cpg::node", "SYNC"),
@@ -94,6 +94,7 @@ pub(super) fn subsystem(target: &str) -> &'static str {
         ("cpg", "TOTEM"),
         ("quorum::votes", "VOTEQ"),
         ("quorum", "QUORUM"),
+        ("cib_model::attribute_table", "ATTRIBUTES"),
         ("cib_model", "CIB"),
         ("cluster_subsystems::cib", "CIB"),
         ("cluster_subsystems::attributes", "ATTRIBUTES"),

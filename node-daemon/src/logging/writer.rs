@@ -1,74 +1,134 @@
-//! The thread that writes lines, so that nobody who logs waits for a disk or for the system's log.
+//! The thread that writes log lines, so that no caller waits for a disk or for syslog.
+//!
+//! Each destination counts the lines that it loses, and gets a line with that number as soon as it accepts one.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::net::UnixDatagram;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TrySendError, sync_channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::LogFileError;
 use super::routes::Destination;
+use super::{LogFileError, journal};
 
-/// Lines that may wait to be written; what comes beyond is dropped.
-const MAX_WAITING: usize = 1024;
-/// How long a process that ends waits for its last lines.
-const PATIENCE: Duration = Duration::from_secs(2);
-/// How often it looks whether there is room for its last wish.
-const PAUSE: Duration = Duration::from_millis(10);
-/// Where the system's log listens.
-const SYSTEM: &str = "/dev/log";
+/// Lines that may wait to be written; further ones are dropped.
+const MAX_WAITING: usize = 4096;
+/// How long an exiting process waits for its last lines.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+const FLUSH_POLL: Duration = Duration::from_millis(10);
+/// How long syslog may take to accept a line. Its queue can be as short as 10 lines.
+const SEND_TIMEOUT: Duration = Duration::from_millis(200);
+/// How often a destination that has lost lines is tried again.
+const RETRY: Duration = Duration::from_secs(1);
+const SYSLOG: &str = "/dev/log";
 
-/// Something open to write lines to.
 #[derive(Debug)]
-pub(super) enum Sink {
+enum Target {
     Stderr,
     File(File),
-    System { socket: UnixDatagram, path: PathBuf },
+    Socket { socket: UnixDatagram, path: PathBuf },
+}
+
+/// An open destination.
+#[derive(Debug)]
+pub(super) struct Sink {
+    target: Target,
+    /// Lines lost since the last report.
+    lost: AtomicU64,
 }
 
 impl Sink {
     pub fn open(to: &Destination) -> Result<Sink, LogFileError> {
         match to {
-            Destination::Stderr => Ok(Sink::Stderr),
+            Destination::Stderr => Ok(Sink::new(Target::Stderr)),
             Destination::File(path) => {
                 match OpenOptions::new().create(true).append(true).mode(0o640).open(path) {
-                    Ok(file) => Ok(Sink::File(file)),
+                    Ok(file) => Ok(Sink::file(file)),
                     // A node works without its log.
                     Err(error) if is_of_the_disk(&error) => {
-                        eprintln!("{}: {error}; the log goes to standard error", path.display());
-                        Ok(Sink::Stderr)
+                        let path = path.display();
+                        eprintln!("failed to open {path}: {error}; logging to standard error");
+                        Ok(Sink::new(Target::Stderr))
                     }
                     Err(source) => Err(LogFileError { path: path.clone(), source }),
                 }
             }
-            Destination::System(_) => Sink::system(SYSTEM.into())
-                .map_err(|source| LogFileError { path: SYSTEM.into(), source }),
+            Destination::System(_) => {
+                let path =
+                    if journal::serves(Path::new(SYSLOG)) { journal::SOCKET } else { SYSLOG };
+                Sink::socket(path.into())
+                    .map_err(|source| LogFileError { path: path.into(), source })
+            }
         }
     }
 
-    fn system(path: PathBuf) -> io::Result<Sink> {
-        let socket = UnixDatagram::unbound()?;
-        // A log that does not read must not hold up the other destinations.
-        socket.set_nonblocking(true)?;
-        Ok(Sink::System { socket, path })
+    fn new(target: Target) -> Sink {
+        Sink { target, lost: AtomicU64::new(0) }
     }
 
-    fn write(&self, line: &str) {
-        let written = match self {
-            Sink::Stderr => io::stderr().lock().write_all(line.as_bytes()),
-            Sink::File(file) => (&mut &*file).write_all(line.as_bytes()),
-            Sink::System { socket, path } => socket.send_to(line.as_bytes(), path).map(drop),
+    pub fn file(file: File) -> Sink {
+        Sink::new(Target::File(file))
+    }
+
+    fn socket(path: PathBuf) -> io::Result<Sink> {
+        let socket = UnixDatagram::unbound()?;
+        socket.set_write_timeout(Some(SEND_TIMEOUT))?;
+        Ok(Sink::new(Target::Socket { socket, path }))
+    }
+
+    pub fn is_journal(&self) -> bool {
+        matches!(&self.target, Target::Socket { path, .. } if path == Path::new(journal::SOCKET))
+    }
+
+    fn is_missing(&self) -> bool {
+        matches!(&self.target, Target::Socket { path, .. } if !path.exists())
+    }
+
+    fn send(&self, line: &[u8]) -> io::Result<()> {
+        match &self.target {
+            Target::Stderr => io::stderr().lock().write_all(line),
+            Target::File(file) => (&mut &*file).write_all(line),
+            Target::Socket { socket, path } => {
+                let sent = socket.send_to(line, path);
+                // A daemon that does not read delays the other destinations only once.
+                socket.set_nonblocking(sent.is_err())?;
+                sent.map(drop)
+            }
+        }
+    }
+
+    fn write(&self, line: &[u8]) {
+        self.report_losses();
+        if self.send(line).is_err() {
+            self.lost.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns whether every loss has been reported.
+    fn report_losses(&self) -> bool {
+        let lost = self.lost.load(Ordering::Relaxed);
+        if lost == 0 {
+            return true;
+        }
+        let text = format!("dropped {lost} log lines: this destination was too slow or failed");
+        let line = match &self.target {
+            _ if self.is_journal() => {
+                let entry = journal::Entry::default().field("SYSLOG_IDENTIFIER", "understudy");
+                entry.field("PRIORITY", 4).field("MESSAGE", text).0
+            }
+            Target::Socket { .. } => format!("<28>understudy: {text}").into(),
+            _ => format!("{:.3} warning: {text}\n", jiff::Timestamp::now()).into(),
         };
-        drop(written); // there is nowhere left to say so
+        self.send(&line).is_ok() && self.lost.fetch_sub(lost, Ordering::Relaxed) == lost
     }
 }
 
-/// Whether the disk is at fault, and not what was asked of it.
+/// Whether the disk is at fault, and not the path.
 fn is_of_the_disk(error: &io::Error) -> bool {
     use io::ErrorKind::{QuotaExceeded, ReadOnlyFilesystem, StorageFull};
     matches!(error.kind(), StorageFull | QuotaExceeded | ReadOnlyFilesystem)
@@ -76,56 +136,66 @@ fn is_of_the_disk(error: &io::Error) -> bool {
 }
 
 enum Job {
-    Write(Arc<Sink>, String),
+    Write(Arc<Sink>, Vec<u8>),
     Flush(SyncSender<()>),
 }
 
 /// Hands lines to the thread.
 pub(super) struct Writer {
     jobs: SyncSender<Job>,
-    dropped: AtomicU64,
 }
 
 impl Writer {
     pub fn start() -> io::Result<Writer> {
         let (jobs, receiver) = sync_channel(MAX_WAITING);
         thread::Builder::new().name("log".to_owned()).spawn(move || work(&receiver))?;
-        Ok(Writer { jobs, dropped: AtomicU64::new(0) })
+        Ok(Writer { jobs })
     }
 
-    pub fn write(&self, sink: &Arc<Sink>, line: String) {
-        let dropped = self.dropped.swap(0, Ordering::Relaxed);
-        if dropped > 0 {
-            let told = format!("{dropped} lines of the log are missing: they came too fast\n");
-            if self.jobs.try_send(Job::Write(sink.clone(), told)).is_err() {
-                self.dropped.fetch_add(dropped, Ordering::Relaxed);
-            }
-        }
-        if let Err(TrySendError::Full(_)) = self.jobs.try_send(Job::Write(sink.clone(), line)) {
-            self.dropped.fetch_add(1, Ordering::Relaxed);
+    pub fn write(&self, sink: &Arc<Sink>, line: impl Into<Vec<u8>>) {
+        if self.jobs.try_send(Job::Write(sink.clone(), line.into())).is_err() {
+            sink.lost.fetch_add(1, Ordering::Relaxed);
         }
     }
 
-    /// Waits until everything so far is written, or for some time.
+    /// Waits until every line so far is written, or for a timeout.
     pub fn flush(&self) {
-        let (end, (done, told)) = (Instant::now() + PATIENCE, sync_channel(1));
+        let (end, (done, finished)) = (Instant::now() + FLUSH_TIMEOUT, sync_channel(1));
         let mut job = Job::Flush(done);
         while let Err(TrySendError::Full(refused)) = self.jobs.try_send(job) {
             if Instant::now() > end {
                 return;
             }
-            thread::sleep(PAUSE);
+            thread::sleep(FLUSH_POLL);
             job = refused;
         }
-        let _ = told.recv_timeout(PATIENCE); // it was tried
+        let _ = finished.recv_timeout(FLUSH_TIMEOUT);
     }
 }
 
 fn work(jobs: &Receiver<Job>) {
-    while let Ok(job) = jobs.recv() {
+    // Destinations that still have losses to report, even if no further line comes.
+    let mut behind: Vec<Arc<Sink>> = Vec::new();
+    loop {
+        let job = match behind.is_empty() {
+            true => jobs.recv().map_err(RecvTimeoutError::from),
+            false => jobs.recv_timeout(RETRY),
+        };
         match job {
-            Job::Write(sink, line) => sink.write(&line),
-            Job::Flush(done) => drop(done.try_send(())),
+            Ok(Job::Write(sink, line)) => {
+                sink.write(&line);
+                let is_known = behind.iter().any(|known| Arc::ptr_eq(known, &sink));
+                if sink.lost.load(Ordering::Relaxed) > 0 && !is_known {
+                    behind.push(sink);
+                }
+            }
+            Ok(Job::Flush(done)) => drop(done.try_send(())),
+            // A reload replaces the destinations. A missing socket is tried only with each new line, so that an
+            // idle node without syslog does not wake up.
+            Err(RecvTimeoutError::Timeout) => behind.retain(|sink| {
+                Arc::strong_count(sink) > 1 && !sink.is_missing() && !sink.report_losses()
+            }),
+            Err(RecvTimeoutError::Disconnected) => return,
         }
     }
 }
@@ -141,7 +211,7 @@ mod tests {
         let listens = UnixDatagram::bind(&socket).unwrap();
         listens.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
         let file = Arc::new(Sink::open(&Destination::File(path.clone())).unwrap());
-        let system = Arc::new(Sink::system(socket).unwrap());
+        let system = Arc::new(Sink::socket(socket).unwrap());
         let writer = Writer::start().unwrap();
         for number in 0..100 {
             writer.write(&file, format!("line {number}\n"));
@@ -157,31 +227,25 @@ mod tests {
     }
 
     #[test]
-    fn whoever_logs_does_not_wait_and_what_is_missing_is_counted() {
+    fn a_burst_is_complete_or_counted_and_the_caller_never_waits() {
         let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("pipe");
-        // A pipe that nobody reads: the thread gets stuck.
-        let made = std::process::Command::new("mkfifo").arg(&path).status().unwrap();
-        assert!(made.success());
-        let reader = OpenOptions::new().read(true).write(true).open(&path).unwrap();
-        let pipe = Arc::new(Sink::open(&Destination::File(path)).unwrap());
-        let writer = Writer::start().unwrap();
-        let line = "x".repeat(1000) + "\n";
-        let first_dropped = (0..2 * MAX_WAITING).position(|_| {
-            writer.write(&pipe, line.clone());
-            writer.dropped.load(Ordering::Relaxed) > 0
-        });
-        assert!(first_dropped >= Some(MAX_WAITING), "{first_dropped:?}");
-        let mut content = io::BufReader::new(reader);
-        let mut told = String::new();
-        let mut lines = 0;
-        while !told.contains("lines of the log are missing") {
-            told.clear();
-            io::BufRead::read_line(&mut content, &mut told).unwrap();
-            lines += 1;
-            writer.write(&pipe, "y\n".to_owned());
-            assert!(lines <= 3 * MAX_WAITING, "nothing is told");
+        let path = directory.path().join("log");
+        let daemon = UnixDatagram::bind(&path).unwrap();
+        daemon.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+        let (sink, writer) = (Arc::new(Sink::socket(path).unwrap()), Writer::start().unwrap());
+        let sent = 3 * MAX_WAITING;
+        (0..sent).for_each(|_| writer.write(&sink, "line"));
+        let (mut received, mut counted, mut buffer) = (0, 0, [0; 200]);
+        while received + counted < sent {
+            let length = daemon.recv(&mut buffer).unwrap();
+            match str::from_utf8(&buffer[..length]).unwrap().split_once("dropped ") {
+                Some((_, rest)) => {
+                    counted += rest.split(' ').next().unwrap().parse::<usize>().unwrap()
+                }
+                None => received += 1,
+            }
         }
+        assert!(counted > 0 && received + counted == sent, "{received} + {counted}");
     }
 
     #[test]

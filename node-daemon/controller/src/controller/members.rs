@@ -138,7 +138,9 @@ impl Controller {
             return;
         }
         let target = self.cx.peers.by_name(&notice.target);
-        log::info!(
+        log::log!(
+            if notice.result.ok { log::Level::Info } else { log::Level::Error },
+            node = &*notice.target;
             "controller: {} was{} terminated ({}) by {} on behalf of {}",
             notice.target,
             if notice.result.ok { "" } else { " not" },
@@ -176,8 +178,8 @@ impl Controller {
 /// In the words by which `crm history` finds what became of a node.
 fn log_member(name: &str, member: bool) {
     if member {
-        log::info!("crmd: new: node {name} is a member");
+        log::info!(node = name; "crmd: new: node {name} is a member");
     } else {
-        log::info!("crmd: lost: node {name} has left the cluster");
+        log::info!(node = name; "crmd: lost: node {name} has left the cluster");
     }
 }

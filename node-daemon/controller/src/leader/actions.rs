@@ -91,6 +91,8 @@ impl Run {
             if task(action) == Task::Monitor { log::Level::Debug } else { log::Level::Info };
         log::log!(
             level,
+            resource = action.resource.as_ref().map_or("", |resource| &resource.id),
+            node = &*on_node, operation = &*head.operation;
             "crmd: Initiating {} operation {} on {on_node}",
             head.operation,
             head.operation_key

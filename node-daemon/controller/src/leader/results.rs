@@ -320,6 +320,7 @@ impl Leader {
             (false, false) => "incrementing its fail count",
         };
         log::warn!(
+            resource = &*entry.resource, node = &*entry.node, operation = task;
             "controller: {task} of {} failed on {} ({exit}); {consequence}",
             entry.resource,
             entry.node

@@ -250,6 +250,7 @@ fn log_result(node: &str, end: &OperationEnd, expected: i32) {
     };
     log::log!(
         level,
+        resource = &*end.resource, node, operation = &*end.action;
         "controller: Result of {} operation for {} on {node}: {result}{} (rc={}, took {} ms, timeout {} ms)",
         if is_probe { "probe" } else { &end.action },
         end.resource,

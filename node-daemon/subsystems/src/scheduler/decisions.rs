@@ -34,12 +34,15 @@ impl Decisions {
         }
         for line in &plan.summary.nodes {
             match line.reason.as_str() {
-                "" => log::info!("scheduler: {} {}", line.task, line.node),
-                reason => log::warn!("scheduler: {} {}: {reason}", line.task, line.node),
+                "" => log::info!(node = &*line.node; "scheduler: {} {}", line.task, line.node),
+                reason => {
+                    log::warn!(node = &*line.node; "scheduler: {} {}: {reason}", line.task, line.node)
+                }
             }
         }
         for line in plan.summary.resources.iter().filter(|line| !line.blocked) {
-            log::info!("scheduler: {line}");
+            let resource = line.resource.split(':').next().unwrap_or_default();
+            log::info!(resource; "scheduler: {line}");
         }
     }
 }
