@@ -142,6 +142,23 @@ impl Endpoint {
         self.links.states()
     }
 
+    /// See [`Links::limit_mtu`].
+    pub fn limit_mtu(&mut self, mtu: Option<usize>) {
+        self.links.limit_mtu(mtu);
+    }
+
+    /// See [`crate::protocol::Protocol::compare_digests_as_versions`].
+    pub fn compare_digests_as_versions(&mut self) {
+        self.node.compare_digests_as_versions();
+    }
+
+    /// The sockets of a link were opened late.
+    #[cfg(feature = "driver")]
+    pub(crate) fn refit(&mut self, ring: Reconfiguration, token_ports: Vec<u16>) {
+        self.node.reconfigure(ring);
+        self.links.set_token_ports(token_ports);
+    }
+
     /// Adds a peer or replaces its addresses, at run time.
     pub fn add_peer(&mut self, peer: Peer, now: Time) {
         self.links.add_peer(peer, now);
@@ -310,7 +327,10 @@ mod tests {
                 links: LinkConfiguration::new(*node, peers.collect(), token),
                 keyring: Some(Keyring::new(key(1))),
             };
-            Endpoint::new(configuration, 0, [node.get() as u8; 32], now)
+            // A restarted node has another seed.
+            let mut seed = [node.get() as u8; 32];
+            seed[0] = now.since(Time::ZERO).as_secs() as u8;
+            Endpoint::new(configuration, 0, seed, now)
         };
         ids.iter().map(endpoint).collect()
     }
@@ -391,12 +411,82 @@ mod tests {
         let line = |theirs, mine, node| {
             format!(
                 "Received config version ({theirs}) is different than my config version ({mine})! \
-                 Node {node} is not let in"
+                 Node {node} is not admitted"
             )
         };
         let mut lines = errors::take();
         lines.sort();
         assert_eq!(lines, [line(7, 8, 3), line(8, 7, 2)], "each of the two tells it once");
+    }
+
+    fn versioned(versions: [u64; 3], now: Time) -> Vec<Endpoint> {
+        let mut nodes = endpoints(versions, now);
+        nodes.iter_mut().for_each(Endpoint::compare_digests_as_versions);
+        nodes
+    }
+
+    fn set_version(node: &mut Endpoint, version: u64, now: Time) {
+        let mut configuration = node.node().protocol().configuration().clone();
+        configuration.digest = version;
+        node.with_node(now, |node| node.reconfigure(configuration.into()));
+    }
+
+    #[test]
+    fn only_a_starting_node_with_a_lower_version_is_kept_out() {
+        let second = Duration::from_secs(1);
+        for (running, started, admitted) in [
+            ([5, 5], 6, true),
+            ([6, 5], 6, true),
+            ([5, 6], 6, true),
+            ([6, 6], 0, true),
+            ([0, 0], 5, true),
+            ([6, 6], 5, false),
+            ([5, 6], 5, false),
+            ([6, 5], 5, false),
+        ] {
+            for restarted in [0, 2] {
+                let case = format!("{running:?} and {started} at {restarted}");
+                let mut now = Time::ZERO;
+                let mut nodes = versioned([5; 3], now);
+                run(&mut nodes, &mut now, second);
+                let others: Vec<usize> = (0..3).filter(|at| *at != restarted).collect();
+                for (at, version) in others.iter().zip(running) {
+                    set_version(&mut nodes[*at], version, now);
+                }
+                nodes[restarted].with_node(now, |node| node.shut_down(now));
+                run(&mut nodes, &mut now, second);
+                nodes[restarted] = versioned([started; 3], now).remove(restarted);
+                run(&mut nodes, &mut now, 6 * second);
+                let members = |at: usize| nodes[at].node().protocol().ring().map(|(_, m)| m.len());
+                let expected = Some(if admitted { 3 } else { 2 });
+                assert_eq!([members(others[0]), members(others[1])], [expected; 2], "{case}");
+                let newer = nodes[restarted].node().protocol().newer_version();
+                assert_eq!(newer, (!admitted).then_some(6), "{case}");
+            }
+        }
+    }
+
+    #[test]
+    fn partitions_merge_whatever_their_versions() {
+        let mut now = Time::ZERO;
+        let mut nodes = versioned([5; 3], now);
+        run(&mut nodes, &mut now, Duration::from_secs(1));
+        assert!(whole(&nodes));
+        run(&mut nodes[..2], &mut now, Duration::from_secs(4));
+        assert!(!whole(&nodes));
+        nodes[..2].iter_mut().for_each(|node| set_version(node, 6, now));
+        run(&mut nodes, &mut now, Duration::from_secs(8));
+        assert!(whole(&nodes));
+    }
+
+    /// Release 0.1.0 compares for equality.
+    #[test]
+    fn nodes_that_compare_for_equality_share_a_ring_with_those_that_compare_versions() {
+        let mut now = Time::ZERO;
+        let mut nodes = endpoints([5; 3], now);
+        nodes[1].compare_digests_as_versions();
+        run(&mut nodes, &mut now, Duration::from_secs(3));
+        assert!(whole(&nodes));
     }
 
     /// What this thread logs as an error.

@@ -1,6 +1,7 @@
 //! What every phase of the protocol shares: configuration, identity, the outputs, the counters.
 
 use crate::identity::{Incarnation, NodeId, RingId};
+use crate::membership::Admission;
 use crate::mutation::Mutation;
 use crate::outsiders::{Flapping, Sighting};
 use crate::packing::Outbox;
@@ -42,8 +43,7 @@ pub(crate) struct Environment {
     pub hushed_until: Time,
     /// Rings outside of ours, by the node that announced them.
     pub sightings: BTreeMap<NodeId, Sighting>,
-    /// Nodes that are not let in, with the digest of their configuration.
-    pub refused: BTreeMap<NodeId, u64>,
+    pub admission: Admission,
     pub flapping: BTreeMap<NodeId, Flapping>,
     /// What is read now may have waited since then: a timer ran out at that time, and the process did not run.
     pub read_from: Option<Time>,
@@ -76,7 +76,7 @@ impl Environment {
             silent: Default::default(),
             interrupted: Default::default(),
             sightings: Default::default(),
-            refused: Default::default(),
+            admission: Default::default(),
             flapping: Default::default(),
             read_from: None,
             hushed_until: Time::ZERO,
@@ -193,7 +193,7 @@ impl Environment {
         self.reachable
             .iter()
             .filter(|node| members.binary_search(node).is_err() && !penalised(node))
-            .filter(|node| !self.refused.contains_key(node))
+            .filter(|node| self.admits(**node))
             .copied()
             .collect()
     }

@@ -199,6 +199,11 @@ impl Node {
         self.protocol.reconfigure(change);
     }
 
+    /// See [`Protocol::compare_digests_as_versions`].
+    pub fn compare_digests_as_versions(&mut self) {
+        self.protocol.compare_digests_as_versions();
+    }
+
     /// Takes a received packet.
     pub fn handle_packet(&mut self, bytes: Bytes, now: Time) {
         self.protocol.handle_packet(bytes, now);

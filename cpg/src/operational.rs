@@ -484,8 +484,10 @@ impl Operational {
         if !self.rotation.is_representative() {
             return;
         }
-        let outside: Vec<NodeId> =
-            env.reachable.iter().filter(|node| !self.rotation.is_member(**node)).copied().collect();
+        // Versions are sent to refused nodes in reply, see `membership::admission`.
+        let is_told = |node: &NodeId| !env.admission.versions || env.admits(*node);
+        let outside = env.reachable.iter().copied().filter(|node| !self.rotation.is_member(*node));
+        let outside: Vec<NodeId> = outside.filter(is_told).collect();
         if outside.is_empty() {
             return;
         }
@@ -494,7 +496,7 @@ impl Operational {
             ring: self.rotation.ring,
             members: self.rotation.members.clone(),
             vouched: self.merge.unanimous.clone(),
-            configuration: env.configuration.digest,
+            configuration: env.announced_digest(),
         };
         let outside = env.others(self.merge.audience(env, outside, now));
         env.statistics.memb_merge_detect_tx += 1;

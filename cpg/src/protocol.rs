@@ -118,6 +118,7 @@ impl Protocol {
             self.env.reachable.insert(node)
         } else {
             self.env.sightings.remove(&node);
+            self.env.admission.refused.remove(&node);
             self.env.interrupted.insert(node);
             self.env.reachable.remove(&node)
         };
@@ -232,7 +233,7 @@ impl Protocol {
             ring_sequence: self.env.adopted,
             highest_sequence: self.env.highest,
             leave: true,
-            configuration: self.env.configuration.digest,
+            configuration: self.env.announced_digest(),
         };
         let bytes = Packet::Join(join).encode();
         for _ in 0..3 {
@@ -300,8 +301,20 @@ impl Protocol {
         configuration.seqno_unchanged_const = change.seqno_unchanged_const;
         if configuration.digest != change.digest {
             configuration.digest = change.digest;
-            self.env.refused.clear();
+            self.env.admission.refused.clear();
+            self.env.admission.newer = None;
         }
+    }
+
+    /// Treats [`RingConfiguration::digest`] as corosync treats `config_version`: a node is kept out only if it has not
+    /// shared a ring since it started and meets a higher version. Call it before the first packet is handled.
+    pub fn compare_digests_as_versions(&mut self) {
+        self.env.admission.versions = true;
+    }
+
+    /// The higher version because of which this node joins no ring, until its own changes.
+    pub fn newer_version(&self) -> Option<u64> {
+        self.env.admission.newer
     }
 
     /// What the ring protocol has counted.
@@ -478,13 +491,10 @@ impl Protocol {
         if now < self.deaf_until || !self.env.is_peer(join.originator) {
             return;
         }
-        if self.refuses(join.originator, join.configuration) {
-            // A member with another configuration may have brought it in.
-            if let Phase::Gather(gather) = &mut self.phase {
-                let step = gather.on_silence(join.originator);
-                self.gather_step(step, now);
-            }
-            return;
+        let exempt = self.was_member(join.originator)
+            && !self.env.admission.refused.contains_key(&join.originator);
+        if !exempt && self.env.refuses(join.originator, join.configuration) {
+            return self.exclude_refused(now);
         }
         self.env.silent.remove(&join.originator);
         if join.leave {
@@ -514,6 +524,17 @@ impl Protocol {
                 self.regather(candidates, &mates, &join, Reason::JoinDuringRecovery, now);
             }
             Phase::Operational(_) | Phase::Commit(_) | Phase::Recovery(_) | Phase::Left => {}
+        }
+        self.exclude_refused(now);
+    }
+
+    /// A member with another configuration may have proposed a node that this one refuses.
+    fn exclude_refused(&mut self, now: Time) {
+        for node in Vec::from_iter(self.env.admission.refused.keys().copied()) {
+            if let Phase::Gather(gather) = &mut self.phase {
+                let step = gather.on_silence(node);
+                self.gather_step(step, now);
+            }
         }
     }
 
@@ -581,8 +602,15 @@ impl Protocol {
     fn on_probe(&mut self, probe: Probe, now: Time) {
         self.env.statistics.memb_merge_detect_rx += 1;
         let originator = probe.originator;
-        if !self.env.is_peer(originator) || self.refuses(originator, probe.configuration) {
+        // A version in a member's probe shows that it has restarted.
+        let exempt = self.was_member(originator) && !self.env.admission.versions;
+        if !self.env.is_peer(originator)
+            || !exempt && self.env.refuses(originator, probe.configuration)
+        {
             return;
+        }
+        if self.env.admission.versions {
+            self.env.admission.refused.retain(|node, _| !probe.members.contains(node));
         }
         self.env.highest = self.env.highest.max(probe.ring.sequence.min(u64::MAX / 2));
         let Probe { originator, ring, members, vouched, .. } = probe.clone();
@@ -593,35 +621,17 @@ impl Protocol {
         }
     }
 
-    /// Whether a node is refused because its configuration differs, before it disturbs anyone.
-    /// Members of the last installed ring are not refused: when the file changes, nodes do not all
-    /// read it at the same moment, and this must not separate them.
-    fn refuses(&mut self, node: NodeId, digest: u64) -> bool {
-        let mine = self.env.configuration.digest;
-        let differs = mine != 0 && digest != 0 && mine != digest;
-        if !differs || self.last_members().is_none_or(|members| members.contains(&node)) {
-            self.env.refused.remove(&node);
-            return false;
-        }
-        self.env.statistics.configuration_mismatch += 1;
-        if self.env.refused.insert(node, digest) != Some(digest) {
-            log::error!(
-                "Received config version ({digest}) is different than my config version ({mine})! \
-                 Node {node} is not let in"
-            );
-        }
-        true
-    }
-
-    /// The members of the last installed ring, unless this node has left in order.
-    fn last_members(&self) -> Option<&[NodeId]> {
-        match &self.phase {
-            Phase::Operational(operational) => Some(operational.members()),
-            Phase::Gather(gather) => Some(&gather.old.members),
-            Phase::Commit(commit) => Some(&commit.old.members),
-            Phase::Recovery(recovery) => Some(&recovery.old.members),
-            Phase::Left => None,
-        }
+    /// Members of the last installed ring are not refused: when the file changes, nodes do not all read it at the
+    /// same moment, and this must not separate them.
+    fn was_member(&self, node: NodeId) -> bool {
+        let members = match &self.phase {
+            Phase::Operational(operational) => operational.members(),
+            Phase::Gather(gather) => &gather.old.members,
+            Phase::Commit(commit) => &commit.old.members,
+            Phase::Recovery(recovery) => &recovery.old.members,
+            Phase::Left => return true,
+        };
+        members.contains(&node)
     }
 
     fn leave_ring(&mut self, leave: Option<(Reason, Candidates)>, now: Time) {

@@ -1,13 +1,12 @@
 //! Reads the lines of a configuration file into sections and keys. A line opens a section, closes
 //! one, gives a key its value, or is a comment as a whole.
 
+use super::encoding::decode;
 use super::keys::{self, Value, ValueError};
 use super::map::{ConfigurationMap, Entry};
 
 const LONGEST_LINE: usize = 510;
 const LONGEST_KEY: usize = 255;
-/// What editors of other systems begin a UTF-8 file with.
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 /// A line that cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -55,31 +54,10 @@ pub enum Problem {
     UidGidSection,
     #[error("Only memberaddr is allowed in member section")]
     Member,
+    #[error("Line contains NUL bytes: the file is binary, or not encoded in UTF-8 or UTF-16")]
+    Binary,
     #[error(transparent)]
     Value(#[from] ValueError),
-}
-
-fn is_blank(byte: u8) -> bool {
-    matches!(byte, b' ' | b'\t' | 0xa0)
-}
-
-/// Without blanks at both ends; also carriage returns at the end.
-fn trim(mut text: &[u8]) -> &[u8] {
-    while let [first, rest @ ..] = text
-        && is_blank(*first)
-    {
-        text = rest;
-    }
-    while let [rest @ .., last] = text
-        && (is_blank(*last) || *last == b'\r')
-    {
-        text = rest;
-    }
-    text
-}
-
-fn text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
 }
 
 /// A section being read. Sections with an index collect their keys until they end.
@@ -96,12 +74,11 @@ struct Reader {
 }
 
 impl ConfigurationMap {
-    /// Reads a whole file.
+    /// Reads a whole file in UTF-8 or UTF-16, with any line ends.
     pub fn parse(file: &str, content: &[u8]) -> Result<ConfigurationMap, ParseError> {
         let map = ConfigurationMap { file: file.to_owned(), ..ConfigurationMap::default() };
         let mut reader = Reader { map, sections: Vec::new(), nodes: 0, line: 0 };
-        let content = content.strip_prefix(BYTE_ORDER_MARK).unwrap_or(content);
-        let read = content.split(|byte| *byte == b'\n').try_for_each(|line| {
+        let read = decode(content).split('\n').try_for_each(|line| {
             reader.line += 1;
             reader.line(line)
         });
@@ -121,29 +98,30 @@ impl Reader {
         self.sections.iter().map(|section| section.name.as_str()).collect()
     }
 
-    fn line(&mut self, line: &[u8]) -> Result<(), Problem> {
-        if line.len() > LONGEST_LINE {
+    fn line(&mut self, line: &str) -> Result<(), Problem> {
+        let text = line.trim();
+        let is_comment = text.starts_with('#');
+        if !is_comment && text.contains('\0') {
+            return Err(Problem::Binary);
+        }
+        if line.chars().count() > LONGEST_LINE {
             return Err(Problem::LineTooLong);
         }
-        let line = trim(line);
-        if line.is_empty() || line[0] == b'#' {
+        if text.is_empty() || is_comment {
             return Ok(());
         }
-        let find = |byte| line.iter().position(|b| *b == byte);
-        if let Some(at) = find(b'{') {
-            return self.open(trim(&line[..at]), trim(&line[at + 1..]));
+        if let Some((name, rest)) = text.split_once('{') {
+            return self.open(name.trim(), rest.trim());
         }
-        if let Some(at) = find(b':') {
-            return self.key(trim(&line[..at]), trim(&line[at + 1..]));
-        }
-        match find(b'}') {
-            Some(_) if line != b"}" => Err(Problem::ExtraAroundClosing),
-            Some(_) => self.close(),
+        match text.split_once(':') {
+            Some((key, value)) => self.key(key.trim(), value.trim()),
+            None if text == "}" => self.close(),
+            None if text.contains('}') => Err(Problem::ExtraAroundClosing),
             None => Err(Problem::NotALine),
         }
     }
 
-    fn open(&mut self, name: &[u8], rest: &[u8]) -> Result<(), Problem> {
+    fn open(&mut self, name: &str, rest: &str) -> Result<(), Problem> {
         if name.is_empty() {
             return Err(Problem::MissingSectionName);
         }
@@ -153,7 +131,7 @@ impl Reader {
         if self.path().first() == Some(&"uidgid") {
             return Err(Problem::UidGidSection);
         }
-        let name = text(name);
+        let name = name.to_owned();
         let length: usize = self.sections.iter().map(|section| section.name.len() + 1).sum();
         if length + name.len() > LONGEST_KEY {
             return Err(Problem::SectionTooLong);
@@ -162,15 +140,11 @@ impl Reader {
         Ok(())
     }
 
-    fn key(&mut self, key: &[u8], value: &[u8]) -> Result<(), Problem> {
-        let mut key = key;
-        while let [rest @ .., b':' | b'{'] = key {
-            key = trim(rest);
-        }
+    fn key(&mut self, key: &str, value: &str) -> Result<(), Problem> {
         if key.is_empty() {
             return Err(Problem::EmptyKey);
         }
-        let (key, value, line) = (text(key), text(value), self.line);
+        let (key, line) = (key.to_owned(), self.line);
         let path = self.path();
         let length: usize = path.iter().map(|name| name.len() + 1).sum();
         if length + key.len() > LONGEST_KEY {
@@ -179,7 +153,15 @@ impl Reader {
         match path[..] {
             ["uidgid"] if key != "uid" && key != "gid" => Err(Problem::UidGidItem),
             ["totem", "interface", "member"] if key != "memberaddr" => Err(Problem::Member),
-            ["totem", "interface", "member"] => Ok(()),
+            ["totem", "interface", "member"] => {
+                let interface = &mut self.sections[1].collected;
+                let count =
+                    interface.iter().rev().find_map(|(key, ..)| key.strip_prefix("member."));
+                let next =
+                    count.and_then(|last| last.parse().ok()).map_or(0, |last: usize| last + 1);
+                interface.push((format!("member.{next}"), Value::Text(value.to_owned()), line));
+                Ok(())
+            }
             ["totem", "interface"]
             | ["nodelist", "node"]
             | ["logging", "logger_subsys"]
@@ -189,7 +171,7 @@ impl Reader {
                     ["nodelist", "node"] => format!("nodelist.node.{}.{key}", self.nodes),
                     _ => format!("{}.{key}", path.join(".")),
                 };
-                let value = keys::typed(&path, &key, &whole, &value)?;
+                let value = keys::typed(&path, &key, &whole, value)?;
                 if let Some(section) = self.sections.last_mut() {
                     section.collected.push((key, value, line));
                 }
@@ -198,8 +180,8 @@ impl Reader {
             _ => {
                 let prefix = path.join(".");
                 let whole = if prefix.is_empty() { key.clone() } else { format!("{prefix}.{key}") };
-                let value = keys::typed(&path, &key, &whole, &value)?;
-                self.map.entries.insert(whole, Entry { value, line });
+                let value = keys::typed(&path, &key, &whole, value)?;
+                self.map.insert(whole, Entry { value, line });
                 Ok(())
             }
         }
@@ -236,8 +218,8 @@ impl Reader {
             _ => return Ok(()),
         };
         for (key, value, line) in section.collected {
-            if key != "linknumber" && key != "ringnumber" {
-                self.map.entries.insert(format!("{prefix}.{key}"), Entry { value, line });
+            if names[0] != "totem" || key != "linknumber" && key != "ringnumber" {
+                self.map.insert(format!("{prefix}.{key}"), Entry { value, line });
             }
         }
         Ok(())

@@ -18,9 +18,30 @@ pub struct Entry {
 pub struct ConfigurationMap {
     pub(super) file: String,
     pub(super) entries: BTreeMap<String, Entry>,
+    pub(super) overridden: Vec<(String, usize)>,
 }
 
 impl ConfigurationMap {
+    /// Keys to which a later line gives another value, with the line that has no effect.
+    pub fn overridden(&self) -> impl Iterator<Item = (&str, usize)> {
+        self.overridden.iter().map(|(key, line)| (key.as_str(), *line))
+    }
+
+    pub(super) fn insert(&mut self, key: String, entry: Entry) {
+        if let Some(earlier) = self.entries.get(&key).filter(|old| old.value != entry.value) {
+            self.overridden.push((key.clone(), earlier.line));
+        }
+        self.entries.insert(key, entry);
+    }
+
+    /// Replaces the keys under `prefix` by these, with their lines and the value 1.
+    #[cfg(feature = "driver")]
+    pub(crate) fn replace_flags(&mut self, prefix: &str, keys: Vec<(String, usize)>) {
+        self.entries.retain(|key, _| !key.starts_with(prefix));
+        let flag = |(key, line)| (key, Entry { value: Value::U8(1), line });
+        self.entries.extend(keys.into_iter().map(flag));
+    }
+
     /// The file the map was read from, for messages.
     pub fn file(&self) -> &str {
         &self.file

@@ -5,6 +5,8 @@
 //! mistake gives the message that operators know, and derives the settings of ring, links, quorum
 //! and logging.
 
+mod address;
+mod encoding;
 mod grammar;
 mod keys;
 mod logging;
@@ -15,6 +17,7 @@ mod reload;
 mod resolve;
 mod timing;
 
+pub use address::WrittenAddress;
 pub use grammar::ParseError;
 pub use keys::{Value, ValueError};
 pub use logging::{

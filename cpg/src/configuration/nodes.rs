@@ -1,8 +1,9 @@
 //! The node list, and which of its entries is this machine: it is looked up by node name first,
 //! then by the addresses of the network interfaces.
 
-use super::{Blame, ConfigurationError, ConfigurationMap};
+use super::{Blame, ConfigurationError, ConfigurationMap, WrittenAddress};
 use crate::identity::NodeId;
+use crate::wire::MAX_NODES;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -14,6 +15,19 @@ pub enum IpVersion {
     V6,
     V4Preferred,
     V6Preferred,
+}
+
+impl IpVersion {
+    /// As `totem.ip_version` says, or the default of the transport.
+    pub fn of(map: &ConfigurationMap) -> IpVersion {
+        match map.text("totem.ip_version") {
+            Some("ipv4") => IpVersion::V4,
+            Some("ipv6") => IpVersion::V6,
+            Some("ipv4-6") => IpVersion::V4Preferred,
+            None if map.text("totem.transport") == Some("udp") => IpVersion::V4,
+            Some(_) | None => IpVersion::V6Preferred,
+        }
+    }
 }
 
 /// Resolving names is the caller's: the core asks no resolver.
@@ -133,18 +147,26 @@ pub(super) fn nodes(
     rules: &IdRules,
 ) -> Result<Vec<ConfiguredNode>, ConfigurationError> {
     let mut nodes: Vec<ConfiguredNode> = Vec::new();
-    for node in written(map) {
+    let mut written = written(map);
+    written.retain(|node| !node.addresses.is_empty());
+    if written.len() > MAX_NODES {
+        let text =
+            format!("the nodelist has {} nodes; a ring holds at most {MAX_NODES}", written.len());
+        let first = &written[MAX_NODES];
+        let link = first.addresses.keys().next().unwrap_or(&0);
+        let key = format!("nodelist.node.{}.ring{link}_addr", first.position);
+        return Err(ConfigurationError::Refused(text)).blame(map, &[&key]);
+    }
+    for node in written {
         let mut addresses = BTreeMap::new();
         for (link, name) in &node.addresses {
-            let resolved = names.resolve(name, version).ok_or_else(|| {
-                ConfigurationError::Refused(format!("failed to parse node address '{name}'"))
-            });
+            let resolved =
+                names.resolve(WrittenAddress::parse(name).host, version).ok_or_else(|| {
+                    ConfigurationError::Refused(format!("failed to parse node address '{name}'"))
+                });
             let key = format!("nodelist.node.{}.ring{link}_addr", node.position);
             let resolved = resolved.blame(map, &[&key])?;
             addresses.insert(*link, resolved);
-        }
-        if addresses.is_empty() {
-            continue;
         }
         let key = |name: &str| format!("nodelist.node.{}.{name}", node.position);
         let id_keys = [key("nodeid"), key("ring0_addr")];
@@ -176,8 +198,12 @@ pub(super) fn find_local(
     let labels = |node: &ConfiguredNode| {
         node.name.iter().chain(node.written.get(&0)).cloned().collect::<Vec<String>>()
     };
+    let is_here =
+        |node: &ConfiguredNode| node.addresses.values().any(|ip| host.addresses.contains(ip));
+    // `db.site1` and `db.site2` have the same short name: the address decides between them.
     let by = |matches: &dyn Fn(&str) -> bool| {
-        nodes.iter().position(|node| labels(node).iter().any(|label| matches(label)))
+        let found = (0..nodes.len()).filter(|at| labels(&nodes[*at]).iter().any(|l| matches(l)));
+        found.min_by_key(|at| !is_here(&nodes[*at]))
     };
     let mut name = host.name.as_str();
     loop {
@@ -200,7 +226,16 @@ pub(super) fn find_local(
             }
         }
     }
-    nodes.iter().position(|node| node.addresses.values().any(|ip| host.addresses.contains(ip)))
+    // All of 127.0.0.0/8 is local, though interfaces list one address of it.
+    let has_loopback = host.addresses.iter().any(IpAddr::is_loopback);
+    let on_loopback = |node: &ConfiguredNode| node.addresses.values().any(IpAddr::is_loopback);
+    nodes
+        .iter()
+        .position(is_here)
+        .or_else(|| {
+            by(&|label| label.parse::<IpAddr>().is_err() && short(label).eq_ignore_ascii_case(name))
+        })
+        .or_else(|| nodes.iter().position(on_loopback).filter(|_| has_loopback))
 }
 
 /// The checks of several links (final validation).

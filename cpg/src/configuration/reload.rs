@@ -55,6 +55,7 @@ fn is_fixed(key: &str, old: &ConfigurationMap, new: &ConfigurationMap) -> bool {
 pub fn reload(old: &ConfigurationMap, new: &ConfigurationMap) -> Reload {
     let mut map = old.clone();
     map.file.clone_from(&new.file);
+    map.overridden.clone_from(&new.overridden);
     let (mut notices, mut changed) = (Vec::new(), Vec::new());
     let mut refuse = |key: &str| {
         notices
@@ -62,7 +63,9 @@ pub fn reload(old: &ConfigurationMap, new: &ConfigurationMap) -> Reload {
     };
     for (key, entry) in &new.entries {
         match old.entries.get(key) {
-            Some(before) if before.value == entry.value => {}
+            Some(before) if before.value == entry.value => {
+                map.entries.insert(key.clone(), entry.clone()); // its line may have moved
+            }
             _ if is_fixed(key, old, new) => refuse(key),
             _ => {
                 map.entries.insert(key.clone(), entry.clone());

@@ -73,7 +73,7 @@ pub struct ClusterConfiguration {
     pub state_dir: Option<PathBuf>,
     pub quorum: QuorumSection,
     pub logging: Logging,
-    /// To be logged at warning.
+    /// To be logged at warning: values that are not used as they are written. Keys without a field here are not listed.
     pub warnings: Vec<String>,
 }
 
@@ -103,7 +103,7 @@ impl ClusterConfiguration {
         }
         check_link_numbers(map)?;
         check_link_transports(map, &mut warnings)?;
-        let version = ip_version(map, transport);
+        let version = IpVersion::of(map);
         let clear_high_bit = map.text("totem.clear_node_high_bit") == Some("yes");
         let rules = IdRules { knet, clear_high_bit };
         let nodes = nodes::nodes(map, version, names, &rules)?;
@@ -113,12 +113,10 @@ impl ClusterConfiguration {
         let Some(local) = nodes::find_local(&nodes, host, names) else {
             return invalid("No valid name found for local host");
         };
-        warn_of_deprecated(map, &mut warnings);
-        warn_of_what_has_no_effect(map, &mut warnings);
         let on_link_0 = nodes.iter().filter(|node| node.addresses.contains_key(&0)).count();
         let timing_of_links = TotemTiming::resolve(map, on_link_0);
         let token = timing_of_links.as_ref().map_or(3000, |timing| timing.token);
-        let interfaces = interfaces(map, &nodes[local], transport, token)?;
+        let interfaces = interfaces(map, &nodes[local], transport, token, names)?;
         warn_of_rare_pings(map, &interfaces, &mut warnings);
         if map.number("totem.version") != Some(2) {
             return invalid("This totem parser can only parse version 2 configurations.")
@@ -311,17 +309,6 @@ fn check_link_transports(
     Ok(())
 }
 
-fn ip_version(map: &ConfigurationMap, transport: Transport) -> IpVersion {
-    match map.text("totem.ip_version") {
-        Some("ipv4") => IpVersion::V4,
-        Some("ipv6") => IpVersion::V6,
-        Some("ipv4-6") => IpVersion::V4Preferred,
-        Some(_) => IpVersion::V6Preferred,
-        None if transport == Transport::Udp => IpVersion::V4,
-        None => IpVersion::V6Preferred,
-    }
-}
-
 fn link_mode(word: Option<&str>) -> Result<LinkMode, ConfigurationError> {
     match word {
         None | Some("passive") => Ok(LinkMode::Passive),
@@ -352,9 +339,10 @@ fn interfaces(
     local: &ConfiguredNode,
     transport: Transport,
     token: u64,
+    names: &dyn Names,
 ) -> Result<BTreeMap<u8, Interface>, ConfigurationError> {
     let mut interfaces = BTreeMap::new();
-    for link in local.addresses.keys() {
+    for (link, address) in &local.addresses {
         let key = |name: &str| format!("totem.interface.{link}.{name}");
         let number = |name: &str| map.number(&key(name));
         let default_port = if transport == Transport::Knet {
@@ -376,14 +364,9 @@ fn interfaces(
                 format!("Can only set link priority on knet transport type for interface {link}");
             return invalid(text).blame(map, &[&key("knet_link_priority")]);
         }
-        let multicast = match map.text(&key("mcastaddr")).map(str::parse::<IpAddr>) {
-            Some(Ok(address)) if address.is_multicast() => Some(address),
-            Some(_) => {
-                let text = format!("invalid multicast address for interface {link}");
-                return refused(text).blame(map, &[&key("mcastaddr")]);
-            }
-            None if transport == Transport::Udp => Some(IpAddr::from([239, 192, 100, 1])),
-            None => None,
+        let multicast = match transport {
+            Transport::Udp => Some(multicast_group(map, *link, *address, names)?),
+            Transport::Knet | Transport::Udpu => None,
         };
         let interface = Interface {
             port,
@@ -395,6 +378,25 @@ fn interfaces(
         interfaces.insert(*link, interface);
     }
     Ok(interfaces)
+}
+
+/// The group of a link, in the family of its `local` address.
+fn multicast_group(
+    map: &ConfigurationMap,
+    link: u8,
+    local: IpAddr,
+    names: &dyn Names,
+) -> Result<IpAddr, ConfigurationError> {
+    let key = format!("totem.interface.{link}.mcastaddr");
+    let (version, default) = match local {
+        IpAddr::V4(_) => (IpVersion::V4, IpAddr::from([239, 192, 100, 1])),
+        IpAddr::V6(_) => (IpVersion::V6, IpAddr::from([0xff15, 0, 0, 0, 0, 0, 0, 0x6401])),
+    };
+    let Some(written) = map.text(&key) else { return Ok(default) };
+    match written.parse().ok().or_else(|| names.resolve(written, version)) {
+        Some(group) if group.is_multicast() && group.is_ipv4() == local.is_ipv4() => Ok(group),
+        _ => refused(format!("invalid multicast address for interface {link}")).blame(map, &[&key]),
+    }
 }
 
 /// How a link is watched; a zero stands for the default.
@@ -436,52 +438,5 @@ fn warn_of_rare_pings(
                 probing.timeout.as_millis()
             ));
         }
-    }
-}
-
-/// Options of the reference that mean nothing here are accepted, and named.
-fn warn_of_what_has_no_effect(map: &ConfigurationMap, warnings: &mut Vec<String>) {
-    const WITHOUT_EFFECT: [(&str, &str); 15] = [
-        ("totem.heartbeat_failures_allowed", "links are watched all the time"),
-        ("totem.max_network_delay", "there is no heartbeat besides the links' own"),
-        ("totem.miss_count_const", "a loss is told from what is still on its way by the token"),
-        ("totem.netmtu", "packets are cut to what each path carries"),
-        ("totem.knet_mtu", "the size that each path carries is probed"),
-        ("totem.knet_pmtud_interval", "paths are probed along with their pings"),
-        ("totem.knet_compression_model", "nothing is compressed"),
-        ("totem.cancel_token_hold_on_retransmit", "an idle ring repairs losses at once"),
-        ("logging.blackbox", "there is no flight recorder"),
-        ("totem.send_join", "joins are sent at once"),
-        ("totem.threads", "one thread carries the ring"),
-        ("totem.knet_compression_threshold", "nothing is compressed"),
-        ("totem.knet_compression_level", "nothing is compressed"),
-        ("system.move_to_root_cgroup", "the control group is the service manager's to set"),
-        ("totem.downcheck", "links are watched all the time"),
-    ];
-    for (key, instead) in WITHOUT_EFFECT {
-        let given = map.get(key).map(ToString::to_string);
-        if given.is_some_and(|given| !matches!(given.as_str(), "0" | "none" | "no" | "off")) {
-            warnings.push(format!("{}: {key} has no effect here: {instead}", map.place(key)));
-        }
-    }
-    let key = "totem.block_unlisted_ips";
-    if map.text(key) == Some("no") {
-        let place = map.place(key);
-        warnings.push(format!("{place}: {key} has no effect here: only listed nodes are heard"));
-    }
-}
-
-fn warn_of_deprecated(map: &ConfigurationMap, warnings: &mut Vec<String>) {
-    if map.number("totem.nodeid").is_some() {
-        warnings.push(
-            "nodeid in totem section is deprecated and ignored. Nodelist (or autogenerated) nodeid is going to be used."
-                .to_owned(),
-        );
-        warnings.push("Please migrate config file to nodelist.".to_owned());
-    }
-    let bound = map.under("totem.interface.").any(|(key, _)| key.ends_with(".bindnetaddr"));
-    if bound {
-        warnings.push("interface section bindnetaddr is used together with nodelist. Nodelist one is going to be used.".to_owned());
-        warnings.push("Please migrate config file to nodelist.".to_owned());
     }
 }

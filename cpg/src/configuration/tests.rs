@@ -268,18 +268,76 @@ fn a_reload_keeps_fixed_keys_and_drops_what_is_gone() {
 }
 
 #[test]
-fn options_without_effect_are_accepted_and_named_with_their_place() {
-    let warnings = |options: &str| with_options(options).unwrap().warnings;
-    let found = warnings("knet_mtu: 1400\nmiss_count_const: 5\nheartbeat_failures_allowed: 0");
-    assert_eq!(found.len(), 2, "{found:?}");
-    assert!(found[0].starts_with("corosync.conf:6: totem.miss_count_const has no effect here"));
-    assert!(found[1].starts_with("corosync.conf:5: totem.knet_mtu has no effect here"));
-    assert!(warnings("").is_empty());
-    let text = BASIC.replace("to_syslog: yes", "blackbox: on\n    fileline: off");
-    let found = resolve(&text).unwrap().warnings;
-    let expected =
-        "corosync.conf:29: logging.blackbox has no effect here: there is no flight recorder";
-    assert_eq!(found, [expected]);
+fn a_file_is_read_however_it_was_saved() {
+    let parse = |bytes: &[u8]| ConfigurationMap::parse("corosync.conf", bytes);
+    let clean = parse(BASIC.as_bytes()).unwrap();
+    for end in ["\n", "\r\n", "\r"] {
+        for mark in ["", "\u{feff}"] {
+            let text = format!("{mark}{}", BASIC.replace('\n', end));
+            let utf16 = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect();
+            let spaced = text.replace(' ', "\u{a0}").into_bytes();
+            let saved: [Vec<u8>; 4] =
+                [text.clone().into(), spaced, utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)];
+            for bytes in saved {
+                assert_eq!(parse(&bytes).as_ref(), Ok(&clean), "{:?}", &bytes[..12]);
+            }
+        }
+    }
+    for bytes in ["name: voil\u{e0}".as_bytes(), b"name:\xa0voil\xe0"] {
+        assert_eq!(parse(bytes).unwrap().text("name"), Some("voil\u{e0}"));
+    }
+    let utf32: Vec<u8> = BASIC.chars().flat_map(|c| u32::from(c).to_le_bytes()).collect();
+    for bytes in [utf32, vec![0; 4096]] {
+        let error = parse(&bytes).unwrap_err().to_string();
+        assert!(error.ends_with("not encoded in UTF-8 or UTF-16"), "{error}");
+    }
+}
+
+#[test]
+fn ipv6_addresses_may_have_brackets_and_a_zone() {
+    for form in ["fe80::N", "fe80::N%eth0", "[fe80::N]", "[fe80::N%2]", "FE80:0::000N"] {
+        let address = |n: &str| form.replace('N', n);
+        let text = ["1", "2", "3"]
+            .iter()
+            .fold(BASIC.to_owned(), |text, n| text.replace(&format!("10.0.0.{n}"), &address(n)));
+        assert_eq!(resolve(&text).unwrap().local_node().addresses[&0].to_string(), "fe80::2");
+        assert_eq!(WrittenAddress::parse(&address("2")).name(), None);
+    }
+    for (text, is_name) in [("n1.example", true), ("192.0.2.001", false), ("\"n1\"", false)] {
+        assert_eq!(WrittenAddress::parse(text).name().is_some(), is_name, "{text}");
+    }
+}
+
+#[test]
+fn only_the_udp_transport_has_a_multicast_group_and_of_its_own_family() {
+    let group = |text: &str| resolve(text).map(|cluster| cluster.interfaces[&0].multicast);
+    let given = BASIC.replace("#options", "interface {\n mcastaddr: 10.1.1.1\n }");
+    assert_eq!(group(&given), Ok(None));
+    assert!(group(&given.replace("knet", "udp")).is_err());
+    let v6 = |text: &str| text.replace("knet", "udp").replace("10.0.0.", "fd00::");
+    assert_eq!(group(&v6(BASIC)), Ok("ff15::6401".parse().ok()));
+    assert!(group(&v6(&given).replace("10.1.1.1", "239.1.1.1")).is_err());
+}
+
+#[test]
+fn more_nodes_than_a_ring_holds_are_refused() {
+    let with = |count: u32| {
+        let node = |n| format!("node {{\n nodeid: {n}\n ring0_addr: fd00::{n}\n name: b{n}\n}}\n");
+        let nodes: String = (1..=count).map(node).collect();
+        format!("totem {{\n version: 2\n}}\nnodelist {{\n{nodes}}}\n").replace("b1\n", "b\n")
+    };
+    assert_eq!(resolve(&with(384)).unwrap().nodes.len(), 384);
+    let expected = "the nodelist has 385 nodes; a ring holds at most 384 (corosync.conf:1927)";
+    assert_eq!(error(&with(385)), expected);
+}
+
+#[test]
+fn nodes_with_the_same_short_name_are_told_apart_by_address() {
+    let text = BASIC.replace("name: b", "name: db.one").replace("name: c", "name: db.two");
+    let map = ConfigurationMap::parse("corosync.conf", text.as_bytes()).unwrap();
+    let host = LocalHost { name: "db".to_owned(), addresses: vec![[10, 0, 0, 3].into()] };
+    let cluster = ClusterConfiguration::resolve(&map, &host, &Numeric).unwrap();
+    assert_eq!(cluster.local_node().id.get(), 3);
 }
 
 /// Refusals that no other test covers have corosync's texts, which operators know.
@@ -395,5 +453,7 @@ fn the_local_node_is_found_in_the_known_order() {
     assert_eq!(find("nobody", &[[10, 0, 0, 99]]), Some(3), "the reverse name of an address");
     assert_eq!(find("nobody", &[[10, 0, 0, 1]]), Some(1), "an address as it is written");
     assert_eq!(find("nobody", &[[10, 0, 0, 2]]), Some(2), "an entry that resolves to an address");
+    assert_eq!(find("ONE.Example", &[[10, 0, 0, 2]]), Some(2), "an address, before another case");
+    assert_eq!(find("ONE.Example", &[]), Some(1), "the name in another case");
     assert_eq!(find("nobody", &[[10, 0, 0, 7]]), None);
 }

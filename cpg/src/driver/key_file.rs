@@ -1,7 +1,7 @@
 //! Reading the shared key. A key that others can read is no key.
 
+use super::files;
 use crate::security::{Cipher, Key, KeyError};
-use std::fs::File;
 use std::io::{self, Read};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
@@ -26,10 +26,10 @@ pub enum KeyFileError {
     Key { path: PathBuf, source: KeyError },
 }
 
-/// Reads up to 4096 bytes of key material from a file that only its owner can access.
+/// Reads up to 4096 bytes of key material from a regular file of at most 1 MiB that only its owner can access.
 pub fn read_key_file(path: &Path, cipher: Cipher) -> Result<Key, KeyFileError> {
     let named = || path.to_owned();
-    let file = File::open(path).map_err(|source| KeyFileError::Open { path: named(), source })?;
+    let file = files::open(path).map_err(|source| KeyFileError::Open { path: named(), source })?;
     let metadata =
         file.metadata().map_err(|source| KeyFileError::Read { path: named(), source })?;
     let mode = metadata.permissions().mode() & 0o7777;

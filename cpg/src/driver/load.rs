@@ -1,9 +1,11 @@
 //! From corosync.conf to a running driver: reading the file, finding this machine, the key.
 
-use super::{DriverConfiguration, KeyFileError, LinkBind, read_key_file};
+use super::{
+    DriverConfiguration, KeyFileError, LinkBind, files, interfaces, read_key_file, uidgid,
+};
 use crate::configuration::{
     ClusterConfiguration, ConfigurationError, ConfigurationMap, Crypto, IpVersion, LocalHost,
-    Names, Transport,
+    Names, Transport, WrittenAddress,
 };
 use crate::endpoint::EndpointConfiguration;
 use crate::link::LinkAddress;
@@ -35,20 +37,36 @@ pub enum LoadError {
 #[derive(Debug, Clone, Copy, Default)]
 pub struct SystemNames;
 
+impl SystemNames {
+    /// The addresses of a name in the family that `version` selects, in the resolver's order. Loopback addresses count
+    /// only if there are no others: installers put `127.0.1.1` and the host's name at the top of `/etc/hosts`.
+    pub fn all(&self, name: &str, version: IpVersion) -> Vec<IpAddr> {
+        let found = (name, 0).to_socket_addrs().into_iter().flatten();
+        preferred(found.map(|address| address.ip().to_canonical()).collect(), version)
+    }
+
+    /// Whether a name fails to resolve because no name server answers, not because it is unknown.
+    pub fn fails_temporarily(&self, name: &str) -> bool {
+        let found = dns_lookup::getaddrinfo(Some(name), None, None);
+        found.is_err_and(|error| matches!(error.kind(), dns_lookup::LookupErrorKind::Again))
+    }
+}
+
+fn preferred(mut found: Vec<IpAddr>, version: IpVersion) -> Vec<IpAddr> {
+    let wants_v4 = matches!(version, IpVersion::V4 | IpVersion::V4Preferred);
+    if matches!(version, IpVersion::V4 | IpVersion::V6) {
+        found.retain(|address| address.is_ipv4() == wants_v4);
+    }
+    let rank = |address: &IpAddr| (address.is_loopback(), address.is_ipv4() != wants_v4);
+    let best = found.iter().map(rank).min();
+    let mut seen = std::collections::BTreeSet::new();
+    found.retain(|address| Some(rank(address)) == best && seen.insert(*address));
+    found
+}
+
 impl Names for SystemNames {
     fn resolve(&self, name: &str, version: IpVersion) -> Option<IpAddr> {
-        let found: Vec<IpAddr> = match name.parse() {
-            Ok(address) => vec![address],
-            Err(_) => (name, 0).to_socket_addrs().ok()?.map(|address| address.ip()).collect(),
-        };
-        let v4 = found.iter().find(|address| address.is_ipv4()).copied();
-        let v6 = found.iter().find(|address| address.is_ipv6()).copied();
-        match version {
-            IpVersion::V4 => v4,
-            IpVersion::V6 => v6,
-            IpVersion::V4Preferred => v4.or(v6),
-            IpVersion::V6Preferred => v6.or(v4),
-        }
+        self.all(name, version).first().copied()
     }
 
     fn reverse(&self, address: IpAddr) -> Option<String> {
@@ -59,22 +77,20 @@ impl Names for SystemNames {
 /// This machine's name and addresses.
 pub fn local_host() -> LocalHost {
     let name = nix::unistd::gethostname().ok().and_then(|name| name.into_string().ok());
-    let mut addresses = Vec::new();
-    for interface in nix::ifaddrs::getifaddrs().into_iter().flatten() {
-        let Some(storage) = interface.address else { continue };
-        if let Some(v4) = storage.as_sockaddr_in() {
-            addresses.push(IpAddr::from(v4.ip()));
-        } else if let Some(v6) = storage.as_sockaddr_in6() {
-            addresses.push(IpAddr::from(v6.ip()));
-        }
-    }
+    let addresses = interfaces::addresses().into_iter().map(|(address, _)| address).collect();
     LocalHost { name: name.unwrap_or_default(), addresses }
 }
 
-/// Reads and parses a configuration file.
+/// Reads and parses a configuration file, a regular file of at most 1 MiB, and the files in `uidgid.d` beside it.
 pub fn read_configuration(path: &Path) -> Result<ConfigurationMap, LoadError> {
+    let mut map = parse_file(path)?;
+    uidgid::complete(&mut map, path)?;
+    Ok(map)
+}
+
+pub(super) fn parse_file(path: &Path) -> Result<ConfigurationMap, LoadError> {
     let content =
-        std::fs::read(path).map_err(|source| LoadError::Read { path: path.to_owned(), source })?;
+        files::read(path).map_err(|source| LoadError::Read { path: path.to_owned(), source })?;
     let map = ConfigurationMap::parse(&path.display().to_string(), &content);
     Ok(map.map_err(ConfigurationError::from)?)
 }
@@ -114,13 +130,16 @@ impl DriverConfiguration {
     /// Where this node listens.
     pub fn binds_of(cluster: &ClusterConfiguration) -> Vec<LinkBind> {
         let bind = |end: LinkAddress| {
+            let written = cluster.local_node().written.get(&end.link);
+            let zone = written.and_then(|text| WrittenAddress::parse(text).zone);
+            let address = interfaces::with_scope(end.address, zone);
             let interface = cluster.interfaces.get(&end.link);
             let multicast = interface
                 .and_then(|interface| interface.multicast)
                 .filter(|_| cluster.transport == Transport::Udp);
             let ttl = interface.map_or(1, |interface| interface.ttl);
             let dscp = cluster.dscp;
-            LinkBind { multicast, ttl, dscp, ..LinkBind::unicast(end.link, end.address) }
+            LinkBind { multicast, ttl, dscp, ..LinkBind::unicast(end.link, address) }
         };
         cluster.addresses(cluster.local_node()).into_iter().map(bind).collect()
     }
@@ -150,6 +169,26 @@ mod tests {
         let path = std::env::temp_dir().join(format!("cpg-conf-{}", std::process::id()));
         std::fs::write(&path, content).unwrap();
         path
+    }
+
+    #[test]
+    fn a_name_with_several_addresses_gives_the_first_that_other_hosts_can_reach() {
+        for (found, version, expected) in [
+            (
+                "127.0.1.1 192.0.2.1 192.0.2.9 192.0.2.1",
+                IpVersion::V6Preferred,
+                "192.0.2.1 192.0.2.9",
+            ),
+            ("::1 192.0.2.1", IpVersion::V6Preferred, "192.0.2.1"),
+            ("192.0.2.1 fd00::1", IpVersion::V6Preferred, "fd00::1"),
+            ("fd00::1 192.0.2.1", IpVersion::V4Preferred, "192.0.2.1"),
+            ("127.0.1.1 fd00::1", IpVersion::V4, "127.0.1.1"),
+            ("192.0.2.1", IpVersion::V6, ""),
+        ] {
+            let list = |text: &str| text.split_whitespace().map(|ip| ip.parse().unwrap()).collect();
+            let expected: Vec<IpAddr> = list(expected);
+            assert_eq!(preferred(list(found), version), expected, "{found} {version:?}");
+        }
     }
 
     #[test]

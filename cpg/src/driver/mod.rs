@@ -33,6 +33,8 @@
 mod batching;
 mod check;
 mod clock;
+mod files;
+mod interfaces;
 mod key_file;
 mod load;
 mod numbers;
@@ -40,6 +42,7 @@ mod outbound;
 mod refusals;
 mod socket;
 mod store;
+mod uidgid;
 mod watch;
 
 pub use key_file::{KeyFileError, read_key_file};
@@ -58,6 +61,7 @@ use crate::time::Time;
 use crate::usable::UnusableValue;
 use batching::{Arrival, Batching};
 use clock::Clock;
+use interfaces::LocalEnds;
 use mio::{Events, Poll, Registry, Token};
 use numbers::Numbers;
 use outbound::Outbound;
@@ -117,8 +121,7 @@ pub struct Driver {
     outbound: Outbound,
     /// The token that is expected was looked for before data.
     token_sought: bool,
-    /// Bytes asked of the kernel for each socket buffer.
-    socket_buffer: usize,
+    ends: LocalEnds,
     numbers: Numbers,
     watch: Watch,
     batching: Batching,
@@ -127,16 +130,29 @@ pub struct Driver {
 impl Driver {
     /// Opens sockets and the store, and starts the node. A configuration that cannot work is refused with
     /// [`DriverError::System`], which names the value and what would be accepted.
-    pub fn start(mut configuration: DriverConfiguration) -> Result<Driver, DriverError> {
+    pub fn start(configuration: DriverConfiguration) -> Result<Driver, DriverError> {
+        Driver::open(configuration, false)
+    }
+
+    /// As [`Driver::start`], but a local address that the host does not have yet is logged instead of refused. Its link
+    /// comes up when the address appears.
+    pub fn start_early(configuration: DriverConfiguration) -> Result<Driver, DriverError> {
+        Driver::open(configuration, true)
+    }
+
+    fn open(mut configuration: DriverConfiguration, early: bool) -> Result<Driver, DriverError> {
         configuration.check_addresses().map_err(refused)?;
         let poll = Poll::new()?;
-        let socket_buffer = configuration.socket_buffer;
-        let mut sockets = Vec::new();
-        for bind in &configuration.binds {
-            sockets.push(open(bind, socket_buffer, poll.registry())?);
+        let (mut ends, mut sockets) = (LocalEnds::new(configuration.socket_buffer), Vec::new());
+        for (bind, error) in ends.set(&configuration.binds, &mut sockets, poll.registry()) {
+            if !early || error.kind() != io::ErrorKind::AddrNotAvailable {
+                return Err(cannot_bind((bind, error)));
+            }
+            let (link, ip) = (bind.link, bind.address.ip());
+            log::warn!("link {link}: local address {ip} is missing; waiting for it");
         }
         let EndpointConfiguration { ring, links, .. } = &mut configuration.endpoint;
-        fit_to_sockets(&sockets, &mut ring.limits, links)?;
+        links.token_ports = fit_to_sockets(&sockets, &mut ring.limits)?;
         // Ranges are checked after the socket buffers have lowered the windows.
         configuration.endpoint.check().map_err(refused)?;
         let node = configuration.endpoint.ring.node;
@@ -156,7 +172,7 @@ impl Driver {
             sockets,
             outbound,
             token_sought,
-            socket_buffer,
+            ends,
             numbers,
             watch: Watch::default(),
             batching: Batching::default(),
@@ -201,7 +217,7 @@ impl Driver {
 
     /// Changes at run time what may change, see [`Endpoint::reconfigure`], and where this node listens. What
     /// the sockets can take bounds the windows as at the start. Links that cannot be opened stay down, and
-    /// are returned; the others go on.
+    /// are returned; the others go on. One that only lacks its local address comes up when that appears.
     pub fn reconfigure(
         &mut self,
         ring: RingConfiguration,
@@ -209,20 +225,21 @@ impl Driver {
         binds: &[LinkBind],
     ) -> Result<Vec<DriverError>, DriverError> {
         self.flush()?;
-        let mut failed = Vec::new();
-        self.sockets.retain(|socket| binds.contains(socket.bind()));
-        for bind in binds {
-            if !self.sockets.iter().any(|socket| socket.bind() == bind) {
-                match open(bind, self.socket_buffer, self.poll.registry()) {
-                    Ok(socket) => self.sockets.push(socket),
-                    Err(error) => failed.push(error),
-                }
-            }
-        }
+        let failed = self.ends.set(binds, &mut self.sockets, self.poll.registry());
         let mut change = Reconfiguration::from(ring);
-        fit_to_sockets(&self.sockets, &mut change.limits, &mut links)?;
+        links.token_ports = fit_to_sockets(&self.sockets, &mut change.limits)?;
         self.act_on_endpoint(|endpoint, now| endpoint.reconfigure(change, links, now))?;
-        Ok(failed)
+        Ok(failed.into_iter().map(cannot_bind).collect())
+    }
+
+    fn follow_interfaces(&mut self, now: Time) -> io::Result<()> {
+        if self.ends.follow(&mut self.sockets, self.poll.registry(), now) {
+            let ring = self.endpoint.node().protocol().configuration().clone();
+            let mut change = Reconfiguration::from(ring);
+            let token_ports = fit_to_sockets(&self.sockets, &mut change.limits)?;
+            self.endpoint.refit(change, token_ports);
+        }
+        Ok(())
     }
 
     /// The next event; drain after every call.
@@ -286,6 +303,7 @@ impl Driver {
             self.flush()?;
             let fewest = self.sockets.iter().map(LinkSocket::failures).min();
             self.watch.sends(fewest, now, token);
+            self.follow_interfaces(now)?;
         }
         let members =
             self.endpoint.node().protocol().ring().map_or(0, |(_, members)| members.len());
@@ -417,25 +435,16 @@ fn refused(unusable: UnusableValue) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidInput, unusable)
 }
 
-fn open(bind: &LinkBind, buffer: usize, registry: &Registry) -> Result<LinkSocket, DriverError> {
-    let (link, address) = (bind.link, bind.address);
-    LinkSocket::open(bind, buffer, registry).map_err(|source| DriverError::Bind {
-        link,
-        address,
-        source,
-    })
+fn cannot_bind((bind, source): (LinkBind, io::Error)) -> DriverError {
+    DriverError::Bind { link: bind.link, address: bind.address, source }
 }
 
-/// What follows from the sockets for the windows and for where tokens are read.
-fn fit_to_sockets(
-    sockets: &[LinkSocket],
-    limits: &mut FlowLimits,
-    links: &mut LinkConfiguration,
-) -> io::Result<()> {
-    links.token_ports = vec![0; MAX_LINKS];
+/// Fits the windows to the sockets' buffers, and returns the ports at which tokens are read.
+fn fit_to_sockets(sockets: &[LinkSocket], limits: &mut FlowLimits) -> io::Result<Vec<u16>> {
+    let mut token_ports = vec![0; MAX_LINKS];
     let mut smallest: Option<usize> = None;
     for socket in sockets {
-        if let Some(port) = links.token_ports.get_mut(usize::from(socket.link())) {
+        if let Some(port) = token_ports.get_mut(usize::from(socket.link())) {
             *port = socket.token_port()?;
         }
         let granted = socket.receive_buffer()?;
@@ -444,7 +453,7 @@ fn fit_to_sockets(
     if let Some(granted) = smallest {
         fit_to_buffer(limits, granted);
     }
-    Ok(())
+    Ok(token_ports)
 }
 
 const BATCHES_PER_TURN: usize = 8;

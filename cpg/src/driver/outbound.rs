@@ -98,7 +98,7 @@ mod tests {
 
     fn socket(poll: &mio::Poll) -> LinkSocket {
         let any = LinkBind::unicast(0, SocketAddr::from(([127, 0, 0, 1], 0)));
-        LinkSocket::open(&any, 1 << 20, poll.registry()).unwrap()
+        LinkSocket::open(&any, 0, 1 << 20, poll.registry()).unwrap()
     }
 
     /// One system call takes many datagrams.

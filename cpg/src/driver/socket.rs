@@ -86,6 +86,9 @@ fn bind(address: SocketAddr, buffer: usize, shared: bool) -> io::Result<Socket> 
     socket.set_nonblocking(true)?;
     if address.is_ipv6() {
         socket.set_only_v6(true)?;
+        socket.set_freebind_v6(true)?;
+    } else {
+        socket.set_freebind_v4(true)?;
     }
     socket.set_reuse_address(shared)?;
     // The forced options need a privilege; without it the system's limit applies.
@@ -104,23 +107,31 @@ fn into_mio(socket: Socket) -> UdpSocket {
 }
 
 impl LinkSocket {
+    /// `interface` is the index of the one that has the address; multicast and link-local addresses need it.
     pub(super) fn open(
         bind_to: &LinkBind,
+        interface: u32,
         buffer: usize,
         registry: &Registry,
     ) -> io::Result<LinkSocket> {
-        let socket = bind(bind_to.address, buffer, false)?;
-        refusals::enable(&socket, &bind_to.address);
-        if bind_to.dscp > 0 && bind_to.address.is_ipv4() {
-            socket.set_tos_v4(u32::from(bind_to.dscp) << 2)?;
+        let mut address = bind_to.address;
+        if let SocketAddr::V6(v6) = &mut address {
+            v6.set_scope_id(interface);
         }
-        let group = bind_to.multicast.map(|group| join(&socket, bind_to, group, buffer));
+        let socket = bind(address, buffer, false)?;
+        refusals::enable(&socket, &address);
+        match (u32::from(bind_to.dscp) << 2, address) {
+            (0, _) => {}
+            (class, SocketAddr::V4(_)) => socket.set_tos_v4(class)?,
+            (class, SocketAddr::V6(_)) => socket.set_tclass_v6(class)?,
+        }
+        let group = bind_to.multicast.map(|group| join(&socket, bind_to, interface, group, buffer));
         let group = group.transpose()?.map(into_mio);
         let mut socket = into_mio(socket);
         let state = UdpSocketState::new(UdpSockRef::from(&socket))?;
         let token = Token(usize::from(bind_to.link));
-        let own_port = SocketAddr::new(bind_to.address.ip(), 0);
-        let mut tokens = into_mio(bind(own_port, TOKEN_BUFFER.min(buffer), false)?);
+        address.set_port(0);
+        let mut tokens = into_mio(bind(address, TOKEN_BUFFER.min(buffer), false)?);
         UdpSocketState::new(UdpSockRef::from(&tokens))?;
         registry.register(&mut tokens, Token(MAX_LINKS + token.0), Interest::READABLE)?;
         registry.register(&mut socket, token, Interest::READABLE)?;
@@ -262,7 +273,8 @@ impl LinkSocket {
 
     /// How many datagrams one call may carry.
     pub(super) fn segments(&self) -> usize {
-        self.state.max_gso_segments().max(1)
+        // `quinn-udp` overrides the traffic class of what it sends.
+        if self.bind.dscp > 0 { 1 } else { self.state.max_gso_segments().max(1) }
     }
 
     /// Sends separate datagrams, many with one call; for kernels and devices that do not segment. What
@@ -291,7 +303,7 @@ impl LinkSocket {
                 }
                 Err(error) => {
                     log::debug!("link {}: datagram to {destination} lost: {error}", self.link);
-                    self.failures = self.failures.saturating_add(1);
+                    self.count_failure(&error.into());
                     rest = &rest[1..];
                 }
             }
@@ -308,24 +320,26 @@ impl LinkSocket {
     pub(super) fn send(&mut self, destination: SocketAddr, contents: &[u8], segment: usize) {
         let segment_size = (segment < contents.len()).then_some(segment);
         let transmit = Transmit { destination, ecn: None, contents, segment_size, src_ip: None };
-        for _ in 0..3 {
-            match self.state.try_send(UdpSockRef::from(&self.socket), &transmit) {
-                Ok(()) => {
-                    self.failures = 0;
-                    return;
-                }
-                Err(error) if is_report(&error) => {
-                    // The report was about an earlier datagram; this one was not sent.
-                    self.refused.extend(refusals::drain(&self.socket));
-                }
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => {
-                    log::debug!("link {}: datagram to {destination} lost: {error}", self.link);
-                    break;
-                }
+        for attempt in 1..=3 {
+            let Err(error) = self.state.try_send(UdpSockRef::from(&self.socket), &transmit) else {
+                self.failures = 0;
+                return;
+            };
+            if is_report(&error) {
+                // The report may be about an earlier datagram; this one was not sent.
+                self.refused.extend(refusals::drain(&self.socket));
+            }
+            if attempt == 3 || !is_report(&error) && error.kind() != io::ErrorKind::Interrupted {
+                log::debug!("link {}: datagram to {destination} lost: {error}", self.link);
+                return self.count_failure(&error);
             }
         }
-        self.failures = self.failures.saturating_add(1);
+    }
+
+    /// A probe that exceeds the interface's MTU says nothing of the link.
+    fn count_failure(&mut self, error: &io::Error) {
+        let too_long = error.raw_os_error() == Some(Errno::EMSGSIZE as i32);
+        self.failures = self.failures.saturating_add(u32::from(!too_long));
     }
 
     /// Sends that failed since one worked.
@@ -334,26 +348,44 @@ impl LinkSocket {
     }
 }
 
+/// Whether the kernel passes on an ICMP error about an earlier datagram. The socket itself is sound then.
 fn is_report(error: &io::Error) -> bool {
-    use io::ErrorKind::{ConnectionRefused, HostUnreachable, NetworkUnreachable};
-    matches!(error.kind(), ConnectionRefused | HostUnreachable | NetworkUnreachable)
+    const ICMP: [Errno; 10] = [
+        Errno::ECONNREFUSED,
+        Errno::EHOSTUNREACH,
+        Errno::ENETUNREACH,
+        Errno::EMSGSIZE,
+        Errno::EACCES,
+        Errno::EHOSTDOWN,
+        Errno::ENONET,
+        Errno::ENOPROTOOPT,
+        Errno::EOPNOTSUPP,
+        Errno::EPROTO,
+    ];
+    error.raw_os_error().is_some_and(|number| ICMP.contains(&Errno::from_raw(number)))
 }
 
 /// Joins a multicast group; its datagrams arrive on a socket of their own.
-fn join(socket: &Socket, to: &LinkBind, group: IpAddr, buffer: usize) -> io::Result<Socket> {
-    let receiver = bind(SocketAddr::new(group, to.address.port()), buffer, true)?;
+fn join(
+    socket: &Socket,
+    to: &LinkBind,
+    interface: u32,
+    group: IpAddr,
+    buffer: usize,
+) -> io::Result<Socket> {
+    let mut address = SocketAddr::new(group, to.address.port());
+    if let SocketAddr::V6(v6) = &mut address {
+        v6.set_scope_id(interface);
+    }
+    let receiver = bind(address, buffer, true)?;
     match (group, to.address.ip()) {
-        (IpAddr::V4(group), IpAddr::V4(interface)) => {
-            receiver.join_multicast_v4(&group, &interface)?;
-            socket.set_multicast_if_v4(&interface)?;
+        (IpAddr::V4(group), IpAddr::V4(local)) => {
+            receiver.join_multicast_v4(&group, &local)?;
+            socket.set_multicast_if_v4(&local)?;
             socket.set_multicast_ttl_v4(to.ttl.into())?;
             socket.set_multicast_loop_v4(true)?;
         }
         (IpAddr::V6(group), IpAddr::V6(_)) => {
-            let interface = match to.address {
-                SocketAddr::V6(address) => address.scope_id(),
-                SocketAddr::V4(_) => 0,
-            };
             receiver.join_multicast_v6(&group, interface)?;
             socket.set_multicast_if_v6(interface)?;
             socket.set_multicast_hops_v6(to.ttl.into())?;

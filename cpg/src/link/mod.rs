@@ -5,6 +5,7 @@
 //! merges and to detect failures. In a cluster of more than 16 nodes only neighbours are pinged in every round.
 
 mod fragment;
+mod mtu;
 mod path;
 mod peers;
 mod statistics;
@@ -22,9 +23,9 @@ use std::time::Duration;
 
 /// Most links between two nodes.
 pub const MAX_LINKS: usize = 8;
-/// Datagram size that every path is assumed to carry.
-pub const SMALLEST_DATAGRAM: usize = 1200;
-/// Datagram size assumed until probing shows another: an Ethernet path over IPv6.
+/// Datagram size that every path is assumed to carry: an IPv4 packet of 576 bytes.
+pub const SMALLEST_DATAGRAM: usize = 548;
+/// Datagram size that is probed first: an Ethernet path over IPv6.
 pub const ASSUMED_DATAGRAM: usize = 1452;
 
 /// Bytes of a packet that fit into a datagram of this size: what corosync calls the MTU of a link.

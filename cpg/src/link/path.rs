@@ -1,18 +1,13 @@
 //! One link to one peer: pings, answers, round-trip time, path MTU.
 
-use super::{ASSUMED_DATAGRAM, Probing, SMALLEST_DATAGRAM};
+use super::Probing;
+use super::mtu::PathMtu;
 use crate::time::Time;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Datagram sizes that are probed: a tunnel, Ethernet over IPv6 and IPv4, jumbo frames, loopback.
-const SIZES: [usize; 6] = [SMALLEST_DATAGRAM, 1372, ASSUMED_DATAGRAM, 1472, 8952, 65_000];
-/// Probes that each size gets before what is known counts as certain.
-const CHANCES: usize = 4;
-/// So many pings are between two probes then: some seconds. One that fails is followed by more at once.
-const RARELY: usize = 32;
-/// And so many between two challenges of a proven road for tokens: one that is lost there comes again on the common
+/// Pings between two challenges of a proven road for tokens: one that is lost there comes again on the common
 /// road.
 const SELDOM: usize = 16;
 /// Challenges remembered per link.
@@ -82,15 +77,9 @@ pub(super) struct Path {
     asked: Option<Time>,
     /// The link counts as working until its next ping, however long that takes.
     rests: bool,
-    /// Pings that were sent while the link worked.
+    /// Pings that were sent while the link answered.
     pings: usize,
-    /// Sizes probed so far.
-    probes: usize,
-    /// For each probed size, how many probes have gone unanswered in a row.
-    unanswered: [u32; SIZES.len()],
-    answered: [bool; SIZES.len()],
-    /// The largest datagram that was told last.
-    told: usize,
+    pub mtu: PathMtu,
 }
 
 impl Path {
@@ -114,10 +103,7 @@ impl Path {
             asked: None,
             rests: false,
             pings: 0,
-            probes: 0,
-            unanswered: [0; SIZES.len()],
-            answered: [false; SIZES.len()],
-            told: ASSUMED_DATAGRAM,
+            mtu: PathMtu::new(),
         }
     }
 
@@ -151,7 +137,7 @@ impl Path {
 
     /// No ping until then, if the link works and the size of its datagrams is not in doubt.
     pub(super) fn rest(&mut self, until: Time) {
-        if self.up && !self.size_is_doubted() {
+        if self.up && self.mtu.is_settled() {
             (self.rests, self.next_ping) = (true, until);
             self.close_token_road();
         }
@@ -201,7 +187,8 @@ impl Path {
     /// Answers come back with the peer's own pings, so that none has to be asked for. Where pings of both cross
     /// there may be two intervals between answers.
     pub(super) fn is_calm(&self, interval: Duration, now: Time) -> bool {
-        self.up && self.last_answer.is_some_and(|at| now.since(at) <= interval * 9 / 4)
+        let recent = self.last_answer.is_some_and(|at| now.since(at) <= interval * 9 / 4);
+        self.up && recent && !self.mtu.is_checking()
     }
 
     pub(super) fn owe(&mut self, nonce: u64, now: Time) {
@@ -213,52 +200,27 @@ impl Path {
         self.owed.take().map(|(nonce, at)| Answer { nonce, waited: now.since(at) })
     }
 
-    /// The datagram size that a second ping, with this nonce, is to probe now, if one is. It comes besides the
-    /// first, because one that the network does not carry says nothing of the link.
-    pub(super) fn probe(&mut self, nonce: u64, now: Time) -> Option<usize> {
-        if !self.up {
-            return None;
+    /// The nonces and sizes of further pings that probe the MTU now. They come besides the first, because one that the
+    /// network does not carry says nothing of the link. They begin with the first answer, so that a link has its size
+    /// when it comes up.
+    pub(super) fn probes(&mut self, nonce: u64, seldom: bool, now: Time) -> Vec<(u64, usize)> {
+        if self.answers == 0 || seldom && self.asked.is_some_and(|first| first < now) {
+            return Vec::new();
         }
         self.pings = self.pings.wrapping_add(1);
-        let used = self.size_in_use();
-        // All sizes in turn until each has had its chances, and again as soon as the one in use is in doubt.
-        let known = self.probes >= CHANCES * SIZES.len() && self.unanswered[used] == 0;
-        let in_turn = if known { 2 * RARELY } else { 2 };
-        let index = if self.pings.is_multiple_of(in_turn) {
-            self.probes = self.probes.wrapping_add(1);
-            self.probes % SIZES.len()
-        } else if known && self.pings.is_multiple_of(RARELY) {
-            used
-        } else {
-            return None;
+        let sizes = self.mtu.probes(seldom, now);
+        let challenge = |size: usize| {
+            let nonce = nonce ^ size as u64;
+            self.challenge(Challenge { nonce, sent: now, size, token_road: false });
+            (nonce, size)
         };
-        Some(self.challenge_size(index, nonce, now))
+        sizes.into_iter().map(challenge).collect()
     }
 
-    /// The same for a link that is seldom pinged: the size in use and the next larger one alternate.
-    pub(super) fn probe_seldom(&mut self, nonce: u64, now: Time) -> Option<usize> {
-        if !self.up || self.asked.is_some_and(|first| first < now) {
-            return None;
-        }
-        self.pings = self.pings.wrapping_add(1);
-        let larger = self.pings.is_multiple_of(2) && !self.size_is_doubted();
-        let index = (self.size_in_use() + usize::from(larger)).min(SIZES.len() - 1);
-        Some(self.challenge_size(index, nonce, now))
-    }
-
-    fn size_in_use(&self) -> usize {
-        let datagram = self.datagram();
-        SIZES.iter().position(|size| *size == datagram).unwrap_or(0)
-    }
-
-    fn size_is_doubted(&self) -> bool {
-        (1..CHANCES as u32).contains(&self.unanswered[self.size_in_use()])
-    }
-
-    fn challenge_size(&mut self, index: usize, nonce: u64, now: Time) -> usize {
-        self.unanswered[index] = self.unanswered[index].saturating_add(1);
-        self.challenge(Challenge { nonce, sent: now, size: SIZES[index], token_road: false });
-        SIZES[index]
+    /// Sends no IP packet longer than `mtu`.
+    pub(super) fn limit_mtu(&mut self, mtu: usize) {
+        let headers = if self.address.is_ipv4() { 20 + 8 } else { 40 + 8 };
+        self.mtu.set_limit(mtu.saturating_sub(headers));
     }
 
     /// Where to challenge the peer's reading of tokens, when it has a place for them: with every ping until
@@ -317,9 +279,10 @@ impl Path {
         self.last_answer = Some(now);
         self.asked = None;
         self.answers = self.answers.saturating_add(1);
-        if let Some(index) = SIZES.iter().position(|size| *size == challenge.size) {
-            self.answered[index] = true;
-            self.unanswered[index] = 0;
+        if challenge.size > 0 {
+            self.mtu.probe_answered(challenge.size);
+        } else if self.mtu.ping_answered(challenge.sent) {
+            self.hurry(now);
         }
         if !self.up && self.answers < probing.pong_count {
             self.hurry(now); // the next answer may already make the link work
@@ -334,6 +297,7 @@ impl Path {
         let up = fresh && (self.up || self.answers >= probing.pong_count);
         if !fresh {
             self.answers = 0;
+            self.mtu.check_soon(usize::MAX); // it may come back over another route
         }
         if !up || self.token_asked.is_some_and(|at| now.since(at) > probing.timeout / 2) {
             self.close_token_road();
@@ -357,30 +321,6 @@ impl Path {
         self.hurry(now);
     }
 
-    /// Largest datagram to send on this link.
-    pub(super) fn datagram(&self) -> usize {
-        let works = |index: usize| self.answered[index] && self.unanswered[index] < 4;
-        let proven = (0..SIZES.len()).rev().find(|index| works(*index)).map(|index| SIZES[index]);
-        let failing = SIZES
-            .iter()
-            .zip(&self.unanswered)
-            .find(|(size, unanswered)| **size <= ASSUMED_DATAGRAM && **unanswered >= 4)
-            .map(|(size, _)| *size);
-        match (proven, failing) {
-            (Some(proven), Some(failing)) if proven < failing => proven,
-            (Some(proven), _) => proven.max(ASSUMED_DATAGRAM),
-            (None, Some(_)) => SMALLEST_DATAGRAM,
-            (None, None) => ASSUMED_DATAGRAM,
-        }
-    }
-
-    /// The largest datagram before and now, when it has changed since the last call.
-    pub(super) fn changed_datagram(&mut self) -> Option<(usize, usize)> {
-        let now = self.datagram();
-        let before = std::mem::replace(&mut self.told, now);
-        (before != now).then_some((before, now))
-    }
-
     /// Round-trip time of the last few answers.
     pub(super) fn round_trip(&self) -> Duration {
         self.round_trip
@@ -392,7 +332,7 @@ impl Path {
             address: self.address,
             connected: self.up,
             round_trip: self.average,
-            mtu: self.datagram(),
+            mtu: self.mtu.datagram(),
         }
     }
 }

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::identity::NodeId;
 use crate::report::Road;
-use crate::security::{DerivedKeys, Frame, Keyring, ReplayWindow, Sealer};
+use crate::security::{DerivedKeys, Frame, Keyring, MAX_OVERHEAD, ReplayWindow, Sealer};
 use crate::time::{Time, due};
 use bytes::{Buf, Bytes, BytesMut};
 use chacha20::ChaCha12Rng;
@@ -98,7 +98,7 @@ struct Target {
 
 impl Target {
     fn on(path: &Path, road: Road) -> Target {
-        let (link, room) = (path.link, path.datagram());
+        let (link, room) = (path.link, path.mtu.datagram());
         match path.token_address().filter(|_| road == Road::Token) {
             Some(to) => Target { link, to, room, road },
             None => Target { link, to: path.address, room, road: Road::Common },
@@ -116,6 +116,8 @@ pub struct Links {
     pub(crate) unlisted: Option<(NodeId, SocketAddr)>,
     /// Where this node listens, as far as it was told.
     own: Vec<LinkAddress>,
+    /// Longest IP packet to send.
+    mtu: usize,
     sealer: Sealer,
     rng: ChaCha12Rng,
     peers: Vec<PeerState>,
@@ -152,6 +154,7 @@ impl Links {
         let mut rng = ChaCha12Rng::from_seed(seed);
         let sealer = Sealer::new(configuration.node, rng.next_u64(), keyring);
         let mut links = Links {
+            mtu: usize::MAX,
             sealer,
             rng,
             refused: None,
@@ -195,7 +198,8 @@ impl Links {
                 None => Path::new(end.link, end.address, now),
             }
         };
-        let paths: Vec<Path> = peer.addresses.iter().take(MAX_LINKS).map(path).collect();
+        let mut paths: Vec<Path> = peer.addresses.iter().take(MAX_LINKS).map(path).collect();
+        paths.iter_mut().for_each(|path| path.limit_mtu(self.mtu));
         self.next = now;
         self.configuration.peers.retain(|known| known.node != peer.node);
         let node = peer.node;
@@ -247,6 +251,7 @@ impl Links {
         for peer in &mut self.peers {
             for path in peer.paths.iter_mut().filter(|path| renewed(path.link)) {
                 *path = Path::new(path.link, path.address, now);
+                path.limit_mtu(self.mtu);
             }
         }
         self.own = own;
@@ -265,6 +270,19 @@ impl Links {
         self.configuration.link_probing = new.link_probing;
         self.configuration.silence = new.silence;
         self.next = now;
+    }
+
+    /// Sends no IP packet longer than `mtu` bytes, or than 576 (596 over IPv6) if that is more. Below the limit, and
+    /// without one, the MTU of each path is discovered.
+    pub fn limit_mtu(&mut self, mtu: Option<usize>) {
+        self.mtu = mtu.unwrap_or(usize::MAX);
+        let paths = self.peers.iter_mut().flat_map(|peer| &mut peer.paths);
+        paths.for_each(|path| path.limit_mtu(self.mtu));
+    }
+
+    #[cfg(feature = "driver")]
+    pub(crate) fn set_token_ports(&mut self, ports: Vec<u16>) {
+        self.configuration.token_ports = ports;
     }
 
     /// The keys, for rotation. `None` when encryption is off.
@@ -302,7 +320,7 @@ impl Links {
     /// Sends a packet to each node of a list, past waiting data where `road` says so and the receiver
     /// has a proven place for that.
     pub fn send(&mut self, to: &[NodeId], packet: &Bytes, road: Road) {
-        let targets = self.targets(to, road);
+        let targets = self.targets(to, road, 1 + packet.len() + MAX_OVERHEAD);
         let room = targets.iter().map(|target| target.room).min().unwrap_or(0);
         if packet.len() <= data_mtu(room) {
             self.send_content(&targets, &[PACKET], packet);
@@ -329,13 +347,14 @@ impl Links {
         self.transmits.push_back(transmit);
     }
 
-    /// Where a packet for `to` goes.
-    fn targets(&mut self, to: &[NodeId], road: Road) -> Vec<Target> {
+    /// Where a packet for `to` goes. The paths are then checked for its `size` as a datagram.
+    fn targets(&mut self, to: &[NodeId], road: Road, size: usize) -> Vec<Target> {
         let mut targets = Vec::with_capacity(to.len());
         for node in to {
             let Some(at) = self.peer(*node) else { continue };
             let (mode, priorities) = (self.configuration.mode, &self.configuration.priorities);
             let peer = &mut self.peers[at];
+            peer.paths.iter_mut().for_each(|path| path.mtu.check_soon(size));
             let any_up = peer.paths.iter().any(|path| path.up);
             // With all links down each is tried: perhaps it works again.
             let mut usable = peer.paths.iter().filter(|path| path.up || !any_up);
@@ -504,7 +523,7 @@ impl Links {
                 }
                 self.events.push_back(LinkEvent::Link(peer.node, path.state()));
             }
-            if let Some((before, now)) = path.changed_datagram() {
+            if let Some((before, now)) = path.mtu.poll_change() {
                 log::info!(
                     "pmtud: PMTUD link change for host: {} link: {} from {before} to {now}",
                     peer.node,

@@ -159,6 +159,73 @@ fn probes_that_the_network_does_not_carry_leave_a_link_up() {
     assert!(longest > Some(8_000), "longer ones were tried");
 }
 
+impl Pair {
+    /// Whether a packet of a ring's full size arrives.
+    fn carries_data(&mut self) -> bool {
+        let before = self.packets(1);
+        self.send(0, &[7; 1400]);
+        self.packets(1) > before
+    }
+
+    fn discovered_mtu(&self) -> usize {
+        self.ends[0].states()[0].1[0].mtu
+    }
+}
+
+#[test]
+fn a_small_path_carries_data_from_the_moment_it_is_reachable() {
+    for (mtu, found) in [(548, 548), (1000, 972), (1252, 1200), (1372, 1372), (1472, 1472)] {
+        let mut pair = Pair::new([links(1, 1, 7, 1), links(2, 1, 7, 2)]);
+        pair.mtu = mtu;
+        while pair
+            .events
+            .iter()
+            .any(|events| events.iter().all(|e| !matches!(e, LinkEvent::Reachable(..))))
+        {
+            pair.run(Duration::from_millis(10));
+        }
+        if mtu >= ASSUMED_DATAGRAM {
+            assert_eq!(pair.discovered_mtu(), ASSUMED_DATAGRAM, "Ethernet never needs fragments");
+        }
+        for _ in 0..200 {
+            assert!(pair.carries_data(), "{mtu} at {:?}", pair.now);
+            pair.run(Duration::from_millis(10));
+        }
+        assert_eq!(pair.discovered_mtu(), found);
+    }
+}
+
+#[test]
+fn a_path_that_shrinks_carries_data_again_within_half_the_token_timeout() {
+    let ms = Duration::from_millis;
+    for offset in (0..130).step_by(20) {
+        let mut pair = Pair::new([links(1, 1, 7, 1), links(2, 1, 7, 2)]);
+        pair.mtu = 1472;
+        pair.run(ms(3000 + offset));
+        pair.mtu = 1372;
+        let shrunk = pair.now;
+        while !pair.carries_data() {
+            pair.run(ms(10));
+            assert!(pair.now.since(shrunk) < ms(500), "at {offset}");
+        }
+        pair.run(ms(1000));
+        assert_eq!(pair.discovered_mtu(), 1372);
+        pair.mtu = 1472;
+        pair.run(ms(10_000));
+        assert_eq!(pair.discovered_mtu(), 1472, "it grows again");
+    }
+}
+
+#[test]
+fn no_datagram_exceeds_a_configured_mtu() {
+    let mut pair = Pair::new([links(1, 1, 7, 1), links(2, 1, 7, 2)]);
+    pair.ends.iter_mut().for_each(|end| end.limit_mtu(Some(1300)));
+    pair.run(Duration::from_secs(10));
+    assert!(pair.carries_data());
+    let longest = pair.record.iter().map(|(_, transmit)| transmit.datagram.len()).max();
+    assert_eq!(longest, Some(1300 - 28));
+}
+
 #[test]
 fn replayed_forged_and_truncated_datagrams_are_counted_and_dropped() {
     let mut pair = Pair::new([links(1, 1, 7, 1), links(2, 1, 7, 2)]);
@@ -314,9 +381,9 @@ fn every_link_is_watched_as_it_is_configured() {
     pair.run(ms(3000));
     let datagrams = |link| pair.record.iter().filter(|(at, t)| (*at, t.link) == (0, link)).count();
     let (close, rare) = (datagrams(0), datagrams(1));
-    // 24 pings of the one and 10 of the other, each the answer to the last of the peer's. Besides them probes of
+    // 23 pings of the one and 10 of the other, each the answer to the last of the peer's. Besides them probes of
     // size, and answers to these.
-    assert!((24..=42).contains(&close) && (10..=24).contains(&rare), "{close} and {rare}");
+    assert!((23..=42).contains(&close) && (10..=24).contains(&rare), "{close} and {rare}");
     pair.broken = vec![0, 1];
     let down = |pair: &Pair| -> Vec<u8> {
         let states = pair.ends[0].states();

@@ -95,7 +95,7 @@ impl Gather {
             ring_sequence: env.adopted,
             highest_sequence: env.highest,
             leave: false,
-            configuration: env.configuration.digest,
+            configuration: env.announced_digest(),
         };
         env.statistics.memb_join_tx += 1;
         let timing = &env.configuration.timing;

@@ -1,11 +1,13 @@
 //! Forming the next ring: who takes part (gather), and agreeing on it (commit).
 
+mod admission;
 mod audience;
 mod candidates;
 mod commit;
 mod gather;
 mod merge;
 
+pub(crate) use admission::Admission;
 pub(crate) use candidates::{Candidates, JoinEffect};
 pub(crate) use commit::Commit;
 pub(crate) use gather::{Gather, GatherStep};

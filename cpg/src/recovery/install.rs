@@ -16,6 +16,7 @@ impl Recovery {
         env.statistics.operational_entered += 1;
         env.attempt_worked();
         let new = self.rotation.members.clone();
+        env.admission.established |= new.len() > 1;
         let stayed = |node: &NodeId| self.plan.survived(*node);
         let transitional: Vec<NodeId> =
             self.old.members.iter().filter(|node| stayed(node)).copied().collect();

@@ -66,7 +66,8 @@ pub struct RingConfiguration {
     pub payload: usize,
     /// Client messages are refused while as many bytes as this wait for the token; at least 1.
     pub queue_bytes: usize,
-    /// Digest of what all members must agree on; 0 switches the comparison off.
+    /// Digest of what all members must agree on; 0 switches the comparison off. See also
+    /// [`Protocol::compare_digests_as_versions`](crate::protocol::Protocol::compare_digests_as_versions).
     pub digest: u64,
 }
 

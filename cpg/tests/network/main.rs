@@ -159,3 +159,58 @@ fn ipv6_and_multicast_carry_the_ring_too() {
         cluster.assert_same_order();
     }
 }
+
+#[test]
+#[ignore = "needs root, for network namespaces"]
+fn a_link_works_whenever_its_card_and_address_are_there() {
+    for multicast in [false, true] {
+        let (_guard, mut network) = network(1);
+        network.multicast = multicast;
+        network.remove_card(3, 0);
+        let cluster = Cluster::start(&network, TOKEN);
+        let comes_back = |restore: &dyn Fn()| {
+            cluster.expect_ring_of(&[1, 2], &[1, 2], SOON);
+            cluster.expect_ring_of(&[3], &[3], SOON);
+            restore();
+            cluster.expect_ring(&[1, 2, 3], SOON);
+            cluster.expect_traffic(SOON);
+        };
+        comes_back(&|| network.add_card(3, 0).unwrap());
+        network.set_address(3, 0, false);
+        comes_back(&|| network.set_address(3, 0, true));
+        network.remove_card(3, 0);
+        comes_back(&|| network.add_card(3, 0).unwrap());
+    }
+}
+
+#[test]
+#[ignore = "needs root, for network namespaces"]
+fn a_node_without_its_second_card_joins_and_uses_it_once_it_is_there() {
+    let (_guard, network) = network(2);
+    network.remove_card(3, 1);
+    let cluster = Cluster::start(&network, TOKEN);
+    cluster.expect_ring(&[1, 2, 3], SOON);
+    network.remove_card(3, 0);
+    cluster.expect_ring_of(&[3], &[3], SOON);
+    network.add_card(3, 1).unwrap();
+    cluster.expect_ring(&[1, 2, 3], SOON);
+    cluster.expect_traffic(SOON);
+}
+
+#[test]
+#[ignore = "needs root, for network namespaces"]
+fn long_messages_pass_a_small_path_with_and_without_icmp() {
+    for icmp in [false, true] {
+        let (_guard, mut network) = network(1);
+        network.padding = 3000;
+        network.limit_port(3, if icmp { 1500 } else { 1000 });
+        if icmp {
+            network.route_through_small_path(1, 3, 1000);
+        }
+        let cluster = Cluster::start(&network, TOKEN);
+        cluster.expect_ring(&[1, 2, 3], SOON);
+        cluster.expect_traffic(SOON);
+        cluster.assert_same_order();
+        cluster.expect_traffic(SOON);
+    }
+}

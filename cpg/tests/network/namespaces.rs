@@ -17,6 +17,8 @@ pub struct Network {
     pub ipv6: bool,
     /// Data goes to a multicast group.
     pub multicast: bool,
+    /// Bytes that are added to each message.
+    pub padding: usize,
 }
 
 fn ip(arguments: &str) -> Result<(), String> {
@@ -36,8 +38,15 @@ impl Network {
         // Names of networks outlive a killed test, and process ids may come again in another namespace.
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_millis();
         let prefix = format!("cpg{}x{now:x}x{serial}", std::process::id());
-        let network =
-            Network { prefix, nodes, links, relayed: false, ipv6: false, multicast: false };
+        let network = Network {
+            prefix,
+            nodes,
+            links,
+            relayed: false,
+            ipv6: false,
+            multicast: false,
+            padding: 0,
+        };
         network.build()?;
         Ok(network)
     }
@@ -55,19 +64,53 @@ impl Network {
             ip(&format!("netns add {host}"))?;
             ip(&format!("-n {host} link set lo up"))?;
             for link in 0..self.links {
-                let port = port(node, link);
-                ip(&format!(
-                    "-n {switch} link add {port} type veth peer name eth{link} netns {host}"
-                ))?;
-                ip(&format!("-n {switch} link set {port} master br{link} up"))?;
-                let address = address(node, link);
-                ip(&format!("-n {host} addr add {address}/24 dev eth{link}"))?;
-                let address = address_v6(node, link);
-                ip(&format!("-n {host} addr add {address}/64 dev eth{link} nodad"))?;
-                ip(&format!("-n {host} link set eth{link} up"))?;
+                self.add_card(node, link)?;
             }
         }
         Ok(())
+    }
+
+    /// Gives a node its interface on a link, with the addresses.
+    pub fn add_card(&self, node: u32, link: usize) -> Result<(), String> {
+        let (switch, host, port) = (self.switch(), self.host(node), port(node, link));
+        ip(&format!("-n {switch} link add {port} type veth peer name eth{link} netns {host}"))?;
+        ip(&format!("-n {switch} link set {port} master br{link} up"))?;
+        self.set_address(node, link, true);
+        let address = address_v6(node, link);
+        ip(&format!("-n {host} addr add {address}/64 dev eth{link} nodad"))?;
+        ip(&format!("-n {host} link set eth{link} up"))
+    }
+
+    pub fn remove_card(&self, node: u32, link: usize) {
+        ip(&format!("-n {} link del eth{link}", self.host(node))).unwrap();
+    }
+
+    /// Adds or removes a node's IPv4 address.
+    pub fn set_address(&self, node: u32, link: usize, present: bool) {
+        let (verb, address) = (if present { "add" } else { "del" }, address(node, link));
+        ip(&format!("-n {} addr {verb} {address}/24 dev eth{link}", self.host(node))).unwrap();
+    }
+
+    /// The switch drops longer packets to and from a node, without ICMP.
+    pub fn limit_port(&self, node: u32, mtu: usize) {
+        for any in 1..=self.nodes {
+            // A bridge would pass on unsegmented rows of any length.
+            ip(&format!("-n {} link set eth0 gso_max_segs 1", self.host(any))).unwrap();
+        }
+        ip(&format!("-n {} link set {} mtu {mtu}", self.switch(), port(node, 0))).unwrap();
+    }
+
+    /// What `from` sends to `to` passes a router, which answers longer packets with ICMP.
+    pub fn route_through_small_path(&self, from: u32, to: u32, mtu: usize) {
+        let (switch, router, to) = (self.switch(), relay_address(0), address(to, 0));
+        let script = "cd /proc/sys/net/ipv4 && echo 1 >ip_forward && \
+                      echo 0 >conf/all/send_redirects && echo 0 >conf/br0/send_redirects";
+        let status =
+            Command::new("ip").args(["netns", "exec", &switch, "sh", "-c", script]).status();
+        assert!(status.unwrap().success());
+        ip(&format!("-n {switch} addr add {router}/24 dev br0")).unwrap();
+        ip(&format!("-n {switch} route add {to}/32 dev br0 mtu lock {mtu}")).unwrap();
+        ip(&format!("-n {} route add {to}/32 via {router}", self.host(from))).unwrap();
     }
 
     pub fn switch(&self) -> String {

@@ -70,7 +70,8 @@ pub fn run_node() {
         state_directory: PathBuf::from(variable("CPG_STATE")),
         socket_buffer: 1 << 20,
     };
-    let mut driver = Driver::start(configuration).unwrap();
+    let mut driver = Driver::start_early(configuration).unwrap();
+    let padding = " ".repeat(variable("CPG_PADDING").parse().unwrap());
     let client =
         driver.act(|node, _| node.connect(ProcessId(std::process::id()))).unwrap().unwrap();
     let group = GroupName::new("test").unwrap();
@@ -88,7 +89,7 @@ pub fn run_node() {
                     format!("{at} ring {} {}", change.ring, members.join(" "))
                 }
                 NodeEvent::Client(_, Event::Message(message)) => {
-                    format!("{at} message {}", String::from_utf8_lossy(&message.payload))
+                    format!("{at} message {}", String::from_utf8_lossy(&message.payload).trim_end())
                 }
                 _ => continue,
             };
@@ -100,7 +101,7 @@ pub fn run_node() {
         }
         if joined && next <= Instant::now() {
             next = Instant::now() + Duration::from_millis(10);
-            let text = format!("{me}-{}-{sent}", std::process::id());
+            let text = format!("{me}-{}-{sent}{padding}", std::process::id());
             let result =
                 driver.act(|node, now| node.multicast(client, Guarantee::Agreed, text.into(), now));
             sent += u64::from(result.unwrap().is_ok());
@@ -147,6 +148,7 @@ impl Cluster {
             .env("CPG_RELAYED", network.relayed.to_string())
             .env("CPG_IPV6", network.ipv6.to_string())
             .env("CPG_MULTICAST", network.multicast.to_string())
+            .env("CPG_PADDING", network.padding.to_string())
             .env("CPG_TOKEN", self.token.as_millis().to_string())
             .env("CPG_STATE", &self.state)
             .stdout(Stdio::piped())

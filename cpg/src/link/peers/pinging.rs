@@ -138,8 +138,8 @@ impl Links {
         if self.peers[at].distant {
             self.let_rest(at, link, now);
         }
-        // A link on its way up is pinged again at once.
-        if !self.peers[at].paths.iter().all(|path| path.up) {
+        // A link that is coming up, or has lost a probe of its MTU, is pinged again at once.
+        if self.peers[at].paths.iter().any(|path| !path.up || path.ping_due(now)) {
             self.next = self.next.min(now);
         }
         true
@@ -246,23 +246,21 @@ impl Links {
         // One node begins each round, and wakes the others.
         path.ping(nonce, if leads { interval * 31 / 32 } else { interval }, now);
         let owed = path.pay(now);
-        let (size, token_road) = if distant {
+        let (probes, token_road) = if distant {
             let insist = if is_expected { self.configuration.patience() } else { Duration::ZERO };
             path.back_off(interval, insist, now);
-            (path.probe_seldom(probe, now), None)
+            (path.probes(probe, true, now), None)
         } else if is_congested {
-            (None, None)
+            (Vec::new(), None)
         } else {
-            (path.probe(probe, now), path.challenge_token_road(token_nonce, now))
+            (path.probes(probe, false, now), path.challenge_token_road(token_nonce, now))
         };
         let (link, to) = (path.link, path.address);
         let own_port = self.own_token_port(link);
-        let pings = [
-            Some((kind, nonce, owed, to, 0)),
-            size.map(|size| (PING, probe, None, to, size)),
-            token_road.map(|to| (PING, token_nonce, None, to, 0)),
-        ];
-        for (kind, nonce, owed, to, size) in pings.into_iter().flatten() {
+        let pings = std::iter::once((kind, nonce, owed, to, 0))
+            .chain(probes.into_iter().map(|(nonce, size)| (PING, nonce, None, to, size)))
+            .chain(token_road.map(|to| (PING, token_nonce, None, to, 0)));
+        for (kind, nonce, owed, to, size) in pings {
             let length = PING_LENGTH.max(size.saturating_sub(MAX_OVERHEAD));
             let mut body = ping_body(kind, nonce, link, own_port, length);
             if let Some(Answer { nonce, waited }) = owed {

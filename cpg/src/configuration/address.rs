@@ -1,0 +1,32 @@
+//! The forms in which a node's address is written.
+
+/// A `ringX_addr` value: a host name or a numeric address, the latter perhaps as `[fe80::1%eth0]`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct WrittenAddress<'a> {
+    /// Without brackets and zone.
+    pub host: &'a str,
+    /// The interface of a link-local IPv6 address, by name or index.
+    pub zone: Option<&'a str>,
+}
+
+impl<'a> WrittenAddress<'a> {
+    /// Splits the text; whether the host exists is the resolver's to say.
+    pub fn parse(text: &'a str) -> WrittenAddress<'a> {
+        if !text.contains(':') {
+            return WrittenAddress { host: text, zone: None };
+        }
+        let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);
+        match bare.split_once('%') {
+            Some((host, zone)) => WrittenAddress { host, zone: Some(zone) },
+            None => WrittenAddress { host: bare, zone: None },
+        }
+    }
+
+    /// The host name; `None` for a numeric address and for text that no resolver could know.
+    pub fn name(&self) -> Option<&'a str> {
+        let possible = self.host.chars().all(|c| c.is_alphanumeric() || "-._".contains(c));
+        let numeric = self.host.chars().all(|c| c.is_ascii_digit() || c == '.');
+        (possible && !numeric).then_some(self.host)
+    }
+}
