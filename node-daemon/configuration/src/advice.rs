@@ -2,6 +2,7 @@
 
 use std::io::ErrorKind;
 
+use cpg::configuration::WrittenAddress;
 use cpg::driver::{KeyFileError, LoadError};
 
 use crate::SettingsError;
@@ -19,25 +20,49 @@ pub fn next_step(error: &SettingsError) -> Option<String> {
         SettingsError::Read { source, .. } if source.kind() == ErrorKind::PermissionDenied => {
             Some("run it as root".to_owned())
         }
-        SettingsError::Key(LoadError::KeyFile(error)) => Some(about_key(error)),
-        SettingsError::Configuration(error) if error.to_string().contains("local host") => {
+        SettingsError::Key(LoadError::KeyFile(error)) => about_key(error),
+        _ if is_unlisted(error) => {
             let host = crate::settings::host_name();
             Some(format!(
                 "no entry of the node list is this machine: give it `name: {host}`, or an address of this \
                  machine as ring0_addr, or say which one it is with --name"
             ))
         }
-        SettingsError::Configuration(error) => about_configuration(&error.to_string()),
+        SettingsError::Configuration(_) => about_configuration(error),
         _ => None,
     }
 }
 
-fn about_configuration(error: &str) -> Option<String> {
-    if error.starts_with("failed to parse node address") {
-        return Some(
-            "this machine cannot resolve the name: write an IP address, or add the name to /etc/hosts on every node"
-                .to_owned(),
-        );
+/// Whether no entry of the node list is this host.
+pub(crate) fn is_unlisted(error: &SettingsError) -> bool {
+    error.to_string().starts_with("parse error in config: No valid name found for local host")
+}
+
+/// The address, as it is written, that could not be resolved.
+pub(crate) fn unresolved(error: &SettingsError) -> Option<String> {
+    let text = error.to_string();
+    Some(text.strip_prefix("failed to parse node address '")?.split_once("' (")?.0.to_owned())
+}
+
+fn about_configuration(error: &SettingsError) -> Option<String> {
+    if let Some(written) = unresolved(error) {
+        let step = match WrittenAddress::parse(&written).name() {
+            Some(_) => {
+                "this machine cannot resolve the name to an address that totem.ip_version allows: write an IP \
+                 address, or add the name to /etc/hosts on every node"
+            }
+            None => {
+                "write a host name, or an address that totem.ip_version allows, without quotes, prefix length, \
+                 port or comment"
+            }
+        };
+        return Some(step.to_owned());
+    }
+    let error = error.to_string();
+    if error.contains("have different IP families") {
+        let step =
+            "give each link addresses of one family; for host names, totem.ip_version selects it";
+        return Some(step.to_owned());
     }
     if error.starts_with("No interfaces defined") {
         return Some(
@@ -48,19 +73,21 @@ fn about_configuration(error: &str) -> Option<String> {
     None
 }
 
-fn about_key(error: &KeyFileError) -> String {
-    match error {
+fn about_key(error: &KeyFileError) -> Option<String> {
+    Some(match error {
         KeyFileError::Open { path, source } if source.kind() == ErrorKind::NotFound => format!(
             "make a key with `node-daemon keygen {0}` on one node, and copy it to the others; or send in \
              clear, as corosync does where `crypto_cipher` is not set, with `crypto_cipher: none` and \
              `crypto_hash: none` in the section totem",
             path.display()
         ),
-        KeyFileError::Open { .. } | KeyFileError::Read { .. } => "run it as root".to_owned(),
+        KeyFileError::Open { source, .. } | KeyFileError::Read { source, .. } => {
+            (source.kind() == ErrorKind::PermissionDenied).then(|| "run it as root".to_owned())?
+        }
         KeyFileError::Permissions { path, .. } => format!("chmod 400 {}", path.display()),
         KeyFileError::Owner { path, .. } => format!("chown root {}", path.display()),
         KeyFileError::Short { path, .. } | KeyFileError::Key { path, .. } => {
             format!("make a new key with `node-daemon keygen --force {}`", path.display())
         }
-    }
+    })
 }

@@ -107,6 +107,7 @@ impl Loaded {
             return Err(SettingsError::Reload(text));
         }
         check_new_addresses(&self.node, &node)?;
+        crate::preflight::check_node_list(&node)?;
         let old_device = self.device.as_ref().filter(|_| certificate == Certificate::Reuse);
         let loaded = Loaded::reusing(node, old_device)?;
         if let (Some(old), Some(new)) = (&self.key, &loaded.key)
@@ -216,7 +217,9 @@ fn fixed_quorum_keys(
 fn check_new_addresses(old: &NodeSettings, new: &NodeSettings) -> Result<(), SettingsError> {
     let bound = DriverConfiguration::binds_of(old.cluster());
     for bind in DriverConfiguration::binds_of(new.cluster()) {
-        if !bound.iter().any(|own| own.address == bind.address)
+        // The scope of a link-local address changes when its interface is recreated.
+        let (ip, port) = (bind.address.ip(), bind.address.port());
+        if !bound.iter().any(|own| own.address.ip() == ip && own.address.port() == port)
             && let Err(error) = UdpSocket::bind(bind.address)
         {
             let text = format!("link {}: cannot listen on {}: {error}", bind.link, bind.address);

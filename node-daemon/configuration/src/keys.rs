@@ -10,7 +10,7 @@ use cpg::configuration::reload as merge_keys;
 
 pub use crate::orders::KeyChange;
 use crate::orders::{Answer, Code};
-use crate::settings::{NodeSettings, SettingsError, host, resolve};
+use crate::settings::{NodeSettings, SettingsError, resolve};
 
 /// Longest name of a key.
 const MAX_NAME: usize = 255;
@@ -147,7 +147,7 @@ impl NodeSettings {
             return Err(Answer::refused(Code::Access, notice));
         }
         let resolved = || -> Result<NodeSettings, SettingsError> {
-            let cluster = resolve(&merged.map, &host(self.given_name.as_deref(), &merged.map))?;
+            let cluster = resolve(&merged.map, self.given_name.as_deref())?;
             Ok(NodeSettings { cluster, map: merged.map.clone(), ..self.clone() })
         };
         let node = resolved().map_err(|error| invalid(&error))?;

@@ -27,6 +27,9 @@ pub mod settings;
 mod agent_environment;
 
 mod known_keys;
+pub use known_keys::LOG_SUBSYSTEMS;
+
+mod network;
 
 pub mod advice;
 

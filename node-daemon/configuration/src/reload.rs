@@ -10,7 +10,7 @@ use cpg::configuration::{
 use cpg::endpoint::Endpoint;
 
 use crate::orders::Answer;
-use crate::settings::{NodeSettings, SettingsError, host, parse, resolve};
+use crate::settings::{NodeSettings, SettingsError, parse, resolve};
 
 impl NodeSettings {
     /// Reads the file again. What cannot change while the node runs stays and is named.
@@ -20,10 +20,10 @@ impl NodeSettings {
     pub fn reread(&self) -> Result<(NodeSettings, Answer), SettingsError> {
         let merged = merge_keys(&self.map, &parse(&self.path)?);
         let mut notices = merged.notices;
-        let cluster = resolve(&merged.map, &host(self.given_name.as_deref(), &merged.map))?;
+        let cluster = resolve(&merged.map, self.given_name.as_deref())?;
         check_links(&self.cluster, &cluster)?;
         let map = keep_protection(&self.map, merged.map, &self.cluster, &cluster, &mut notices);
-        let cluster = resolve(&map, &host(self.given_name.as_deref(), &map))?;
+        let cluster = resolve(&map, self.given_name.as_deref())?;
         let answer = Answer { changed: merged.changed, notices, ..Answer::default() };
         Ok((NodeSettings { cluster, map, ..self.clone() }, answer))
     }

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::fs;
-use std::net::{IpAddr, ToSocketAddrs};
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -11,9 +10,11 @@ use cluster_ipc::Place;
 use cluster_mailbox::{NodeId, NodeName};
 use cpg::configuration::{
     ClusterConfiguration, ConfigurationError, ConfigurationMap, ConfiguredNode, IpVersion,
-    LocalHost, Logging, Names,
+    LocalHost, Logging, Names, WrittenAddress,
 };
-use cpg::driver::{DriverConfiguration, LoadError, read_key};
+use cpg::driver::{
+    DriverConfiguration, LoadError, SystemNames, local_host, read_configuration, read_key,
+};
 use cpg::security::Key;
 use quorum::device::net::NetSettings;
 use quorum::options::{Entry, NodeVotes, Section, Settings};
@@ -143,59 +144,18 @@ impl Scheduling<'_> {
     }
 }
 
-/// Names resolved by the system.
-struct SystemNames;
+/// The system's names without reverse look-ups, each of which can block for seconds while DNS is down. An entry whose
+/// address is this host's is found without them.
+struct ForwardNames;
 
-impl Names for SystemNames {
+impl Names for ForwardNames {
     fn resolve(&self, name: &str, version: IpVersion) -> Option<IpAddr> {
-        let found: Vec<IpAddr> =
-            (name, 0).to_socket_addrs().ok()?.map(|address| address.ip()).collect();
-        let of = |v6: bool| found.iter().copied().find(|address| address.is_ipv6() == v6);
-        match version {
-            IpVersion::V4 => of(false),
-            IpVersion::V6 => of(true),
-            IpVersion::V4Preferred => of(false).or(of(true)),
-            IpVersion::V6Preferred => of(true).or(of(false)),
-        }
+        SystemNames.resolve(name, version)
     }
 
     fn reverse(&self, _: IpAddr) -> Option<String> {
         None
     }
-}
-
-/// Addresses of the list that are this machine's: those one can bind.
-fn own_addresses(map: &ConfigurationMap) -> Vec<IpAddr> {
-    let written =
-        map.iter().filter(|(key, _)| key.starts_with("nodelist.node.") && key.contains("ring"));
-    let texts = written.filter_map(|(key, _)| map.text(key));
-    let addresses = texts.filter_map(|text| SystemNames.resolve(text, IpVersion::V4Preferred));
-    addresses.filter(|address| std::net::UdpSocket::bind((*address, 0)).is_ok()).collect()
-}
-
-/// What the file says for the classic daemon and not for this one.
-fn without_effect(map: &ConfigurationMap) -> Vec<String> {
-    let mut warnings = Vec::new();
-    let mut warn = |key: &str, instead: &str| {
-        warnings.push(format!("{}: {key} has no effect here: {instead}", map.place(key)));
-    };
-    if map.has_prefix("uidgid.") {
-        warn("uidgid", "the cluster's user and the members of its group may connect");
-    }
-    if map.text("system.state_dir").is_some() {
-        warn("system.state_dir", "the state is where --state says");
-    }
-    if let Some(priority) = map.text("system.priority") {
-        if map.text("system.sched_rr") != Some("no") {
-            warn("system.priority", "it counts only with system.sched_rr: no");
-        } else if (Scheduling { real_time: false, priority: Some(priority) }).nice().is_none() {
-            warn("system.priority", "it is max, min or a number from -20 to 19");
-        }
-    }
-    if map.text("quorum.provider").is_none() {
-        warnings.push("quorum.provider is missing: votes are counted all the same".to_owned());
-    }
-    warnings
 }
 
 /// The name of this machine.
@@ -205,26 +165,28 @@ pub fn host_name() -> String {
 
 /// Reads the file into keys.
 pub(crate) fn parse(path: &Path) -> Result<ConfigurationMap, SettingsError> {
-    let content =
-        fs::read(path).map_err(|source| SettingsError::Read { path: path.to_owned(), source })?;
-    let map = ConfigurationMap::parse(&path.display().to_string(), &content);
-    Ok(map.map_err(ConfigurationError::from)?)
+    read_configuration(path).map_err(|error| match error {
+        LoadError::Read { path, source } => SettingsError::Read { path, source },
+        LoadError::Configuration(error) => error.into(),
+        other => other.into(),
+    })
 }
 
-/// By what this node is found in the node list: the name it was given, or what the machine says.
-pub(crate) fn host(name: Option<&str>, map: &ConfigurationMap) -> LocalHost {
-    match name {
-        Some(name) => LocalHost { name: name.to_owned(), addresses: Vec::new() },
-        None => LocalHost { name: host_name(), addresses: own_addresses(map) },
-    }
-}
-
-/// Checks the keys and makes of them what ring and links need.
+/// Checks the keys and makes of them what ring and links need. This node is found in the node list by the name that it
+/// was given, or else by the host's name and addresses.
 pub(crate) fn resolve(
     map: &ConfigurationMap,
-    host: &LocalHost,
+    name: Option<&str>,
 ) -> Result<ClusterConfiguration, SettingsError> {
-    Ok(ClusterConfiguration::resolve(map, host, &SystemNames)?)
+    let named = |name: &str| LocalHost { name: name.to_owned(), addresses: Vec::new() };
+    let host = name.map_or_else(local_host, named);
+    let mut cluster = ClusterConfiguration::resolve(map, &host, &ForwardNames)?;
+    cluster.warnings.extend(known_keys::warnings(map));
+    if map.text("quorum.provider").is_none() {
+        let warning = "quorum.provider is missing: votes are counted all the same";
+        cluster.warnings.push(warning.to_owned());
+    }
+    Ok(cluster)
 }
 
 impl NodeSettings {
@@ -234,12 +196,11 @@ impl NodeSettings {
     /// When it cannot be read or used.
     pub fn read(places: &Places) -> Result<NodeSettings, SettingsError> {
         let given = &places.config;
-        let is_file = given.is_file() || given.extension().is_some_and(|kind| kind == "conf");
+        let is_file = given.metadata().is_ok_and(|found| !found.is_dir())
+            || given.extension().is_some_and(|kind| kind == "conf");
         let path = if is_file { given.clone() } else { given.join("corosync.conf") };
         let map = parse(&path)?;
-        let mut cluster = resolve(&map, &host(places.name.as_deref(), &map))?;
-        cluster.warnings.extend(without_effect(&map));
-        cluster.warnings.extend(known_keys::unknown(&map));
+        let cluster = resolve(&map, places.name.as_deref())?;
         let local = cluster.local_node();
         Ok(NodeSettings {
             id: local.id.into(),
@@ -386,8 +347,8 @@ impl NodeSettings {
 
 /// The name of a node as the configuration has it: the one it was given, or the host name that it is reached by.
 fn name_of(node: &ConfiguredNode) -> Option<String> {
-    let host = node.written.get(&0).filter(|written| written.parse::<IpAddr>().is_err());
-    node.name.as_ref().or(host).cloned()
+    let host = node.written.get(&0).and_then(|written| WrittenAddress::parse(written).name());
+    node.name.as_deref().or(host).map(str::to_owned)
 }
 
 /// The usual state directory.
@@ -424,7 +385,7 @@ mod tests {
             "totem {{\n version: 2\n crypto_cipher: none\n}}\nnodelist {{\n{}}}\n",
             nodes.concat()
         );
-        fs::write(&path, text).unwrap();
+        std::fs::write(&path, text).unwrap();
         let settings = NodeSettings::read(&Places {
             config: path,
             name: Some("127.0.0.1".to_owned()),

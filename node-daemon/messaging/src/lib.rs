@@ -65,6 +65,7 @@ mod reloading;
 mod report;
 pub mod report_socket;
 mod sending;
+mod statistics;
 mod tenures;
 mod verdict;
 mod waiting;

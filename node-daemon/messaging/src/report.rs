@@ -193,6 +193,15 @@ impl RingReport {
             self.map.push((key, kind.to_owned(), value.to_string()));
         };
         number("nodelist.local_node_pos".to_owned(), "u32", cluster.local_node().position as u64);
+        for node in &cluster.nodes {
+            let key = format!("nodelist.node.{}.nodeid", node.position);
+            if map.get(&key).is_none() {
+                number(key, "u32", node.id.get().into()); // derived from the address
+            }
+        }
+        let mtu = map.number("totem.knet_mtu").unwrap_or(0);
+        number("runtime.config.totem.knet_mtu".to_owned(), "u32", mtu);
+        number("runtime.config.totem.block_unlisted_ips".to_owned(), "u32", 1);
         let limits = cluster.ring().limits;
         for (name, value) in cluster.timing.entries() {
             let value = match name {

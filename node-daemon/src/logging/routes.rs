@@ -83,31 +83,33 @@ fn filter(priority: Priority) -> LevelFilter {
     }
 }
 
+/// Modules, and the subsystems as which they log.
+const PREFIXES: [(&str, &str); 20] = [
+    ("cpg::link", "KNET"),
+    ("cpg::driver::socket", "KNET"),
+    ("cpg::node", "SYNC"),
+    ("cpg::group", "CPG"),
+    ("cpg", "TOTEM"),
+    ("quorum::votes", "VOTEQ"),
+    ("quorum", "QUORUM"),
+    ("cib_model::attribute_table", "ATTRIBUTES"),
+    ("cib_model", "CIB"),
+    ("cluster_subsystems::cib", "CIB"),
+    ("cluster_subsystems::attributes", "ATTRIBUTES"),
+    ("cluster_subsystems::executor", "EXECUTOR"),
+    ("lrm", "EXECUTOR"),
+    ("cluster_subsystems::fencer", "FENCER"),
+    ("fencing", "FENCER"),
+    ("cluster_subsystems::scheduler", "SCHEDULER"),
+    ("policy_engine", "SCHEDULER"),
+    ("cluster_controller", "CONTROLLER"),
+    ("cluster_subsystems::clients", "CLIENTS"),
+    ("node_daemon", "MAIN"),
+];
+
 /// The subsystem whose line it is, by the module that wrote it. Messaging has the names of the reference,
 /// the others those of the node's own subsystems.
 pub(super) fn subsystem(target: &str) -> &'static str {
-    const PREFIXES: [(&str, &str); 20] = [
-        ("cpg::link", "KNET"),
-        ("cpg::driver::socket", "KNET"),
-        ("cpg::node", "SYNC"),
-        ("cpg::group", "CPG"),
-        ("cpg", "TOTEM"),
-        ("quorum::votes", "VOTEQ"),
-        ("quorum", "QUORUM"),
-        ("cib_model::attribute_table", "ATTRIBUTES"),
-        ("cib_model", "CIB"),
-        ("cluster_subsystems::cib", "CIB"),
-        ("cluster_subsystems::attributes", "ATTRIBUTES"),
-        ("cluster_subsystems::executor", "EXECUTOR"),
-        ("lrm", "EXECUTOR"),
-        ("cluster_subsystems::fencer", "FENCER"),
-        ("fencing", "FENCER"),
-        ("cluster_subsystems::scheduler", "SCHEDULER"),
-        ("policy_engine", "SCHEDULER"),
-        ("cluster_controller", "CONTROLLER"),
-        ("cluster_subsystems::clients", "CLIENTS"),
-        ("node_daemon", "MAIN"),
-    ];
     let within = |prefix: &str| {
         target.strip_prefix(prefix).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
     };
@@ -117,7 +119,13 @@ pub(super) fn subsystem(target: &str) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeMap;
+    use std::collections::{BTreeMap, BTreeSet};
+
+    #[test]
+    fn check_knows_the_name_of_every_subsystem() {
+        let used: BTreeSet<&str> = PREFIXES.iter().map(|(_, name)| *name).collect();
+        assert_eq!(used, cluster_configuration::LOG_SUBSYSTEMS.split_whitespace().collect());
+    }
 
     fn stderr(level: LevelFilter) -> Route {
         Route { to: Destination::Stderr, level }

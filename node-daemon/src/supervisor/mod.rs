@@ -137,7 +137,8 @@ fn start_log(places: &PlaceArguments, room: Option<&str>) -> io::Result<()> {
 
 /// The configuration, with the log following it.
 fn read_settings(places: &Places) -> Result<NodeSettings, String> {
-    let node = NodeSettings::read(places).map_err(|error| preflight::with_next_step(&error))?;
+    let node =
+        NodeSettings::read_when_ready(places).map_err(|error| preflight::with_next_step(&error))?;
     logging::add_detail(&node);
     logging::configure(&node.cluster().logging)
         .map_err(|error| format!("parse error in config: {error}"))?;

@@ -67,6 +67,8 @@ pub struct RingLoop {
     programs: Option<Programs>,
     /// What programs see of the node is out of date.
     unshown: bool,
+    /// The node is shutting down because of its `config_version`.
+    is_outdated: bool,
     pulse: Pulse,
     /// Keys of the map that administrators have made.
     own_keys: OwnKeys,
@@ -134,7 +136,8 @@ impl RingLoop {
             messaging.with_rulings().with_stored_claims(&stored, move |new| claims.write(new));
         let (own, nameless) = node.nameless();
         messaging.expect_names(own, nameless);
-        let driver = Driver::start(node.driver(directory)?)?;
+        let mut driver = Driver::start_early(node.driver(directory)?)?;
+        driver.act_on_endpoint(|endpoint, _| node.configure_endpoint(endpoint))?;
         let waker = Arc::new(Waker::new(driver.registry(), Token(FIRST_FREE_TOKEN))?);
         let report_socket = ReportSocket::open(&node.state, driver.registry(), REPORT_SOCKET)?;
         let desk = OrderDesk::open(&node.state, driver.registry(), ORDERS)?;
@@ -160,6 +163,7 @@ impl RingLoop {
             subsystem_socket,
             programs: programs.ok(),
             unshown: true,
+            is_outdated: false,
             pulse: Pulse::default(),
             own_keys: OwnKeys::default(),
             reloading: Reloading::default(),
@@ -242,6 +246,7 @@ impl RingLoop {
                 return Ok(Ending::Failed);
             }
             self.carry(mailboxes)?;
+            self.stop_if_outdated();
             if let Some(by) = self.messaging.killed_by() {
                 log::error!("Killed by node {by} : Killed by corosync-cfgtool");
                 return Ok(Ending::Fatal);
@@ -249,6 +254,20 @@ impl RingLoop {
             if let Some(error) = self.messaging.failed() {
                 return Err(RingError::Votes(error.to_owned()));
             }
+        }
+    }
+
+    /// A starting node that meets a higher `config_version` shuts down, as corosync does: by its outdated node list
+    /// it might have quorum alone.
+    fn stop_if_outdated(&mut self) {
+        let newer = self.driver.endpoint().node().protocol().newer_version();
+        if let Some(newer) = newer.filter(|_| !self.is_outdated) {
+            self.is_outdated = true;
+            let own = self.driver.endpoint().node().protocol().configuration().digest;
+            log::error!(
+                "Received config version ({newer}) is different than my config version ({own})! Exiting"
+            );
+            (self.tell)(Wish::ShutDown);
         }
     }
 

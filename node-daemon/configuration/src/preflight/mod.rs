@@ -6,7 +6,8 @@ mod cib;
 mod environment;
 pub mod fence_devices;
 mod files;
-mod limits;
+mod network;
+mod ports;
 mod quorum;
 mod remote_key;
 pub mod variables;
@@ -15,6 +16,7 @@ pub use self::quorum::quorum_warnings;
 pub use cib::unsupported;
 pub use environment::Environment;
 pub use files::check_log_files;
+pub(crate) use network::check_node_list;
 
 use std::fmt::Display;
 
@@ -68,13 +70,13 @@ pub fn check(node: &NodeSettings, environment: &Environment) -> Findings {
     for warning in &node.cluster().warnings {
         findings.warning(warning);
     }
+    network::check(node, &mut findings);
     if let Err(error) = node.key() {
         findings.unusable(&error);
     }
     quorum::check(node, &mut findings);
     variables::check(environment, variables::Daemon::Cluster, &mut findings);
     files::check(node, &mut findings);
-    limits::check(node.cluster().nodes.len(), &mut findings);
     remote_key::check(environment, &mut findings);
     cib::check(node, environment, &mut findings);
     findings

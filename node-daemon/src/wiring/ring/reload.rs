@@ -223,6 +223,7 @@ impl RingLoop {
         let binds = DriverConfiguration::binds_of(cluster);
         let failed = self.driver.reconfigure(cluster.ring(), cluster.links(), &binds)?;
         let mut errors: Vec<String> = failed.into_iter().map(text).collect();
+        self.driver.act_on_endpoint(|endpoint, _| node.configure_endpoint(endpoint))?;
         cluster.warnings.iter().for_each(|warning| log::warn!("{warning}"));
         if let Some(key) = loaded.key.clone() {
             errors.extend(self.change_key(key)?);

@@ -11,24 +11,21 @@ use crate::messaging::{NodeReport, RingReport};
 /// The largest datagram that a node sends to itself.
 const OWN_MTU: u32 = 65_535;
 
-/// The configuration map.
-pub(super) fn configuration(report: &RingReport) -> Entries {
+fn entries(keys: &[(String, String, String)]) -> Entries {
     let value = |(key, kind, text): &(String, String, String)| {
         Some((key.clone(), Value::parse(kind, text)?))
     };
-    report.map.iter().filter_map(value).collect()
+    keys.iter().filter_map(value).collect()
 }
 
-/// The statistics map. The state of a link is a number of 8 bits there, counters have 64.
+/// The configuration map.
+pub(super) fn configuration(report: &RingReport) -> Entries {
+    entries(&report.map)
+}
+
+/// The statistics map.
 pub(super) fn statistics(report: &RingReport) -> Entries {
-    let value = |(key, count): &(String, u64)| {
-        let value = match key.ends_with(".connected") {
-            true => Value::U8(u8::from(*count != 0)),
-            false => Value::U64(*count),
-        };
-        (key.clone(), value)
-    };
-    report.counters.iter().map(value).collect()
+    entries(&report.statistics_map())
 }
 
 fn address(node: &NodeReport, link: u8) -> String {

@@ -87,11 +87,8 @@ pub(super) fn run(words: &Words, report: impl Fn() -> Option<RingReport>) -> Sai
 }
 
 fn keys(report: RingReport, counters: bool) -> Keys {
-    if counters {
-        let counter = |(key, value): (String, u64)| (key, ("u64".to_owned(), value.to_string()));
-        return report.counters.into_iter().map(counter).collect();
-    }
-    report.map.into_iter().map(|(key, kind, value)| (key, (kind, value))).collect()
+    let map = if counters { report.statistics_map() } else { report.map };
+    map.into_iter().map(|(key, kind, value)| (key, (kind, value))).collect()
 }
 
 fn get(wanted: &[String], keys: &Keys, style: Style) -> Said {
