@@ -54,7 +54,7 @@ enum Command {
     /// Say whether a node can start with its corosync.conf and key, and what to do if not
     Check(check::Arguments),
     /// Run this machine as a cluster node
-    Run(supervisor::RunArguments),
+    Run(supervisor::RunCommand),
     /// Run this machine as a Pacemaker Remote node
     Remote(remote::RemoteArguments),
 }
@@ -110,7 +110,7 @@ fn main() -> ExitCode {
             Command::Release(arguments) => moving::release(&arguments),
             Command::Keygen(arguments) => keygen::run(&arguments),
             Command::Check(arguments) => check::run(&arguments),
-            Command::Run(arguments) => supervisor::run(&arguments),
+            Command::Run(command) => supervisor::run_command(&command),
             Command::Remote(arguments) => remote::run(&arguments),
         },
     }

@@ -11,6 +11,8 @@ use nix::unistd::User;
 
 use crate::settings::default_state;
 
+/// The links from which a systemd generator makes corosync's and Pacemaker's unit names aliases of our units.
+pub const UNIT_ALIASES: &str = "/etc/understudy/unit-aliases";
 /// The state directory of the classic stack.
 const CLASSIC: &str = "/var/lib/pacemaker";
 /// What the classic stack has left is renamed to this, if this node has kept something of its own.

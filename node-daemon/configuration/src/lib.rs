@@ -49,4 +49,6 @@ pub mod directories;
 
 pub mod understood;
 
+pub mod sbd;
+
 pub use settings::{NodeSettings, SettingsError, WatchdogSettings};

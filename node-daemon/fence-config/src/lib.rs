@@ -3,6 +3,10 @@
 #![doc(hidden)]
 #![forbid(unsafe_code)]
 
+mod watchdog;
+
+pub use watchdog::check_watchdog;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 

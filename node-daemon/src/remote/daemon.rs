@@ -5,6 +5,7 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::time::Duration;
 
+use cluster_configuration::sbd::Sbd;
 use cluster_ipc::Place;
 use cluster_mailbox::{Address, Body, Envelope, NodeId, Outputs, Room, Subsystem, Target};
 use cluster_subsystems::clients::Server;
@@ -20,7 +21,6 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 
 use super::RemoteArguments;
 use super::node::{Output, RemoteNode};
-use crate::supervisor::disk_fencing::sbd_runs;
 use crate::wiring::Clock;
 use crate::wiring::rooms::{alert_user, journal};
 
@@ -287,9 +287,10 @@ impl Daemon {
 
 /// Sees that the watchdog on which the cluster relies is one that this machine has.
 fn check_watchdog(timeout: &str) -> io::Result<()> {
-    let own = std::env::var("SBD_WATCHDOG_TIMEOUT").ok().filter(|_| sbd_runs());
-    let own = own.and_then(|text| cib_model::scalar::parse_interval_ms(&text).ok());
-    match check_own_watchdog(Some(timeout), own.map(Duration::from_millis)) {
+    // sbd watches only a daemon that was executed by this name.
+    let is_watched = std::env::current_exe().is_ok_and(|own| own.ends_with(super::LINK_NAMES[0]));
+    let sbd = Sbd::in_use(&Place::Namespace).filter(|sbd| is_watched && sbd.pid().is_some());
+    match check_own_watchdog(Some(timeout), sbd.map(|sbd| sbd.watchdog().timeout)) {
         Err(mismatch @ WatchdogMismatch::TooShort { .. }) => {
             // Its end would leave the services here to themselves.
             log::error!("remote: {mismatch}");

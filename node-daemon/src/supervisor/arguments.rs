@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use cluster_configuration::sbd::parse_timeout;
 use cluster_configuration::settings::{LogSettings, Places, WatchdogSettings, default_state};
 use cpg::configuration::Facility;
 
@@ -35,11 +36,11 @@ pub struct PlaceArguments {
     /// Schema of a configuration that is made anew
     #[arg(long, value_name = "SCHEMA", default_value = "pacemaker-3.9", value_parser = schema)]
     pub schema: String,
-    /// Watchdog device, to be fed while the node is well: it resets the machine when it is not
+    /// Watchdog device to feed while the node is healthy; ignored where sbd is in use
     #[arg(long, value_name = "DEVICE", env = "SBD_WATCHDOG_DEV", value_parser = device)]
     pub watchdog: Option<PathBuf>,
     /// Time after the last feeding at which the watchdog resets the machine, in whole seconds
-    #[arg(long, value_name = "TIME", env = "SBD_WATCHDOG_TIMEOUT", default_value = "5s", value_parser = whole_seconds)]
+    #[arg(long, value_name = "TIME", env = "SBD_WATCHDOG_TIMEOUT", default_value = "5s", value_parser = parse_timeout)]
     pub watchdog_timeout: Duration,
     /// How much to log: error, warn, info, debug or trace; otherwise what corosync.conf says, or info
     #[arg(long, value_name = "LEVEL")]
@@ -65,15 +66,6 @@ fn schema(text: &str) -> Result<String, String> {
 /// Files of settings leave variables empty that are not to count.
 fn device(text: &str) -> Result<PathBuf, Infallible> {
     Ok(PathBuf::from(text))
-}
-
-fn whole_seconds(text: &str) -> Result<Duration, String> {
-    let text = if text.is_empty() { "5s" } else { text };
-    let millis = cib_model::scalar::parse_interval_ms(text).map_err(|error| error.to_string())?;
-    match millis {
-        1000.. if millis % 1000 == 0 => Ok(Duration::from_millis(millis)),
-        _ => Err("whole seconds are accepted, from 1 up".to_owned()),
-    }
 }
 
 impl PlaceArguments {
@@ -157,6 +149,16 @@ pub struct RunArguments {
     /// Run nothing but messaging, for programs written for corosync, such as Pacemaker
     #[arg(long, conflicts_with = "single_process")]
     pub messaging_only: bool,
+}
+
+/// The command line of `run`.
+#[derive(Debug, Clone, Args)]
+pub struct RunCommand {
+    #[command(flatten)]
+    pub(super) arguments: RunArguments,
+    /// If a node with its own messaging is running, report readiness and take over when it stops
+    #[arg(long, requires = "messaging_only")]
+    pub(super) wait_for_node: bool,
 }
 
 /// How to run a subsystem.

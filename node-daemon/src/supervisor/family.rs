@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::Sender;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use cluster_configuration::understood::{self, Understood};
 use cluster_mailbox::{Ending, Room};
@@ -23,10 +23,12 @@ use cluster_transport::socket;
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 
-use super::{FATAL, News, ORDER, PANIC, send_news};
+use super::{FATAL, News, ORDER, PANIC, instance, send_news};
 
 /// How long a subsystem that a dead supervisor has just started may take to be seen.
 const APPEAR: Duration = Duration::from_millis(500);
+/// How long a messaging daemon may take to listen.
+const LISTEN: Duration = Duration::from_secs(15);
 
 /// See the [module](self).
 pub(super) struct Family {
@@ -37,7 +39,11 @@ pub(super) struct Family {
     program: PathBuf,
     state: PathBuf,
     line: Vec<std::ffi::OsString>,
+    /// Variables for the processes, in addition to those of this one.
+    variables: Vec<(String, String)>,
     pids: BTreeMap<Room, Pid>,
+    /// Messaging is a daemon of its own, which outlives the other subsystems.
+    shares_messaging: bool,
     news: Sender<News>,
 }
 
@@ -61,9 +67,16 @@ impl Family {
             program: "/proc/self/exe".into(),
             state: state.to_owned(),
             line,
+            variables: Vec::new(),
             pids: BTreeMap::new(),
+            shares_messaging: false,
             news,
         })
+    }
+
+    /// Adds a variable to the environment of the subsystems, and so of their agents.
+    pub fn export(&mut self, name: &str, value: &str) {
+        self.variables.push((name.to_owned(), value.to_owned()));
     }
 
     /// Starts a subsystem.
@@ -71,7 +84,7 @@ impl Family {
     /// # Errors
     /// As the system says.
     pub fn start(&mut self, room: Room) -> io::Result<()> {
-        let _ = fs::remove_file(status_file(&self.state, room));
+        clear_status(&self.state, room);
         let classic = classic_name(room).filter(|_| self.is_classic);
         let child = Command::new(&self.program)
             .arg0(classic.map_or_else(|| self.path.clone(), |name| self.path.with_file_name(name)))
@@ -81,6 +94,7 @@ impl Family {
             .arg(std::process::id().to_string())
             .args(&self.line)
             .env(understood::VARIABLE, Understood::here().to_string())
+            .envs(self.variables.iter().cloned())
             .stdin(Stdio::null())
             .spawn()?;
         if let Some(pid) = i32::try_from(child.id()).ok().and_then(Pid::from_raw) {
@@ -97,20 +111,54 @@ impl Family {
         Ok(())
     }
 
-    /// Takes over what a dead supervisor has left. False if its messaging does not run, without which nothing
-    /// does; subsystems that are missing are told of as failed.
+    /// Uses the messaging daemon of the state directory. False if there is none.
     ///
     /// # Errors
-    /// As the system says.
-    pub fn take_over(&mut self) -> io::Result<bool> {
+    /// If it does not begin to listen.
+    pub fn attach_messaging(&mut self) -> io::Result<bool> {
+        let deadline = Instant::now() + LISTEN;
+        while instance::messaging(&self.state)?.is_some() {
+            if self.adopt_messaging()? {
+                return Ok(true);
+            }
+            if Instant::now() > deadline {
+                return Err(io::Error::other("the messaging daemon does not accept connections"));
+            }
+            thread::sleep(Duration::from_millis(5));
+        }
+        Ok(false)
+    }
+
+    /// False if no messaging listens.
+    fn adopt_messaging(&mut self) -> io::Result<bool> {
         if UnixStream::connect(socket::socket(&self.state)).is_err() {
             return Ok(false);
         }
         let Some((messaging, watched)) = find(&self.state, Room::Messaging) else {
             return Ok(false);
         };
+        self.shares_messaging = instance::messaging(&self.state)? == Some(messaging);
         self.adopt(Room::Messaging, messaging, watched)?;
         self.keep_to_program_of(messaging);
+        Ok(true)
+    }
+
+    /// Leaves a messaging daemon alone from now on: it is neither stopped nor killed with the rest.
+    pub fn release_messaging(&mut self) {
+        if self.shares_messaging {
+            self.forget(Room::Messaging);
+        }
+    }
+
+    /// Takes over what a dead supervisor has left. False if its messaging does not run, without which nothing
+    /// does; subsystems that are missing are told of as failed.
+    ///
+    /// # Errors
+    /// As the system says.
+    pub fn take_over(&mut self) -> io::Result<bool> {
+        if !self.adopt_messaging()? {
+            return Ok(false);
+        }
         let mut missing = ORDER.to_vec();
         for pause in [APPEAR, Duration::ZERO] {
             let mut left = Vec::new();
@@ -154,7 +202,7 @@ impl Family {
         };
         if !same {
             log::warn!(
-                "supervisor: subsystems of another program go on; restart the node to change them"
+                "supervisor: messaging runs another version, which the subsystems use too; restart both to change it"
             );
             self.program = running;
         }
@@ -207,6 +255,9 @@ fn find(state: &Path, room: Room) -> Option<(Pid, OwnedFd)> {
     let pid = Pid::from_raw(text.parse().ok()?)?;
     let watched = pidfd_open(pid, PidfdFlags::empty()).ok()?;
     // Its number may be another's by now.
+    if room == Room::Messaging && instance::messaging(state).ok()? == Some(pid) {
+        return Some((pid, watched));
+    }
     let line = fs::read(format!("/proc/{pid}/cmdline")).ok()?;
     let mut words = line.split(|byte| *byte == 0).skip(1);
     let is_it = words.next() == Some(b"subsystem") && words.next() == Some(room.name().as_bytes());
@@ -216,6 +267,11 @@ fn find(state: &Path, room: Room) -> Option<(Pid, OwnedFd)> {
 /// Where a subsystem writes down what it ends with.
 fn status_file(state: &Path, room: Room) -> PathBuf {
     state.join("rooms").join(format!("{}.status", room.name()))
+}
+
+/// Forgets the exit status of an earlier process.
+pub(super) fn clear_status(state: &Path, room: Room) {
+    let _ = fs::remove_file(status_file(state, room));
 }
 
 /// A subsystem's process is about to end with this status.

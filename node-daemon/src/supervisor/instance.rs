@@ -13,6 +13,8 @@ use rustix::process::Pid;
 
 /// Locked by the supervisor, whose number is in it.
 const SUPERVISOR: &str = "supervisor.lock";
+/// Locked by messaging where that is a daemon of its own, whose number is in it.
+const MESSAGING: &str = "messaging.lock";
 /// Locked by all subsystems together.
 const SUBSYSTEMS: &str = "subsystems.lock";
 /// How long subsystems of a dead supervisor may take to end.
@@ -52,20 +54,34 @@ impl Instance {
     /// # Errors
     /// [`io::ErrorKind::AddrInUse`] when another one is there.
     pub fn claim(state: &Path) -> io::Result<(Instance, bool)> {
-        let mut lock = open(state, SUPERVISOR)?;
-        if !try_lock(&lock, FlockOperation::NonBlockingLockExclusive)? {
-            let text = format!("a node runs already with its state in {}", state.display());
-            return Err(io::Error::new(io::ErrorKind::AddrInUse, text));
+        let instance = Instance::lock(state, SUPERVISOR)?;
+        let running =
+            !try_lock(&open(state, SUBSYSTEMS)?, FlockOperation::NonBlockingLockExclusive)?;
+        Ok((instance, running))
+    }
+
+    /// Becomes the only messaging daemon of a state directory.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::AddrInUse`] when another one is there.
+    pub fn claim_messaging(state: &Path) -> io::Result<Instance> {
+        Instance::lock(state, MESSAGING)
+    }
+
+    fn lock(state: &Path, name: &str) -> io::Result<Instance> {
+        let mut lock = open(state, name)?;
+        // `holder` takes a shared lock for a moment; an instance has an exclusive one.
+        while !try_lock(&lock, FlockOperation::NonBlockingLockExclusive)? {
+            if !try_lock(&open(state, name)?, FlockOperation::NonBlockingLockShared)? {
+                return Err(in_use(state));
+            }
+            thread::sleep(PAUSE);
         }
         lock.set_len(0)?;
         if let Err(error) = write!(lock, "{}", std::process::id()) {
-            log::error!(
-                "supervisor: {SUPERVISOR}: {error}; messaging cannot have this node stopped"
-            );
+            log::error!("failed to write {name}: {error}; other processes cannot signal this one");
         }
-        let running =
-            !try_lock(&open(state, SUBSYSTEMS)?, FlockOperation::NonBlockingLockExclusive)?;
-        Ok((Instance { _lock: lock }, running))
+        Ok(Instance { _lock: lock })
     }
 
     /// Waits until nothing of an earlier supervisor is left: without messaging subsystems end by themselves.
@@ -91,11 +107,28 @@ impl Instance {
 /// # Errors
 /// [`io::ErrorKind::NotFound`] when there is none.
 pub(super) fn supervisor(state: &Path) -> io::Result<Pid> {
-    let lock = open(state, SUPERVISOR)?;
-    let text = std::fs::read_to_string(state.join(SUPERVISOR))?;
-    let held = !try_lock(&lock, FlockOperation::NonBlockingLockShared)?;
-    let pid = text.parse().ok().and_then(Pid::from_raw).filter(|_| held);
+    let pid = holder(state, SUPERVISOR)?;
     pid.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "there is no supervisor"))
+}
+
+/// The messaging daemon of a state directory, if one runs.
+///
+/// # Errors
+/// If its lock file cannot be read.
+pub(super) fn messaging(state: &Path) -> io::Result<Option<Pid>> {
+    holder(state, MESSAGING)
+}
+
+fn holder(state: &Path, name: &str) -> io::Result<Option<Pid>> {
+    let held = !try_lock(&open(state, name)?, FlockOperation::NonBlockingLockShared)?;
+    let text = std::fs::read_to_string(state.join(name))?;
+    Ok(text.parse().ok().and_then(Pid::from_raw).filter(|_| held))
+}
+
+/// The error for a second instance.
+pub(super) fn in_use(state: &Path) -> io::Error {
+    let text = format!("a node runs already with its state in {}", state.display());
+    io::Error::new(io::ErrorKind::AddrInUse, text)
 }
 
 /// Held for as long as a subsystem runs.

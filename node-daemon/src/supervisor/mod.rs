@@ -2,16 +2,16 @@
 //! and stops them in order.
 
 mod arguments;
-pub(crate) mod disk_fencing;
 mod family;
 mod instance;
 mod processes;
 mod pulse;
 mod ring_alone;
+mod sbd;
 mod threads;
 mod watchdog;
 
-pub use arguments::{PlaceArguments, RunArguments, SubsystemArguments};
+pub use arguments::{PlaceArguments, RunArguments, RunCommand, SubsystemArguments};
 
 use std::ffi::{CString, OsStr};
 use std::os::linux::net::SocketAddrExt;
@@ -24,15 +24,17 @@ use std::time::Duration;
 use std::{io, thread};
 
 use cluster_configuration::preflight::{self, Environment};
+use cluster_configuration::sbd::Sbd;
 use cluster_configuration::settings::Places;
 use cluster_mailbox::{Address, Body, Ending, Envelope, NodeId, Room, Target};
+use cluster_subsystems::fencer::BootMark;
 use fencing::watchdog::{HostReset, SelfReset, parse_panic_action};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
 use crate::logging;
-use crate::wiring::NodeSettings;
 use crate::wiring::memory::{self, Hold};
+use crate::wiring::{NodeSettings, rooms};
 
 /// Subsystems in the order in which they are started, after messaging; they are stopped in reverse.
 pub const ORDER: [Room; 7] = [
@@ -74,6 +76,13 @@ fn status(ending: Ending) -> u8 {
     }
 }
 
+/// The error of a start during which a subsystem has exited.
+fn failed_start(room: Room, ending: Ending) -> io::Error {
+    let is_fatal = ending == Ending::Fatal;
+    let kind = if is_fatal { io::ErrorKind::Unsupported } else { io::ErrorKind::Other };
+    io::Error::new(kind, format!("{room} cannot begin, so the node does not"))
+}
+
 /// Tells of SIGTERM and SIGINT, for as long as the process lives.
 fn watch_signals(mut told: impl FnMut() + Send + 'static) -> io::Result<()> {
     let mut signals = Signals::new([SIGTERM, SIGINT])?;
@@ -96,6 +105,11 @@ fn stop_envelope(me: NodeId, room: Room) -> Envelope {
     Envelope { from, to: Target::Here(room), body: Body::Stop }
 }
 
+/// Whether resources were started on this node, and it has not shut down cleanly since.
+fn boot_mark(node: &NodeSettings) -> BootMark {
+    BootMark::of(&rooms::fleeting(&node.state, &node.ipc))
+}
+
 /// Tells the service manager, if there is one, how things are.
 fn notify(state: &str) {
     let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else { return };
@@ -116,8 +130,13 @@ fn notify_at(socket: &OsStr, state: &str) -> io::Result<()> {
 
 /// Runs a node until it is told to stop.
 pub fn run(arguments: &RunArguments) -> ExitCode {
+    run_command(&RunCommand { arguments: arguments.clone(), wait_for_node: false })
+}
+
+/// The same with all options of the command line.
+pub fn run_command(command: &RunCommand) -> ExitCode {
     take_name();
-    let places = arguments.places.places();
+    let arguments = &command.arguments;
     let is_all = arguments.single_process || arguments.messaging_only;
     let held = memory::hold(if is_all { Hold::Program } else { Hold::Used });
     if let Err(error) = start_log(&arguments.places, None) {
@@ -125,7 +144,7 @@ pub fn run(arguments: &RunArguments) -> ExitCode {
         return ExitCode::from(74);
     }
     memory::tell(held, is_all);
-    let code = run_logged(arguments, &places);
+    let code = run_logged(command);
     logging::flush();
     code
 }
@@ -145,12 +164,9 @@ fn read_settings(places: &Places) -> Result<NodeSettings, String> {
     Ok(node)
 }
 
-fn run_logged(arguments: &RunArguments, places: &Places) -> ExitCode {
-    let disk = std::env::var("SBD_DEVICE").ok();
-    if let Err(error) = disk_fencing::check(disk.as_deref(), disk_fencing::sbd_runs()) {
-        log::error!("{error}");
-        return ExitCode::from(78);
-    }
+fn run_logged(command: &RunCommand) -> ExitCode {
+    let arguments = &command.arguments;
+    let places = &arguments.places.places();
     let node = match read_settings(places) {
         Ok(node) => node,
         Err(error) => {
@@ -158,25 +174,29 @@ fn run_logged(arguments: &RunArguments, places: &Places) -> ExitCode {
             return ExitCode::from(78);
         }
     };
-    let findings = preflight::check(&node, &Environment::of_process());
+    let check =
+        if arguments.messaging_only { preflight::check_messaging } else { preflight::check_start };
+    let findings = check(&node, &Environment::of_process());
     findings.warnings().iter().for_each(|warning| log::warn!("{warning}"));
     findings.errors().iter().for_each(|error| log::error!("{error}"));
     if !findings.errors().is_empty() {
         return ExitCode::from(78);
     }
     let ended = if arguments.messaging_only {
-        ring_alone::run(&node)
-    } else if arguments.single_process {
-        threads::run(&node)
+        ring_alone::run(&node, command.wait_for_node)
     } else {
-        processes::run(&node, &arguments.places)
+        run_node(node.clone(), arguments)
     };
     match ended {
         Ok(code) => {
             if code == PANIC {
-                take_down();
+                take_down(&node);
             }
             ExitCode::from(code)
+        }
+        Err(error) if error.kind() == io::ErrorKind::Interrupted => {
+            log::info!("supervisor: stopped during the start");
+            ExitCode::SUCCESS
         }
         Err(error) => {
             log::error!("supervisor: {error}");
@@ -184,6 +204,28 @@ fn run_logged(arguments: &RunArguments, places: &Places) -> ExitCode {
             let for_good = [io::ErrorKind::AddrInUse, io::ErrorKind::Unsupported];
             ExitCode::from(if for_good.contains(&error.kind()) { FATAL } else { 1 })
         }
+    }
+}
+
+/// Runs all subsystems, with sbd's watchdog as theirs where sbd is in use.
+fn run_node(mut node: NodeSettings, arguments: &RunArguments) -> io::Result<u8> {
+    let mut places = arguments.places.clone();
+    let sbd = Sbd::in_use(&node.ipc);
+    if let Some(sbd) = &sbd {
+        if sbd.pid().is_none() {
+            let text =
+                "sbd is enabled but does not run; start the node with systemctl, which starts sbd";
+            return Err(io::Error::new(io::ErrorKind::Unsupported, text));
+        }
+        let watchdog = sbd.watchdog();
+        places.watchdog = Some(watchdog.device.clone());
+        places.watchdog_timeout = watchdog.timeout;
+        node.watchdog = Some(watchdog);
+    }
+    if arguments.single_process {
+        threads::run(&node, sbd.as_ref())
+    } else {
+        processes::run(&node, &places, sbd.as_ref())
     }
 }
 
@@ -195,12 +237,16 @@ fn patience(room: Room) -> Duration {
 
 /// Takes the machine down in the way that `PCMK_panic_action` says. Without it that is left to the watchdog,
 /// or to whoever looks at the exit status: the nodes of a demonstration share a machine.
-fn take_down() {
-    let Ok(wanted) = std::env::var("PCMK_panic_action") else { return };
-    let (action, sync) = parse_panic_action(Some(&wanted));
-    let error = HostReset { action, sync, proc: PathBuf::from("/proc") }
-        .reset("a subsystem wants it taken down at once");
-    log::error!("supervisor: this machine cannot be taken down: {error}");
+fn take_down(node: &NodeSettings) {
+    if let Ok(wanted) = std::env::var("PCMK_panic_action") {
+        let (action, sync) = parse_panic_action(Some(&wanted));
+        let error = HostReset { action, sync, proc: PathBuf::from("/proc") }
+            .reset("a subsystem wants it taken down at once");
+        log::error!("supervisor: this machine cannot be taken down: {error}");
+    }
+    if let Some(sbd) = Sbd::in_use(&node.ipc) {
+        sbd::kill(&sbd);
+    }
 }
 
 /// Runs one subsystem of a node.

@@ -7,26 +7,26 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
+use cluster_configuration::sbd::Sbd;
 use cluster_ipc::Place;
 use cluster_mailbox::{Ending, Room};
-use cluster_subsystems::fencer::BootMark;
 use cluster_transport::connection::Connection;
 use cluster_transport::socket;
 use rustix::process::{Signal, kill_process};
 
 use super::family::Family;
 use super::instance::{self, Instance, Presence};
-use super::pulse;
 use super::threads::start_ring;
 use super::watchdog::{self, Guard};
 use super::{
-    DISCONNECTED, FATAL, News, ORDER, PANIC, PlaceArguments, notify, patience, send_news,
-    stop_envelope, watch_signals,
+    DISCONNECTED, FATAL, News, ORDER, PANIC, PlaceArguments, boot_mark, failed_start, notify,
+    patience, send_news, stop_envelope, watch_signals,
 };
+use super::{pulse, sbd};
 use crate::logging;
 use crate::wiring::event_loop::EventLoop;
 use crate::wiring::ring::Wish;
-use crate::wiring::{Clock, Mail, Mailboxes, NodeSettings, precedence, rooms};
+use crate::wiring::{Clock, Mail, Mailboxes, NodeSettings, attribute_snapshot, precedence, rooms};
 
 /// How often a subsystem is started again before the node gives up.
 const MAX_RESTARTS: u32 = 100;
@@ -113,7 +113,11 @@ fn dependants(room: Room) -> &'static [Room] {
 }
 
 /// Runs a node until it is told to stop.
-pub(super) fn run(node: &NodeSettings, places: &PlaceArguments) -> io::Result<u8> {
+pub(super) fn run(
+    node: &NodeSettings,
+    places: &PlaceArguments,
+    sbd: Option<&Sbd>,
+) -> io::Result<u8> {
     precedence::take(Room::Supervisor, node);
     cluster_transport::make_private(&node.state)?;
     let (sender, receiver) = channel();
@@ -121,57 +125,76 @@ pub(super) fn run(node: &NodeSettings, places: &PlaceArguments) -> io::Result<u8
     // Several nodes on one machine are no classic cluster: its daemons may start beside them.
     let is_classic = node.ipc == Place::Namespace;
     let mut family = Family::new(&node.state, line, is_classic, sender.clone())?;
+    sbd.into_iter().flat_map(Sbd::variables).for_each(|(name, value)| family.export(name, value));
     let (instance, running) = Instance::claim(&node.state)?;
     let taken_over = running && family.take_over()?;
     if running && !taken_over {
         instance.wait_for_subsystems(&node.state)?;
     }
-    let code = supervise(node, &mut family, (sender, &receiver), taken_over);
-    // They are no use without each other.
+    let code = match start(node, sbd, &mut family, (sender, &receiver), taken_over) {
+        Ok(guard) => watch(node, &mut family, &receiver, guard),
+        Err(error) => {
+            if !boot_mark(node).is_set() {
+                family.release_messaging();
+            }
+            Err(error)
+        }
+    };
+    // After a failure this includes a messaging daemon: the other nodes fence one that leaves the ring at once.
     family.kill_all();
     notify("STOPPING=1");
     code
 }
 
-/// Starts what does not run yet, and watches over all.
-fn supervise(
+/// Starts what does not run yet.
+fn start(
     node: &NodeSettings,
+    sbd: Option<&Sbd>,
     family: &mut Family,
     (sender, receiver): (Sender<News>, &Receiver<News>),
     taken_over: bool,
-) -> io::Result<u8> {
-    if !taken_over {
-        let _ = std::fs::remove_file(socket::socket(&node.state));
-        family.start(Room::Messaging)?;
-        begun(receiver, &socket::socket(&node.state))?;
-        for wave in WAVES {
-            wave.iter().try_for_each(|room| family.start(*room))?;
-            for room in wave {
-                begun(receiver, &socket::marker(&node.state, *room))?;
-            }
-        }
-    }
-    let guard = watchdog::guard(node, taken_over, sender.clone(), |mailbox| {
-        Connection::open(&node.state, Room::Watchdog)?.wire(mailbox)
-    });
-    let guard = match guard {
-        Ok(guard) => guard,
-        Err(error) => {
-            log::error!("supervisor: {error}");
-            return Ok(FATAL);
-        }
-    };
-    if !taken_over {
-        family.start(Room::Controller)?;
-        begun(receiver, &socket::marker(&node.state, Room::Controller))?;
-    }
-    pulse::watch(node.id, &node.state, sender.clone())?;
+) -> io::Result<Option<Guard>> {
     let for_signals = sender.clone();
     watch_signals(move || send_news(&for_signals, News::Stop))?;
+    if !taken_over {
+        start_servers(node, family, receiver)?;
+        sbd.map_or(Ok(()), |sbd| sbd::await_ping(sbd, node, receiver))?;
+    }
+    let guard = watchdog::guard(node, sbd, taken_over, sender.clone(), |mailbox| {
+        Connection::open(&node.state, Room::Watchdog)?.wire(mailbox)
+    })?;
+    if !taken_over {
+        family.start(Room::Controller)?;
+        // The watchdog is armed, so news must stay queued for `watch`.
+        wait_for(&socket::marker(&node.state, Room::Controller))?;
+    }
+    pulse::watch(node.id, &node.state, sender.clone())?;
     logging::on_hangup(move || send_news(&sender, News::HangUp))?;
     notify("READY=1");
     log::info!("supervisor: node {} ({}) runs", node.name, node.id);
-    watch(node, family, receiver, guard)
+    Ok(guard)
+}
+
+/// Starts everything but the controller, so no resource starts yet.
+fn start_servers(
+    node: &NodeSettings,
+    family: &mut Family,
+    news: &Receiver<News>,
+) -> io::Result<()> {
+    if family.attach_messaging()? {
+        attribute_snapshot::discard(node);
+    } else {
+        let _ = std::fs::remove_file(socket::socket(&node.state));
+        family.start(Room::Messaging)?;
+        begun(news, &socket::socket(&node.state))?;
+    }
+    for wave in WAVES {
+        wave.iter().try_for_each(|room| family.start(*room))?;
+        for room in wave {
+            begun(news, &socket::marker(&node.state, *room))?;
+        }
+    }
+    Ok(())
 }
 
 /// Waits for a file that says that a process has begun, unless one ends first: it has said why.
@@ -179,12 +202,8 @@ fn begun(news: &Receiver<News>, path: &Path) -> io::Result<()> {
     let end = Instant::now() + BEGIN;
     while !path.exists() {
         match news.recv_timeout(Duration::from_millis(1)) {
-            Ok(News::Ended(room, ending)) => {
-                let text = format!("{room} cannot begin, so the node does not");
-                let is_fatal = ending == Ending::Fatal;
-                let kind = if is_fatal { io::ErrorKind::Unsupported } else { io::ErrorKind::Other };
-                return Err(io::Error::new(kind, text));
-            }
+            Ok(News::Ended(room, ending)) => return Err(failed_start(room, ending)),
+            Ok(News::Stop) => return Err(io::ErrorKind::Interrupted.into()),
             _ if Instant::now() > end => {
                 return Err(io::Error::other(format!("{} does not appear", path.display())));
             }
@@ -238,7 +257,7 @@ fn watch(
                 }
                 let code = stop_rest(family, receiver);
                 if code == 0 {
-                    BootMark::of(&rooms::fleeting(&node.state, &node.ipc)).clear();
+                    boot_mark(node).clear();
                 }
                 return Ok(code);
             }
@@ -292,9 +311,12 @@ fn fails_fast() -> bool {
 
 /// Stops what is left after the controller, in order.
 fn stop_rest(family: &mut Family, receiver: &Receiver<News>) -> u8 {
-    let mut ended = BTreeSet::from([Room::Controller]);
+    let mut ended = BTreeSet::new();
     family.forget(Room::Controller);
-    for room in ORDER.into_iter().rev().skip(1).chain([Room::Messaging]) {
+    family.release_messaging();
+    let running = family.rooms();
+    let rest = ORDER.into_iter().rev().chain([Room::Messaging]);
+    for room in rest.filter(|room| running.contains(room)) {
         family.signal(room, Signal::TERM);
         while !ended.contains(&room) {
             match receiver.recv_timeout(patience(room)) {

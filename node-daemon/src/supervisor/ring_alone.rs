@@ -1,45 +1,105 @@
-//! A node that is nothing but messaging: ring, votes, and the services of corosync for other programs.
+//! Messaging as a daemon of its own, which is corosync's part: ring, votes, and services for other programs. The
+//! rest of a node can attach to it, and stop again while it goes on.
 
-use std::io;
+use std::io::{self, Read};
+use std::os::unix::net::UnixStream;
+use std::sync::mpsc::{Receiver, channel};
+use std::thread;
+use std::time::Duration;
 
+use cluster_configuration::sbd::Sbd;
 use cluster_mailbox::Room;
+use cluster_transport::socket;
+use rustix::process::{Signal, kill_process};
 
-use super::instance::Instance;
-use super::{notify, status, stop_envelope, watch_signals};
+use super::instance::{self, Instance};
+use super::{PANIC, boot_mark, family, notify, status, stop_envelope, watch_signals};
 use crate::logging;
 use crate::wiring::ring::{RingLoop, Wish};
 use crate::wiring::{Clock, Mail, Mailboxes, NodeSettings, precedence};
 
-/// Runs it until it is told to stop.
-pub(super) fn run(node: &NodeSettings) -> io::Result<u8> {
+/// How often to check whether the supervisor has exited.
+const POLL: Duration = Duration::from_millis(20);
+
+/// Runs messaging until it is stopped. With `wait_for_node`, a node that runs its own messaging is no error.
+pub(super) fn run(node: &NodeSettings, wait_for_node: bool) -> io::Result<u8> {
     cluster_transport::make_private(&node.state)?;
-    let (instance, running) = Instance::claim(&node.state)?;
-    if running {
-        instance.wait_for_subsystems(&node.state)?;
+    let instance = Instance::claim_messaging(&node.state)?;
+    if let Ok(other) = UnixStream::connect(socket::socket(&node.state)) {
+        if !wait_for_node {
+            return Err(instance::in_use(&node.state));
+        }
+        outlast(other);
     }
+    instance.wait_for_subsystems(&node.state)?;
+    family::clear_status(&node.state, Room::Messaging);
+    let is_diskless = || Sbd::in_use(&node.ipc).is_some_and(|sbd| sbd.disks().is_empty());
+    let was_diskless = is_diskless();
+    let code = serve(node)?;
+    family::write_status(&node.state, Room::Messaging, code);
+    // systemd stops sbd together with this unit, and sbd then disarms the watchdog on which the other nodes rely.
+    if code == 0 && (was_diskless || is_diskless()) && boot_mark(node).is_set() {
+        log::error!("messaging: stopped without a clean shutdown of the resources; self-fencing");
+        return Ok(PANIC);
+    }
+    Ok(code)
+}
+
+/// Blocks until the messaging at the other end exits.
+fn outlast(mut other: UnixStream) {
+    log::info!("messaging: the running node has its own messaging; taking over when that exits");
+    notify("READY=1");
+    // It sends nothing on a connection that has not named a subsystem.
+    let _ = other.read_to_end(&mut Vec::new());
+}
+
+fn serve(node: &NodeSettings) -> io::Result<u8> {
     let ring = RingLoop::start(node, Clock::start()).map_err(io::Error::other)?;
     if !ring.serves_programs() {
         let text = "something else serves the programs that are written for corosync; is it corosync itself?";
         return Err(io::Error::new(io::ErrorKind::AddrInUse, text));
     }
-    let (id, mailbox) = (node.id, ring.mailbox());
-    let stop = move || {
-        mailbox.put(Mail::Envelope(Box::new(stop_envelope(id, Room::Messaging))));
-    };
-    let mailboxes = Mailboxes::new(id);
+    let mailboxes = Mailboxes::new(node.id);
     mailboxes.open_messaging(ring.mailbox());
+    let (stop, stops) = channel();
+    let (own, mailbox) = (node.clone(), ring.mailbox());
+    thread::Builder::new().name("stop".to_owned()).spawn(move || {
+        stop_supervisor(&own, &stops);
+        mailbox.put(Mail::Envelope(Box::new(stop_envelope(own.id, Room::Messaging))));
+    })?;
+    // A second request finds nobody waiting.
+    let stop = move || stop.send(()).unwrap_or_default();
     watch_signals(stop.clone())?;
     let follows = node.clone();
     logging::on_hangup(move || logging::follow(&follows))?;
     notify("READY=1");
-    log::info!("supervisor: node {} ({id}) runs, with messaging alone", node.name);
+    log::info!("supervisor: node {} ({}) runs, with messaging alone", node.name, node.id);
     // The others take a node for dead that does not get to answer for the token time-out.
     precedence::take(Room::Messaging, node);
-    let tell = move |wish| match wish {
-        Wish::FollowLog => {} // it is the same process
-        Wish::ShutDown => stop(),
+    let state = node.state.clone();
+    let tell = move |wish| match (wish, instance::supervisor(&state)) {
+        (Wish::FollowLog, Ok(supervisor)) => signal(supervisor, Signal::HUP),
+        (Wish::FollowLog, Err(_)) => {}
+        (Wish::ShutDown, _) => stop(),
     };
     let ending = ring.telling(Box::new(tell)).run(&mailboxes).map_err(io::Error::other)?;
     notify("STOPPING=1");
     Ok(status(ending))
+}
+
+/// Waits for a stop request, then shuts down the rest of the node, which needs messaging to move its resources.
+fn stop_supervisor(node: &NodeSettings, stops: &Receiver<()>) {
+    let _ = stops.recv();
+    let Ok(supervisor) = instance::supervisor(&node.state) else { return };
+    log::info!("messaging: stopping the resource manager first");
+    signal(supervisor, Signal::TERM);
+    while instance::supervisor(&node.state).is_ok_and(|running| running == supervisor) {
+        thread::sleep(POLL);
+    }
+}
+
+fn signal(supervisor: rustix::process::Pid, signal: Signal) {
+    if let Err(error) = kill_process(supervisor, signal) {
+        log::error!("messaging: failed to signal the supervisor: {error}");
+    }
 }

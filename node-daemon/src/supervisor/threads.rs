@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 
+use cluster_configuration::sbd::Sbd;
 use cluster_mailbox::{Ending, Room};
-use cluster_subsystems::fencer::BootMark;
 
-use super::instance::Instance;
+use super::instance::{self, Instance};
 use super::watchdog::{self, Guard};
 use super::{
-    DISCONNECTED, FATAL, News, ORDER, notify, patience, send_news, status, stop_envelope,
+    DISCONNECTED, News, ORDER, boot_mark, notify, patience, send_news, status, stop_envelope,
     watch_signals,
 };
 use crate::logging;
@@ -73,9 +73,12 @@ fn start_room(
 }
 
 /// Runs a node until it is told to stop, or a subsystem fails.
-pub(super) fn run(node: &NodeSettings) -> io::Result<u8> {
+pub(super) fn run(node: &NodeSettings, sbd: Option<&Sbd>) -> io::Result<u8> {
     cluster_transport::make_private(&node.state)?;
     let (instance, running) = Instance::claim(&node.state)?;
+    if instance::messaging(&node.state)?.is_some() {
+        return Err(instance::in_use(&node.state));
+    }
     if running {
         instance.wait_for_subsystems(&node.state)?;
     }
@@ -91,16 +94,11 @@ pub(super) fn run(node: &NodeSettings) -> io::Result<u8> {
     for room in ORDER {
         if room == Room::Controller {
             let (own, open) = (mailboxes.clone(), mailboxes.clone());
-            guard = match watchdog::guard(node, false, sender.clone(), |mailbox| {
+            sbd.map_or(Ok(()), |sbd| super::sbd::await_ping(sbd, node, &receiver))?;
+            guard = watchdog::guard(node, sbd, false, sender.clone(), |mailbox| {
                 open.open(Room::Watchdog, mailbox);
                 Ok(own)
-            }) {
-                Ok(guard) => guard,
-                Err(error) => {
-                    log::error!("supervisor: {error}");
-                    return Ok(FATAL);
-                }
-            };
+            })?;
         }
         start_room(room, node, clock, &mailboxes, &sender)?;
     }
@@ -168,7 +166,7 @@ fn stop_rest(node: &NodeSettings, mailboxes: &Arc<Mailboxes>, receiver: &Receive
             }
         }
     }
-    BootMark::of(&rooms::fleeting(&node.state, &node.ipc)).clear();
+    boot_mark(node).clear();
     log::info!("supervisor: all stopped");
     0
 }

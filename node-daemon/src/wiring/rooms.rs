@@ -5,6 +5,7 @@ use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
 use cluster_configuration::preflight;
+use cluster_configuration::sbd::{Sbd, StartSync};
 use cluster_configuration::understood::Understood;
 use cluster_configuration::{directories, settings};
 use cluster_controller::Controller;
@@ -173,7 +174,9 @@ pub fn run(
         }
         Room::Clients => {
             let server = Server::new(me, name, &node.ipc, FIRST_TOKEN)?;
-            inside.run(me, clock, outbox, server)
+            let awaits =
+                Sbd::in_use(&node.ipc).is_some_and(|sbd| sbd.start_sync() != StartSync::Off);
+            inside.run(me, clock, outbox, server.awaiting_sbd(awaits))
         }
         Room::Messaging | Room::Supervisor | Room::Watchdog | Room::Observer => {
             Err(io::Error::other(format!("{room} is no subsystem of this kind")))

@@ -10,7 +10,7 @@ use super::{Environment, Findings};
 use crate::{NodeSettings, directories};
 
 pub(super) fn check(node: &NodeSettings, environment: &Environment, findings: &mut Findings) {
-    let path = directories::existing(&node.state, "cib").join("cib.xml");
+    let path = path(node);
     let cib = match read(&path) {
         Ok(Some(cib)) => cib,
         Ok(None) => return,
@@ -31,8 +31,12 @@ pub(super) fn check(node: &NodeSettings, environment: &Environment, findings: &m
     }
 }
 
+pub(super) fn path(node: &NodeSettings) -> std::path::PathBuf {
+    directories::existing(&node.state, "cib").join("cib.xml")
+}
+
 /// The CIB, if there is one and the scheduler can use it.
-fn read(path: &Path) -> Result<Option<Document>, String> {
+pub(super) fn read(path: &Path) -> Result<Option<Document>, String> {
     match path.metadata() {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Ok(file) if !file.is_file() => return Err("not a regular file".to_owned()),

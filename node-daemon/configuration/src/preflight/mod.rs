@@ -11,6 +11,7 @@ mod ports;
 mod quorum;
 mod remote_key;
 pub mod variables;
+mod watchdog;
 
 pub use self::quorum::quorum_warnings;
 pub use cib::unsupported;
@@ -64,8 +65,24 @@ pub fn with_next_step(error: &SettingsError) -> String {
     }
 }
 
-/// Runs every check.
+/// Runs every check: those of [`check_start`], and the one that the fencer makes once it has the CIB.
 pub fn check(node: &NodeSettings, environment: &Environment) -> Findings {
+    let mut findings = check_start(node, environment);
+    if let Ok(Some(cib)) = cib::read(&cib::path(node)) {
+        watchdog::check_cib(node, environment, &cib, &mut findings);
+    }
+    findings
+}
+
+/// The checks before a whole node starts.
+pub fn check_start(node: &NodeSettings, environment: &Environment) -> Findings {
+    let mut findings = check_messaging(node, environment);
+    watchdog::check(node, environment, &mut findings);
+    findings
+}
+
+/// The checks before messaging alone starts. They leave out sbd, which starts at the same time.
+pub fn check_messaging(node: &NodeSettings, environment: &Environment) -> Findings {
     let mut findings = Findings::default();
     for warning in &node.cluster().warnings {
         findings.warning(warning);

@@ -16,6 +16,7 @@ use std::sync::mpsc::Sender;
 use std::thread;
 use std::time::Duration;
 
+use cluster_configuration::sbd::Sbd;
 use cluster_mailbox::{Address, Body, Ending, Envelope, HealthQuestion, NodeId, Room, Target};
 use cluster_subsystems::fencer::BootMark;
 use cluster_transport::Mailbox;
@@ -23,21 +24,11 @@ use fencing::watchdog::{FeederInput, FeedingPlan, HardwareWatchdog, Watchdog, Wa
 use rustix::time::{ClockId, clock_gettime};
 
 use self::vigil::{Duty, VITAL, Vigil};
-use super::disk_fencing::sbd_runs;
-use super::{News, send_news};
-use crate::wiring::{Inbox, Mail, NodeSettings, Outbox, rooms};
+use super::{News, boot_mark, send_news};
+use crate::wiring::{Inbox, Mail, NodeSettings, Outbox};
 
 /// A machine that slept for longer may have been given up.
 const NAP: Duration = Duration::from_secs(1);
-
-/// Why a node has no guard.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum GuardError {
-    #[error(transparent)]
-    Device(#[from] WatchdogError),
-    #[error("the feeder of the watchdog cannot be reached: {0}")]
-    System(#[from] io::Error),
-}
 
 /// The thread that feeds the watchdog. One that is dropped has fed it for the last time.
 pub(super) struct Guard {
@@ -89,18 +80,21 @@ impl Drop for Guard {
 /// taken down when `news` say that the watchdog wants it.
 ///
 /// # Errors
-/// When the device does not do as it should; then it is not armed.
+/// [`io::ErrorKind::Unsupported`] if the device cannot be used; then it is not armed.
 pub(super) fn guard(
     node: &NodeSettings,
+    sbd: Option<&Sbd>,
     taken_over: bool,
     news: Sender<News>,
     connect: impl FnOnce(Mailbox) -> io::Result<Arc<dyn Outbox>>,
-) -> Result<Option<Guard>, GuardError> {
-    let own = node.watchdog.clone().filter(|_| !sbd_runs());
-    let Some(settings) = own else { return Ok(None) };
+) -> io::Result<Option<Guard>> {
+    if let Some(sbd) = sbd {
+        return super::sbd::watch_quorum(sbd, node.id, news, connect).map(|()| None);
+    }
+    let Some(settings) = node.watchdog.clone() else { return Ok(None) };
     let (mailbox, inbox) = Mailbox::new(None);
     let outbox = connect(mailbox.clone())?;
-    let mark = BootMark::of(&rooms::fleeting(&node.state, &node.ipc));
+    let mark = boot_mark(node);
     let arm = move || {
         let device = FeedingPlan::new(settings.timeout).device;
         let watchdog = HardwareWatchdog::arm(&settings.device, device)?;
@@ -111,7 +105,8 @@ pub(super) fn guard(
         );
         Ok(watchdog)
     };
-    let armed = if taken_over || mark.is_set() { None } else { Some(arm()?) };
+    let unusable = |error: WatchdogError| io::Error::new(io::ErrorKind::Unsupported, error);
+    let armed = if taken_over || mark.is_set() { None } else { Some(arm().map_err(unusable)?) };
     let timeout = node.watchdog.as_ref().map_or(Duration::ZERO, |watchdog| watchdog.timeout);
     let keeper = Keeper { me: node.id, timeout, armed, arm, outbox };
     begin(keeper, mark, news, (mailbox, inbox)).map(Some)
@@ -122,7 +117,7 @@ fn begin<W: Watchdog + Send + 'static>(
     mark: BootMark,
     news: Sender<News>,
     (mailbox, inbox): (Mailbox, Inbox),
-) -> Result<Guard, GuardError> {
+) -> io::Result<Guard> {
     let me = keeper.me;
     let thread = thread::Builder::new().name("watchdog".to_owned()).spawn(move || {
         if let Err(error) = lrm::driver::run_first() {

@@ -16,6 +16,7 @@ mod outage;
 mod proxied;
 mod relay;
 mod replies;
+mod sbd;
 pub mod server;
 mod session;
 mod subscriptions;
@@ -105,6 +106,7 @@ pub struct Clients {
     /// Programs on Pacemaker Remote nodes, by the executor's numbers, and what they are told.
     proxies: BTreeMap<u64, SessionId>,
     answers: VecDeque<RelayAnswer>,
+    sbd: sbd::Handshake,
 }
 
 impl Clients {
@@ -127,6 +129,7 @@ impl Clients {
             relayed: VecDeque::from([RelayedClient::Began]),
             proxies: BTreeMap::new(),
             answers: VecDeque::new(),
+            sbd: sbd::Handshake::default(),
         }
     }
 
@@ -166,6 +169,7 @@ impl Clients {
             self.relay_departure(id, session.endpoint);
         }
         self.pending.retain(|_, pending| pending.session != id);
+        self.sbd.closed(id);
     }
 
     /// How many clients there are.
@@ -244,7 +248,7 @@ impl Clients {
             Body::RelayedClient(word) if envelope.from.room == Room::Executor => {
                 self.proxied(now, word, out);
             }
-            Body::Stop => out.end(cluster_mailbox::Ending::Done),
+            Body::Stop => self.stop(now, out),
             Body::Membership(_) | Body::GroupView(_) => {}
             other => match other.extension() {
                 Some(notice) => self.presence_changed(&notice, out),
@@ -256,7 +260,7 @@ impl Clients {
 
     /// When it wants to be called, whatever comes.
     pub fn poll_timeout(&self) -> Option<Duration> {
-        self.patience.front().map(|(at, _)| *at)
+        self.patience.front().map(|(at, _)| *at).into_iter().chain(self.sbd.exit_at()).min()
     }
 
     /// Answers requests for the supervisor's state for which the controller took too long.

@@ -69,6 +69,12 @@ impl Server {
         Server { clients: self.clients.on_remote_node(), ..self }
     }
 
+    /// The same. If `awaits`, it reports the state `wait_for_ping` until sbd has pinged.
+    pub fn awaiting_sbd(mut self, awaits: bool) -> Server {
+        self.clients.sbd.awaits_ping = awaits;
+        self
+    }
+
     /// The same, with another limit than [`MAX_MEMORY`].
     pub fn with_memory(self, most: usize) -> Server {
         Server { most, ..self }
@@ -118,6 +124,7 @@ impl Server {
             return self.transport.refuse(id, EACCES);
         };
         let known = Endpoint::ALL.into_iter().find(|known| known.name() == endpoint);
+        let known = known.filter(|endpoint| self.clients.sbd.serves(*endpoint));
         let Some(endpoint) = known else { return self.transport.close(id) };
         let Some(size) = self.transport.admit(id, self.authority.group()) else { return };
         let privileged = access.privileged;
@@ -210,6 +217,7 @@ impl Subsystem for Server {
             }
         }
         self.clients.handle_timeout(now);
+        self.clients.exit_if_due(now, out);
         self.carry_out();
         self.clients.send_relayed(out);
     }

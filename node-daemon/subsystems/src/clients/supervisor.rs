@@ -30,6 +30,10 @@ impl Clients {
         let payload = match request.task.as_str() {
             "ping" => {
                 self.acknowledge(id, message, 112);
+                let sender = document.root().attribute("crm_sys_from").unwrap_or_default();
+                if sender.contains("sbd") && self.is_privileged(id) {
+                    self.sbd.pinged(id);
+                }
                 let token = self.ask(id, message.clone(), Kind::Supervisor(request));
                 if self.on_remote_node {
                     return self.supervisor_state(now, token, None);
@@ -72,6 +76,9 @@ impl Clients {
             // Clients of the 2.1 series up to 2.1.5 give up when they hear of a state that they do not know.
             _ if self.on_remote_node && session.layout == Layout::Old => "running",
             _ if self.on_remote_node => "remote",
+            None if self.down.contains(&Room::Controller) => {
+                self.sbd.state().unwrap_or("starting_daemons")
+            }
             None | Some("S_STARTING") => "starting_daemons",
             Some("S_STOPPING" | "S_TERMINATE") => "shutting_down",
             Some(_) => "running",

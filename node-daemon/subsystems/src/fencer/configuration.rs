@@ -4,10 +4,8 @@ use std::time::Duration;
 
 use cib_model::{DateTime, Document};
 use cluster_mailbox::{CibUpdate, Scope};
-use fencing::clock::Moment;
-use fencing::fencer::{Configuration, Fencer, Input};
-use fencing::name::NodeName;
-use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
+use fencing::fencer::Configuration;
+use fencing::watchdog::WatchdogMismatch;
 
 /// What a CIB says at some time.
 pub struct Reading {
@@ -65,17 +63,10 @@ impl WatchdogCheck {
     /// # Errors
     /// When others would rely on a watchdog here that there is not, or for too short a time.
     pub fn judge(&self, before: &Document, after: &Document) -> Result<(), WatchdogMismatch> {
-        let option = watchdog_option(after);
-        if option == watchdog_option(before) {
+        if watchdog_option(after) == watchdog_option(before) {
             return Ok(());
         }
-        let checked = check_own_watchdog(option, self.own);
-        let Ok(name) = NodeName::new(&self.node) else { return checked };
-        let configuration =
-            read(after, &self.node, self.own, DateTime::from_epoch(0, 0)).configuration;
-        let mut fencer = Fencer::new(name, "", 0);
-        fencer.handle(Moment::default(), Input::Configure(configuration));
-        if fencer.executor().watchdog.covers(fencer.local()) { checked } else { Ok(()) }
+        cluster_fence_config::check_watchdog(after, &self.node, self.own)
     }
 }
 

@@ -1,25 +1,36 @@
 //! What belongs to an installed node.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use crate::daemons;
 use clap::{Command, ValueEnum};
 use clap_complete::Shell;
 use clap_mangen::Man;
+use cluster_configuration::directories::UNIT_ALIASES;
 
 /// File name of the program, and target of every link.
 pub const PROGRAM: &str = "node-daemon";
-/// The unit that runs a node.
+/// The unit of the resource manager, which starts the whole node.
 pub const UNIT: &str = "understudy.service";
-/// The units of the classic stack, whose names it has, too: `pcs`, `crmsh` and people start and stop a node by them.
-pub const NAMES: [&str; 2] = ["corosync.service", "pacemaker.service"];
-/// Units here go before those of packages, which stay as they are.
-const OWN_UNITS: &str = "/usr/local/lib/systemd/system";
-/// Where `pcs` and `crmsh` ask the classic daemons for the options that there are.
-const DAEMONS: &str = "/usr/lib/pacemaker";
+/// The unit of messaging and quorum.
+pub const MESSAGING_UNIT: &str = "understudy-messaging.service";
+/// The unit of a remote node.
+pub const REMOTE_UNIT: &str = "understudy-remote.service";
+/// The names by which `pcs`, `crmsh`, sbd and other units know a cluster node, and our unit for each.
+pub const CLUSTER_ALIASES: [(&str, &str); 2] =
+    [("corosync.service", MESSAGING_UNIT), ("pacemaker.service", UNIT)];
+/// The same for a remote node.
+pub const REMOTE_ALIAS: (&str, &str) = ("pacemaker_remote.service", REMOTE_UNIT);
+/// Where earlier releases put the aliases, both for [`UNIT`].
+pub const FORMER_ALIASES: &str = "/usr/local/lib/systemd/system";
+const UNITS: &str = "/usr/lib/systemd/system";
+/// Where `pcs` and `crmsh` ask Pacemaker's daemons for their options: on Debian, and elsewhere.
+const DAEMONS: [&str; 2] = ["/usr/lib/pacemaker", "/usr/libexec/pacemaker"];
+/// The path that sbd expects in `/proc/PID/exe` of the remote daemon.
+const REMOTE_DAEMON: &str = "pacemaker-remoted";
 /// Keeps corosync-qdevice from starting beside the node's own client.
-const QDEVICE_DROP_IN: &str = "/usr/lib/systemd/system/corosync-qdevice.service.d/understudy.conf";
+const QDEVICE_DROP_IN: &str = "corosync-qdevice.service.d/understudy.conf";
 /// Is in every text that is installed, so that it is known for ours.
 pub const MARK: &str = "Understudy";
 
@@ -33,12 +44,21 @@ const COMPLETIONS: [(Shell, &str, &str, &str); 3] = [
 /// What can be installed by itself, with its manual pages and completions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Part {
-    /// This program and its systemd unit
+    /// This program and its systemd units
     Node,
     /// Links to it, named like the classic command lines
     Commands,
-    /// The names corosync.service and pacemaker.service for its unit
+    /// The names corosync.service, pacemaker.service and pacemaker_remote.service for its units
     Names,
+    /// Of the commands, only pacemaker-remoted
+    Remote,
+}
+
+impl Part {
+    /// Whether installing this part installs `other`.
+    pub fn includes(self, other: Part) -> bool {
+        self == other || (self, other) == (Part::Commands, Part::Remote)
+    }
 }
 
 /// One file.
@@ -61,8 +81,14 @@ pub enum Content {
     Program,
     /// A symbolic link to this.
     Link(PathBuf),
+    /// A hard link to the program.
+    HardLink,
+    /// A symbolic link to this that does not belong on this system, and is removed.
+    Obsolete(PathBuf),
     /// A text with [`MARK`] in it.
     Text(Vec<u8>),
+    /// The same, executable.
+    Script(&'static [u8]),
 }
 
 fn item(command: &str, path: impl Into<PathBuf>, content: Content) -> Item {
@@ -70,10 +96,44 @@ fn item(command: &str, path: impl Into<PathBuf>, content: Content) -> Item {
     Item { part, command: command.to_owned(), path: path.into(), content }
 }
 
-/// The unit under another name.
-fn name(name: &str) -> Item {
-    let (path, unit) = (format!("{OWN_UNITS}/{name}"), format!("/usr/lib/systemd/system/{UNIT}"));
-    Item { part: Part::Names, ..item(name, path, Content::Link(unit.into())) }
+/// The aliases of the units.
+fn aliases() -> impl Iterator<Item = Item> {
+    let current = CLUSTER_ALIASES.into_iter().chain([REMOTE_ALIAS]).map(|(name, unit)| {
+        item(name, Path::new(UNIT_ALIASES).join(name), Content::Link(Path::new(UNITS).join(unit)))
+    });
+    let former = CLUSTER_ALIASES.map(|(name, _)| {
+        item(name, Path::new(FORMER_ALIASES).join(name), Content::Obsolete(UNIT.into()))
+    });
+    current.chain(former).map(|item| Item { part: Part::Names, ..item })
+}
+
+/// The program, and what integrates it with systemd and dpkg.
+fn node(is_debian: bool) -> Vec<Item> {
+    let text = |text: &[u8]| Content::Text(text.to_vec());
+    let unit = |name, content| item(PROGRAM, Path::new(UNITS).join(name), text(content));
+    let mut items = vec![
+        item(PROGRAM, format!("/usr/sbin/{PROGRAM}"), Content::Program),
+        unit(UNIT, include_bytes!("../../../understudy.service")),
+        unit(MESSAGING_UNIT, include_bytes!("../../../understudy-messaging.service")),
+        unit(REMOTE_UNIT, include_bytes!("../../../understudy-remote.service")),
+        unit(QDEVICE_DROP_IN, include_bytes!("../../../system/corosync-qdevice.conf")),
+        item(
+            PROGRAM,
+            "/usr/lib/systemd/system-generators/understudy-unit-aliases",
+            Content::Script(include_bytes!("../../../system/unit-aliases")),
+        ),
+    ];
+    if is_debian {
+        let hook = Content::Script(include_bytes!("../../../system/dpkg-hook"));
+        let dpkg = text(include_bytes!("../../../system/dpkg.cfg"));
+        let needrestart = text(include_bytes!("../../../system/needrestart.conf"));
+        items.extend([
+            item(PROGRAM, "/usr/libexec/understudy/dpkg-hook", hook),
+            item(PROGRAM, "/etc/dpkg/dpkg.cfg.d/understudy", dpkg),
+            item(PROGRAM, "/etc/needrestart/conf.d/understudy.conf", needrestart),
+        ]);
+    }
+    items
 }
 
 /// A name under which the program is another command, and its options if they are known.
@@ -84,26 +144,32 @@ pub type Link = (&'static str, Option<Command>);
 ///
 /// # Errors
 /// None in practice: texts are written to memory.
-pub fn all(program: Command, links: Vec<Link>) -> io::Result<Vec<Item>> {
-    let unit = include_bytes!("../../../understudy.service");
-    let drop_in = include_bytes!("../../../system/corosync-qdevice.conf");
-    let mut items = vec![
-        item(PROGRAM, format!("/usr/sbin/{PROGRAM}"), Content::Program),
-        item(PROGRAM, QDEVICE_DROP_IN, Content::Text(drop_in.to_vec())),
-        item(PROGRAM, format!("/usr/lib/systemd/system/{UNIT}"), Content::Text(unit.to_vec())),
-    ];
+pub fn all(program: Command, links: Vec<Link>, is_debian: bool) -> io::Result<Vec<Item>> {
+    let mut items = node(is_debian);
     explain(PROGRAM, program, &mut items)?;
     for (name, command) in links {
-        items.push(item(name, format!("/usr/sbin/{name}"), Content::Link(PROGRAM.into())));
+        let path = format!("/usr/sbin/{name}");
+        items.push(match name {
+            REMOTE_DAEMON => Item { part: Part::Remote, ..item(name, path, Content::HardLink) },
+            _ => item(name, path, Content::Link(PROGRAM.into())),
+        });
         if let Some(command) = command {
             explain(name, command.name(name), &mut items)?;
         }
     }
-    items.extend(daemons().map(|name| {
-        let program = format!("/usr/sbin/{PROGRAM}");
-        item(name, format!("{DAEMONS}/{name}"), Content::Link(program.into()))
-    }));
-    items.extend(NAMES.map(name));
+    let program = Path::new("/usr/sbin").join(PROGRAM);
+    for name in daemons() {
+        let [debian, other] = DAEMONS.map(|directory| Path::new(directory).join(name));
+        if !is_debian {
+            items.push(item(name, &debian, Content::Obsolete(program.clone())));
+        }
+        items.push(item(
+            name,
+            if is_debian { debian } else { other },
+            Content::Link(program.clone()),
+        ));
+    }
+    items.extend(aliases());
     Ok(items)
 }
 
@@ -137,13 +203,18 @@ mod tests {
     #[test]
     fn every_file_has_a_place_of_its_own_and_every_text_the_mark() {
         let program = Command::new("node-daemon").subcommand(Command::new("run"));
-        let items = all(program, crate::links()).unwrap();
+        let items = all(program, crate::links(), true).unwrap();
         let mut paths: Vec<_> = items.iter().map(|item| &item.path).collect();
         paths.sort_unstable();
         paths.dedup();
         assert_eq!(paths.len(), items.len());
         for item in &items {
-            if let Content::Text(text) = &item.content {
+            let text = match &item.content {
+                Content::Text(text) => Some(&text[..]),
+                Content::Script(text) => Some(*text),
+                _ => None,
+            };
+            if let Some(text) = text {
                 assert!(String::from_utf8_lossy(text).contains(MARK), "{}", item.path.display());
             }
         }

@@ -4,18 +4,19 @@
 //! and work with our node as well. Configuration, keys and the state directory are never written.
 
 mod contents;
+mod files;
 mod names;
+mod systemd;
 
-use std::fs::{self, DirBuilder, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, symlink};
 use std::path::{Path, PathBuf};
-use std::process::{self, ExitCode};
+use std::process::ExitCode;
+use std::{fs, io};
 
 use anstream::println;
 use clap::Args;
 pub use contents::Link;
-use contents::{Content, Item, MARK, Part, UNIT};
+use contents::{Content, Item, MESSAGING_UNIT, Part, REMOTE_UNIT, UNIT};
+use files::Found;
 
 /// Options of `install`.
 #[derive(Debug, Clone, Args)]
@@ -26,20 +27,15 @@ pub struct Arguments {
     /// Install one part only
     #[arg(long, value_name = "PART")]
     only: Option<Part>,
+    /// With --only names: leave the names to Pacemaker if this host may be using it, as a full install does
+    #[arg(long, requires = "only", conflicts_with = "remove")]
+    keep_stack: bool,
     /// Say what would be done, and do nothing
     #[arg(long)]
     dry_run: bool,
     /// Take away what was installed; configuration, keys and state stay
     #[arg(long)]
     remove: bool,
-}
-
-/// What there is where something is to be installed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Found {
-    Nothing,
-    Ours,
-    Foreign,
 }
 
 /// What was done, or would be.
@@ -64,112 +60,84 @@ pub fn run(arguments: &Arguments, program: clap::Command, links: Vec<Link>) -> E
 }
 
 fn execute(arguments: &Arguments, program: clap::Command, links: Vec<Link>) -> io::Result<Outcome> {
-    let own_system = arguments.root == Path::new("/");
-    if arguments.remove && own_system && service_runs() {
-        return Err(io::Error::other(format!(
-            "{UNIT} runs; stop it first, which moves its services to other nodes: systemctl disable --now {UNIT}"
-        )));
+    let mut items = contents::all(program, links, is_debian(&arguments.root))?;
+    items.retain(|item| arguments.only.is_none_or(|part| part.includes(item.part)));
+    if arguments.root != Path::new("/") {
+        return apply(arguments, &items);
     }
-    let mut items = contents::all(program, links)?;
-    let takes_names = arguments.only.is_none_or(|part| part == Part::Names) && !arguments.remove;
-    if own_system && takes_names && !names::take(arguments.dry_run)? {
-        items.retain(|item| item.part != Part::Names);
+    let changes_units = items.iter().any(|item| matches!(item.part, Part::Node | Part::Names));
+    if arguments.remove {
+        prepare_removal(changes_units && !arguments.dry_run)?;
+    } else if items.iter().any(|item| item.part == Part::Names) {
+        let keep_stack = arguments.keep_stack || arguments.only.is_none();
+        let taken = names::take(keep_stack, arguments.dry_run)?;
+        items.retain(|item| item.part != Part::Names || taken.contains(&item.command.as_str()));
     }
     let outcome = apply(arguments, &items)?;
-    if own_system && !arguments.dry_run && Path::new("/run/systemd/system").exists() {
-        process::Command::new("systemctl").arg("daemon-reload").status()?;
+    if changes_units && !arguments.dry_run && systemd::is_booted() {
+        systemd::run(&["daemon-reload"])?;
+        // A node that was started as a single unit goes on. This keeps corosync.service active for it, as `pcs` and
+        // dependent units expect, and must not start sbd.
+        if systemd::runs(UNIT) && !systemd::runs(MESSAGING_UNIT) {
+            let start = systemd::run(&["start", "--job-mode=ignore-dependencies", MESSAGING_UNIT]);
+            start.unwrap_or_else(|error| eprintln!("node-daemon install: warning: {error}"));
+        }
     }
     Ok(outcome)
 }
 
-fn service_runs() -> bool {
-    let asked = process::Command::new("systemctl").args(["is-active", "--quiet", UNIT]).status();
-    // Without systemd there is no such service.
-    asked.is_ok_and(|status| status.success())
+/// Whether the system at `root` is Debian or derived from it. An empty directory is staged for a system like this one.
+fn is_debian(root: &Path) -> bool {
+    let system = if root.join("etc/os-release").exists() { root } else { Path::new("/") };
+    system.join("etc/debian_version").exists()
+}
+
+/// Refuses while resources may run. Messaging alone runs none, and is stopped if `stop_messaging`.
+fn prepare_removal(stop_messaging: bool) -> io::Result<()> {
+    if let Some(unit) = [UNIT, REMOTE_UNIT].into_iter().find(|unit| systemd::runs(unit)) {
+        return Err(io::Error::other(format!(
+            "{unit} is running; stop it first, which moves its resources to other nodes: systemctl disable --now {unit}"
+        )));
+    }
+    if stop_messaging && systemd::runs(MESSAGING_UNIT) {
+        systemd::run(&["stop", MESSAGING_UNIT])?;
+    }
+    Ok(())
 }
 
 fn apply(arguments: &Arguments, items: &[Item]) -> io::Result<Outcome> {
     let mut outcome = Outcome::default();
-    let wanted = |item: &&Item| arguments.only.is_none_or(|part| part == item.part);
     // A command of another package keeps its own manual page and completions.
     let mut others: Vec<&str> = Vec::new();
-    for item in items.iter().filter(wanted) {
+    for item in items {
         if others.contains(&item.command.as_str()) {
             continue;
         }
         let path = arguments.root.join(item.path.strip_prefix("/").unwrap_or(&item.path));
         let named =
             |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
-        match find(&path, &item.content).map_err(named)? {
-            Found::Foreign => {
+        let found = files::find(&path, &item.content).map_err(named)?;
+        match (found, &item.content) {
+            (Found::Ours, Content::Obsolete(_)) if !arguments.dry_run => {
+                fs::remove_file(&path).map_err(named)?;
+            }
+            (_, Content::Obsolete(_)) => {}
+            (Found::Foreign, _) => {
                 others.push(&item.command);
                 outcome.foreign.push(path);
             }
-            Found::Nothing if arguments.remove => {}
+            (Found::Nothing, _) if arguments.remove => {}
             _ => {
-                if !arguments.dry_run {
-                    let change = if arguments.remove {
-                        fs::remove_file(&path)
-                    } else {
-                        put(&path, &item.content)
-                    };
-                    change.map_err(named)?;
+                match (arguments.dry_run, arguments.remove) {
+                    (true, _) => {}
+                    (false, true) => fs::remove_file(&path).map_err(named)?,
+                    (false, false) => files::put(&path, &item.content).map_err(named)?,
                 }
                 outcome.done.push(path);
             }
         }
     }
     Ok(outcome)
-}
-
-/// Whose file is there. The program's own place is ours whatever lies there: an older version of it does.
-fn find(path: &Path, content: &Content) -> io::Result<Found> {
-    let there = match fs::symlink_metadata(path) {
-        Ok(there) => there,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Found::Nothing),
-        Err(error) => return Err(error),
-    };
-    let ours = match content {
-        Content::Program => there.is_file(),
-        Content::Link(to) => {
-            there.is_symlink() && fs::read_link(path)?.file_name() == to.file_name()
-        }
-        Content::Text(_) => {
-            there.is_file()
-                && fs::read(path)?.windows(MARK.len()).any(|part| part == MARK.as_bytes())
-        }
-    };
-    Ok(if ours { Found::Ours } else { Found::Foreign })
-}
-
-/// Makes a file appear whole, in place of an older one if there is one: a node that runs keeps the program
-/// that it was started from.
-fn put(path: &Path, content: &Content) -> io::Result<()> {
-    let directory = path.parent().unwrap_or(Path::new("/"));
-    DirBuilder::new().recursive(true).mode(0o755).create(directory)?;
-    let mut name = path.as_os_str().to_owned();
-    name.push(".new");
-    let temporary = PathBuf::from(name);
-    match fs::remove_file(&temporary) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
-    let create = |mode| OpenOptions::new().write(true).create_new(true).mode(mode).open(&temporary);
-    let written = match content {
-        Content::Link(to) => symlink(to, &temporary),
-        Content::Text(text) => create(0o644).and_then(|mut file| {
-            file.write_all(text)?;
-            file.sync_all()
-        }),
-        Content::Program => create(0o755).and_then(|mut file| {
-            io::copy(&mut fs::File::open("/proc/self/exe")?, &mut file)?;
-            file.sync_all()
-        }),
-    };
-    written.and_then(|()| fs::rename(&temporary, path)).inspect_err(|_| {
-        // The error says more than a second one about the left-over file.
-        let _ = fs::remove_file(&temporary);
-    })
 }
 
 fn tell(arguments: &Arguments, outcome: &Outcome) {
@@ -193,8 +161,13 @@ fn tell(arguments: &Arguments, outcome: &Outcome) {
         }
     }
     // A package installs the commands by themselves, and more after them.
-    let more = arguments.only == Some(Part::Commands);
-    if more || arguments.remove || arguments.dry_run || arguments.root != Path::new("/") {
+    let more = matches!(arguments.only, Some(Part::Commands | Part::Remote));
+    if more
+        || arguments.keep_stack
+        || arguments.remove
+        || arguments.dry_run
+        || arguments.root != Path::new("/")
+    {
         return;
     }
     println!("Next steps:");
@@ -212,7 +185,8 @@ mod tests {
     }
 
     fn with(root: &Path, remove: bool, dry_run: bool) -> Outcome {
-        let arguments = Arguments { root: root.to_owned(), only: None, dry_run, remove };
+        let arguments =
+            Arguments { root: root.to_owned(), only: None, keep_stack: false, dry_run, remove };
         execute(&arguments, program(), crate::links()).unwrap()
     }
 

@@ -1,67 +1,94 @@
-//! The names of the classic stack's units, while that stack is installed, too.
+//! The names of corosync's and Pacemaker's units. Whoever has them is the stack that `pcs` and a boot start.
 
 use std::io;
-use std::process::{Command, Output};
+use std::path::Path;
 
 use anstream::println;
+use cluster_configuration::directories::UNIT_ALIASES;
 
-use super::contents::{NAMES, UNIT};
+use super::contents::{CLUSTER_ALIASES, FORMER_ALIASES, REMOTE_ALIAS, UNIT};
+use super::systemd;
 
-/// A unit as the service manager has it.
-#[derive(Debug, Default, PartialEq, Eq)]
-struct Unit {
-    runs: bool,
-    starts_with_machine: bool,
+/// Evidence that Pacemaker has run here.
+const CIB: &str = "/var/lib/pacemaker/cib/cib.xml";
+
+/// The state of one name.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+struct Name {
+    /// It is an alias of one of our units.
     is_ours: bool,
+    /// Another package has a unit file of this name.
+    is_installed: bool,
+    is_enabled: bool,
+    runs: bool,
 }
 
-impl Unit {
-    /// Of what `systemctl show` says.
-    fn read(text: &str) -> Unit {
-        let value =
-            |name: &str| text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('='));
-        Unit {
-            runs: matches!(
-                value("ActiveState"),
-                Some("active" | "activating" | "deactivating" | "reloading")
-            ),
-            starts_with_machine: value("UnitFileState") == Some("enabled"),
-            is_ours: value("Names").is_some_and(|names| names.split(' ').any(|name| name == UNIT)),
+impl Name {
+    fn read(name: &str) -> Name {
+        let file = |directory: &str| Path::new(directory).join(name);
+        let is_alias = |directory| {
+            let target = file(directory).read_link().unwrap_or_default();
+            target
+                .file_name()
+                .is_some_and(|unit| unit.as_encoded_bytes().starts_with(b"understudy"))
+        };
+        let packaged = ["/lib/systemd/system", "/usr/lib/systemd/system"];
+        Name {
+            is_ours: [UNIT_ALIASES, FORMER_ALIASES].into_iter().chain(packaged).any(is_alias),
+            is_installed: packaged.iter().any(|directory| file(directory).exists()),
+            is_enabled: file("/etc/systemd/system/multi-user.target.wants").is_symlink(),
+            runs: systemd::runs(name),
         }
     }
 }
 
-fn systemctl(words: &[&str]) -> io::Result<Output> {
-    Command::new("systemctl").args(words).output()
+/// Why the other stack keeps a group of names, if it does. `was_used`: it may be a stopped node of a cluster.
+fn reason_to_keep(names: &[Name], keep_stack: bool, was_used: bool) -> Option<&'static str> {
+    let theirs = || names.iter().filter(|name| !name.is_ours);
+    if theirs().any(|name| name.runs) {
+        Some("is running")
+    } else if !keep_stack {
+        None
+    } else if theirs().any(|name| name.is_installed && name.is_enabled) {
+        Some("is enabled")
+    } else {
+        (was_used && theirs().any(|name| name.is_installed)).then_some("may be in use")
+    }
 }
 
-/// Whether the names can be taken. They are not while the classic stack runs by them. Its units do not start with the
-/// machine any more: it would be this node that starts, unasked.
-pub fn take(dry_run: bool) -> io::Result<bool> {
-    for name in NAMES {
-        let properties = "--property=ActiveState,UnitFileState,Names";
-        // Without systemd there is no such service.
-        let Ok(shown) = systemctl(&["show", properties, name]) else { return Ok(true) };
-        let unit = Unit::read(&String::from_utf8_lossy(&shown.stdout));
-        if unit.is_ours {
+/// The names that can be taken. With `keep_stack`, a host that uses the other stack goes on using it.
+///
+/// # Errors
+/// If a unit whose name is taken cannot be disabled: it would start this node at boot.
+pub fn take(keep_stack: bool, dry_run: bool) -> io::Result<Vec<&'static str>> {
+    let groups = [
+        ("Pacemaker", &CLUSTER_ALIASES[..], Path::new(CIB).exists()),
+        ("Pacemaker Remote", &[REMOTE_ALIAS], true),
+    ];
+    let mut taken = Vec::new();
+    for (stack, aliases, was_used) in groups {
+        let names: Vec<Name> = aliases.iter().map(|(name, _)| Name::read(name)).collect();
+        if let Some(reason) = reason_to_keep(&names, keep_stack, was_used) {
+            println!(
+                "{stack} {reason} on this host, so its units keep their names. To change over:"
+            );
+            println!(
+                "    node-daemon adopt                  # a running cluster; its resources go on"
+            );
+            println!(
+                "    node-daemon install --only names   # this host alone, while it is stopped"
+            );
             continue;
         }
-        if unit.runs {
-            println!("{name} runs, so it keeps its name.");
-            println!(
-                "To have this node in its place while the services go on: install this on all nodes, then"
-            );
-            println!("    node-daemon adopt");
-            return Ok(false);
-        }
-        if unit.starts_with_machine && !dry_run {
-            systemctl(&["disable", "--quiet", name])?;
-            println!(
-                "{name} was to start with the machine; it is a name of {UNIT} now, and does not."
-            );
+        for ((alias, _), name) in aliases.iter().zip(names) {
+            if name.is_installed && name.is_enabled && !name.is_ours && !dry_run {
+                systemd::run(&["disable", "--quiet", alias])?;
+                println!("Disabled {alias}. To start this node at boot, enable {UNIT}.");
+            }
+            taken.push(*alias);
         }
     }
-    Ok(true)
+    Ok(taken)
 }
 
 #[cfg(test)]
@@ -69,14 +96,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_unit_is_read_from_its_properties() {
-        let read = |state: &str, file: &str, names: &str| {
-            Unit::read(&format!("Names={names}\nActiveState={state}\nUnitFileState={file}\n"))
-        };
-        let classic = read("active", "enabled", "corosync.service");
-        assert_eq!(classic, Unit { runs: true, starts_with_machine: true, is_ours: false });
-        let ours = read("inactive", "disabled", "corosync.service understudy.service");
-        assert_eq!(ours, Unit { runs: false, starts_with_machine: false, is_ours: true });
-        assert_eq!(Unit::read(""), Unit::default());
+    fn a_stack_in_use_loses_its_names_only_on_request() {
+        let installed = Name { is_installed: true, ..Name::default() };
+        let enabled = Name { is_enabled: true, ..installed };
+        let running = Name { runs: true, ..installed };
+        // The name, whether there is a CIB, and whether it is taken by an upgrade and on request.
+        for (name, was_used, by_upgrade, on_request) in [
+            (Name::default(), true, true, true),
+            (installed, false, true, true),
+            (installed, true, false, true),
+            (enabled, false, false, true),
+            (running, false, false, false),
+            (Name { is_ours: true, is_enabled: true, ..running }, true, true, true),
+        ] {
+            let is_taken = |keep_stack| reason_to_keep(&[name], keep_stack, was_used).is_none();
+            assert_eq!((is_taken(true), is_taken(false)), (by_upgrade, on_request), "{name:?}");
+        }
     }
 }

@@ -1,0 +1,158 @@
+//! The handshake with sbd, which pings the supervisor's endpoint every second.
+//!
+//! sbd resets a host whose node disappears, unless a ping was answered with `shutdown_complete` first. Its
+//! watcher crashes on that answer while it is connected to the CIB, so that connection has to be gone by then.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use cluster_ipc::endpoint::Endpoint;
+use cluster_mailbox::{Ending, Now, Outputs};
+
+use super::{Clients, SessionId};
+
+/// How long a stop waits for sbd to fetch the final state and disconnect.
+const STOP_LIMIT: Duration = Duration::from_secs(8);
+
+#[derive(Debug, Default)]
+pub(super) struct Handshake {
+    /// The node does not start its controller before sbd's first ping.
+    pub awaits_ping: bool,
+    sessions: BTreeSet<SessionId>,
+    /// Set by a stop request.
+    stop_by: Option<Duration>,
+    /// The first of these may have been sent before sbd saw its other connections close.
+    pings_since_stop: u8,
+}
+
+impl Handshake {
+    pub fn pinged(&mut self, session: SessionId) {
+        self.awaits_ping = false;
+        self.sessions.insert(session);
+        self.pings_since_stop = self.pings_since_stop.saturating_add(self.stop_by.is_some().into());
+    }
+
+    pub fn closed(&mut self, session: SessionId) {
+        self.sessions.remove(&session);
+    }
+
+    /// Whether an endpoint is still served.
+    pub fn serves(&self, endpoint: Endpoint) -> bool {
+        self.stop_by.is_none() || endpoint == Endpoint::Supervisor
+    }
+
+    /// The supervisor's state while there is no controller, if the handshake decides it.
+    pub fn state(&self) -> Option<&'static str> {
+        match self.stop_by {
+            Some(_) if self.pings_since_stop < 2 => Some("shutting_down"),
+            Some(_) => Some("shutdown_complete"),
+            None => self.awaits_ping.then_some("wait_for_ping"),
+        }
+    }
+
+    /// When the subsystem exits, once it was asked to.
+    pub fn exit_at(&self) -> Option<Duration> {
+        self.stop_by.map(|limit| if self.sessions.is_empty() { Duration::ZERO } else { limit })
+    }
+}
+
+impl Clients {
+    /// Handles a stop request.
+    pub(super) fn stop(&mut self, now: Now, out: &mut Outputs) {
+        self.sbd.stop_by.get_or_insert(now.elapsed + STOP_LIMIT);
+        if !self.sbd.sessions.is_empty() {
+            let others = self.sessions.iter().filter(|(_, it)| !self.sbd.serves(it.endpoint));
+            for id in others.map(|(id, _)| *id).collect::<Vec<_>>() {
+                self.close(id);
+            }
+        }
+        self.exit_if_due(now, out);
+    }
+
+    /// Exits after a stop request, once sbd no longer needs an answer.
+    pub(super) fn exit_if_due(&self, now: Now, out: &mut Outputs) {
+        if self.sbd.exit_at().is_some_and(|at| at <= now.elapsed) {
+            out.end(Ending::Done);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster_ipc::frame::Layout;
+    use cluster_mailbox::{Address, Body, Envelope, Extension, NodeId, Room, Target};
+
+    use super::super::{Access, Action, Message};
+    use super::*;
+
+    fn deliver(clients: &mut Clients, body: impl Into<Body>) -> Option<Ending> {
+        let from = Address { node: NodeId::new(1).unwrap(), room: Room::Messaging };
+        let envelope = Envelope { from, to: Target::Here(Room::Clients), body: body.into() };
+        let mut out = Outputs::default();
+        clients.handle(Now::default(), envelope, &mut out);
+        out.ended
+    }
+
+    fn without_controller() -> Clients {
+        let mut clients = Clients::new(NodeId::new(1).unwrap(), "n1", |_| Vec::new());
+        clients.sbd.awaits_ping = true;
+        deliver(&mut clients, Extension::SubsystemDown(Room::Controller));
+        clients
+    }
+
+    /// Connects and pings; returns the session and the state in the reply.
+    fn ping(clients: &mut Clients, name: &str, privileged: bool) -> (SessionId, String) {
+        let access = Access { pid: 7, user: "user".to_owned(), privileged };
+        let id = clients.connected(Endpoint::Supervisor, access, 1 << 16);
+        let text = format!("<m crm_task='ping' crm_sys_to='pacemakerd' crm_sys_from='7_{name}'/>");
+        let message = Message { id: 1, flags: 0, layout: Layout::New, text };
+        clients.received(Now::default(), id, message, &mut Outputs::default());
+        let Some(Action::Send { frames, .. }) = clients.actions.pop_back() else { panic!() };
+        let reply = String::from_utf8_lossy(&frames.concat()).into_owned();
+        let state = reply.split_once("pacemakerd_state=\"").unwrap().1.split_once('"').unwrap().0;
+        (id, state.to_owned())
+    }
+
+    #[test]
+    fn only_a_ping_of_sbd_ends_the_wait() {
+        let mut clients = without_controller();
+        assert_eq!(ping(&mut clients, "crm_mon", true).1, "wait_for_ping");
+        assert_eq!(ping(&mut clients, "sbd:pcmk", false).1, "wait_for_ping");
+        assert_eq!(ping(&mut clients, "sbd:pcmk", true).1, "starting_daemons");
+        assert_eq!(deliver(&mut without_controller(), Body::Stop), Some(Ending::Done));
+    }
+
+    #[test]
+    fn a_stop_waits_until_sbd_has_fetched_the_final_state() {
+        let mut clients = without_controller();
+        let (first, _) = ping(&mut clients, "sbd:pcmk", true);
+        let access = Access { pid: 7, user: "root".to_owned(), privileged: true };
+        let cib = clients.connected(Endpoint::CibRead, access, 1 << 16);
+        assert_eq!(deliver(&mut clients, Body::Stop), None);
+        assert_eq!(clients.actions.back(), Some(&Action::Close(cib)));
+        let (early, state) = ping(&mut clients, "sbd:pcmk", true);
+        assert_eq!(state, "shutting_down");
+        clients.closed(early);
+        let (second, state) = ping(&mut clients, "sbd:pcmk", true);
+        assert_eq!(state, "shutdown_complete");
+        assert_eq!(clients.sbd.exit_at(), Some(STOP_LIMIT));
+        clients.closed(first);
+        clients.closed(second);
+        assert_eq!(clients.sbd.exit_at(), Some(Duration::ZERO));
+    }
+
+    #[test]
+    fn a_stop_beside_a_running_controller_is_no_clean_shutdown() {
+        let mut clients = without_controller();
+        let (id, _) = ping(&mut clients, "sbd:pcmk", true);
+        deliver(&mut clients, Extension::SubsystemUp(Room::Controller));
+        deliver(&mut clients, Body::Stop);
+        clients.actions.clear();
+        let text = "<m crm_task='ping' crm_sys_from='7_sbd'/>".to_owned();
+        let message = Message { id: 2, flags: 0, layout: Layout::New, text };
+        clients.received(Now::default(), id, message, &mut Outputs::default());
+        clients.handle_timeout(Now { elapsed: Duration::from_secs(3), ..Now::default() });
+        let Some(Action::Send { frames, .. }) = clients.actions.pop_back() else { panic!() };
+        assert!(String::from_utf8_lossy(&frames.concat()).contains("starting_daemons"));
+    }
+}

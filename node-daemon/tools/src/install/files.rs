@@ -1,0 +1,96 @@
+//! Recognizes and writes installed files.
+
+use std::fs::{self, OpenOptions, Permissions};
+use std::io::{self, Read};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+
+use super::contents::{Content, MARK, PROGRAM};
+
+/// What there is where something is to be installed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Found {
+    Nothing,
+    Ours,
+    Foreign,
+}
+
+/// Whose file is there. The program's own place is ours whatever lies there: an older version of it does.
+pub fn find(path: &Path, content: &Content) -> io::Result<Found> {
+    let there = match fs::symlink_metadata(path) {
+        Ok(there) => there,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Found::Nothing),
+        Err(error) => return Err(error),
+    };
+    let links_to = |to: &Path| path.read_link().is_ok_and(|it| it.file_name() == to.file_name());
+    let is_marked = || -> io::Result<bool> {
+        Ok(there.is_file() && fs::read(path)?.windows(MARK.len()).any(|it| it == MARK.as_bytes()))
+    };
+    let ours = match content {
+        Content::Program => there.is_file(),
+        Content::Link(to) | Content::Obsolete(to) => links_to(to),
+        Content::HardLink => links_to(Path::new(PROGRAM)) || is_program(path) || is_marked()?,
+        Content::Text(_) | Content::Script(_) => is_marked()?,
+    };
+    Ok(if ours { Found::Ours } else { Found::Foreign })
+}
+
+/// Whether this is a hard link to the program beside it.
+fn is_program(path: &Path) -> bool {
+    let identity = |path: &Path| path.symlink_metadata().ok().map(|file| (file.dev(), file.ino()));
+    identity(path).is_some_and(|own| Some(own) == identity(&path.with_file_name(PROGRAM)))
+}
+
+/// Whether a process was executed by this path.
+fn is_executing(path: &Path) -> bool {
+    let mut processes = fs::read_dir("/proc").into_iter().flatten().flatten();
+    processes.any(|process| process.path().join("exe").read_link().is_ok_and(|exe| exe == path))
+}
+
+/// Replaces a file atomically, so a running node keeps the program that it was started from. Modes do not depend on
+/// the umask.
+pub fn put(path: &Path, content: &Content) -> io::Result<()> {
+    // If the link were replaced, sbd would no longer recognize the running daemon, and would reset the host.
+    if matches!(content, Content::HardLink) && (is_program(path) || is_executing(path)) {
+        return Ok(());
+    }
+    create_directories(path.parent().unwrap_or(Path::new("/")))?;
+    let mut name = path.as_os_str().to_owned();
+    name.push(".new");
+    let temporary = PathBuf::from(name);
+    match fs::remove_file(&temporary) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+        _ => {}
+    }
+    let program = path.with_file_name(PROGRAM);
+    let written = match content {
+        Content::Link(to) | Content::Obsolete(to) => symlink(to, &temporary),
+        Content::HardLink if program.is_file() => fs::hard_link(program, &temporary),
+        Content::HardLink => symlink(PROGRAM, &temporary),
+        Content::Text(text) => write(&temporary, 0o644, &text[..]),
+        Content::Script(text) => write(&temporary, 0o755, *text),
+        Content::Program => {
+            fs::File::open("/proc/self/exe").and_then(|own| write(&temporary, 0o755, own))
+        }
+    };
+    written.and_then(|()| fs::rename(&temporary, path)).inspect_err(|_| {
+        // The first error is the one to report.
+        let _ = fs::remove_file(&temporary);
+    })
+}
+
+fn write(path: &Path, mode: u32, mut content: impl Read) -> io::Result<()> {
+    let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
+    file.set_permissions(Permissions::from_mode(mode))?;
+    io::copy(&mut content, &mut file)?;
+    file.sync_all()
+}
+
+fn create_directories(directory: &Path) -> io::Result<()> {
+    let is_missing = |path: &&Path| !path.as_os_str().is_empty() && !path.exists();
+    let missing: Vec<&Path> = directory.ancestors().take_while(is_missing).collect();
+    missing.into_iter().rev().try_for_each(|directory| {
+        fs::create_dir(directory)?;
+        fs::set_permissions(directory, Permissions::from_mode(0o755))
+    })
+}
