@@ -256,6 +256,8 @@ fn receive(
 ) -> Result<Received, ClientError> {
     loop {
         return match socket.recv(buffer) {
+            // The server has hung up, which the setup socket reports.
+            Ok(0) => continue,
             Ok(length) => {
                 Ok(assembly.take(&buffer[..length])?.map_or(Received::Part, Received::Message))
             }

@@ -218,6 +218,14 @@ impl Connection {
         }
     }
 
+    /// Errors mean that the client is gone, or has unread events that wake it.
+    pub fn hang_up(&mut self) {
+        let _ = self.setup.shutdown(std::net::Shutdown::Both);
+        if let State::Open(channels) = &mut self.state {
+            let _ = channels.send(Channel::Event, vec![Vec::new()]);
+        }
+    }
+
     /// Takes its sockets from a registry.
     pub fn deregister(&self, registry: &Registry) {
         // Closing them would do the same.

@@ -375,6 +375,14 @@ impl Transport {
         }
     }
 
+    /// Closes a connection and wakes its client. With datagrams, libqb otherwise notices at its next request only.
+    pub fn hang_up(&mut self, id: ConnectionId) {
+        if let Some(connection) = self.connections.get_mut(&id) {
+            connection.hang_up();
+        }
+        self.close(id);
+    }
+
     fn token(&self, id: ConnectionId) -> Token {
         Token(self.first_token + self.listeners.len() + id.0 * STRIDE)
     }

@@ -13,23 +13,22 @@ use super::{Clients, SessionId};
 
 /// How long a stop waits for sbd to fetch the final state and disconnect.
 const STOP_LIMIT: Duration = Duration::from_secs(8);
+/// How long sbd gets to notice that its other connections are closed.
+const SETTLE: Duration = Duration::from_millis(900);
 
 #[derive(Debug, Default)]
 pub(super) struct Handshake {
     /// The node does not start its controller before sbd's first ping.
     pub awaits_ping: bool,
     sessions: BTreeSet<SessionId>,
-    /// Set by a stop request.
-    stop_by: Option<Duration>,
-    /// The first of these may have been sent before sbd saw its other connections close.
-    pings_since_stop: u8,
+    /// When the stop was requested.
+    stopped: Option<Duration>,
 }
 
 impl Handshake {
     pub fn pinged(&mut self, session: SessionId) {
         self.awaits_ping = false;
         self.sessions.insert(session);
-        self.pings_since_stop = self.pings_since_stop.saturating_add(self.stop_by.is_some().into());
     }
 
     pub fn closed(&mut self, session: SessionId) {
@@ -38,13 +37,13 @@ impl Handshake {
 
     /// Whether an endpoint is still served.
     pub fn serves(&self, endpoint: Endpoint) -> bool {
-        self.stop_by.is_none() || endpoint == Endpoint::Supervisor
+        self.stopped.is_none() || endpoint == Endpoint::Supervisor
     }
 
     /// The supervisor's state while there is no controller, if the handshake decides it.
-    pub fn state(&self) -> Option<&'static str> {
-        match self.stop_by {
-            Some(_) if self.pings_since_stop < 2 => Some("shutting_down"),
+    pub fn state(&self, now: Duration) -> Option<&'static str> {
+        match self.stopped {
+            Some(at) if now < at + SETTLE => Some("shutting_down"),
             Some(_) => Some("shutdown_complete"),
             None => self.awaits_ping.then_some("wait_for_ping"),
         }
@@ -52,14 +51,14 @@ impl Handshake {
 
     /// When the subsystem exits, once it was asked to.
     pub fn exit_at(&self) -> Option<Duration> {
-        self.stop_by.map(|limit| if self.sessions.is_empty() { Duration::ZERO } else { limit })
+        self.stopped.map(|at| if self.sessions.is_empty() { at } else { at + STOP_LIMIT })
     }
 }
 
 impl Clients {
     /// Handles a stop request.
     pub(super) fn stop(&mut self, now: Now, out: &mut Outputs) {
-        self.sbd.stop_by.get_or_insert(now.elapsed + STOP_LIMIT);
+        self.sbd.stopped.get_or_insert(now.elapsed);
         if !self.sbd.sessions.is_empty() {
             let others = self.sessions.iter().filter(|(_, it)| !self.sbd.serves(it.endpoint));
             for id in others.map(|(id, _)| *id).collect::<Vec<_>>() {
@@ -102,11 +101,15 @@ mod tests {
 
     /// Connects and pings; returns the session and the state in the reply.
     fn ping(clients: &mut Clients, name: &str, privileged: bool) -> (SessionId, String) {
+        ping_at(Duration::ZERO, clients, name, privileged)
+    }
+
+    fn ping_at(elapsed: Duration, clients: &mut Clients, name: &str, privileged: bool) -> (SessionId, String) {
         let access = Access { pid: 7, user: "user".to_owned(), privileged };
         let id = clients.connected(Endpoint::Supervisor, access, 1 << 16);
         let text = format!("<m crm_task='ping' crm_sys_to='pacemakerd' crm_sys_from='7_{name}'/>");
         let message = Message { id: 1, flags: 0, layout: Layout::New, text };
-        clients.received(Now::default(), id, message, &mut Outputs::default());
+        clients.received(Now { elapsed, ..Now::default() }, id, message, &mut Outputs::default());
         let Some(Action::Send { frames, .. }) = clients.actions.pop_back() else { panic!() };
         let reply = String::from_utf8_lossy(&frames.concat()).into_owned();
         let state = reply.split_once("pacemakerd_state=\"").unwrap().1.split_once('"').unwrap().0;
@@ -133,7 +136,7 @@ mod tests {
         let (early, state) = ping(&mut clients, "sbd:pcmk", true);
         assert_eq!(state, "shutting_down");
         clients.closed(early);
-        let (second, state) = ping(&mut clients, "sbd:pcmk", true);
+        let (second, state) = ping_at(SETTLE, &mut clients, "sbd:pcmk", true);
         assert_eq!(state, "shutdown_complete");
         assert_eq!(clients.sbd.exit_at(), Some(STOP_LIMIT));
         clients.closed(first);

@@ -175,6 +175,7 @@ impl Server {
                 }
                 Action::Close(session) => {
                     if let Some(id) = self.sessions.get(&session).copied() {
+                        self.transport.hang_up(id);
                         self.close(id);
                     }
                 }

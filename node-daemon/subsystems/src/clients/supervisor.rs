@@ -77,7 +77,7 @@ impl Clients {
             _ if self.on_remote_node && session.layout == Layout::Old => "running",
             _ if self.on_remote_node => "remote",
             None if self.down.contains(&Room::Controller) => {
-                self.sbd.state().unwrap_or("starting_daemons")
+                self.sbd.state(now.elapsed).unwrap_or("starting_daemons")
             }
             None | Some("S_STARTING") => "starting_daemons",
             Some("S_STOPPING" | "S_TERMINATE") => "shutting_down",
