@@ -5,7 +5,7 @@
 set -eu
 missing=
 for package in chromium iproute2 nftables util-linux postgresql resource-agents \
-    corosync pacemaker pacemaker-resource-agents procps; do
+    corosync pacemaker pacemaker-resource-agents procps strace binutils; do
     dpkg -s "$package" >/dev/null 2>&1 || missing="$missing $package"
 done
 if [ -n "$missing" ]; then

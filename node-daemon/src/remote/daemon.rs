@@ -5,7 +5,6 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::time::Duration;
 
-use cluster_configuration::sbd::Sbd;
 use cluster_ipc::Place;
 use cluster_mailbox::{Address, Body, Envelope, NodeId, Outputs, Room, Subsystem, Target};
 use cluster_subsystems::clients::Server;
@@ -287,10 +286,11 @@ impl Daemon {
 
 /// Sees that the watchdog on which the cluster relies is one that this machine has.
 fn check_watchdog(timeout: &str) -> io::Result<()> {
-    // sbd watches only a daemon that was executed by this name.
-    let is_watched = std::env::current_exe().is_ok_and(|own| own.ends_with(super::LINK_NAMES[0]));
-    let sbd = Sbd::in_use(&Place::Namespace).filter(|sbd| is_watched && sbd.pid().is_some());
-    match check_own_watchdog(Some(timeout), sbd.map(|sbd| sbd.watchdog().timeout)) {
+    let mut checked = check_own_watchdog(Some(timeout), None);
+    if checked.is_err() {
+        checked = check_own_watchdog(Some(timeout), super::sbd::watchdog_timeout());
+    }
+    match checked {
         Err(mismatch @ WatchdogMismatch::TooShort { .. }) => {
             // Its end would leave the services here to themselves.
             log::error!("remote: {mismatch}");

@@ -8,6 +8,7 @@
 mod arguments;
 mod daemon;
 mod first_process;
+mod sbd;
 pub use cluster_subsystems::remote_node as node;
 
 pub use arguments::RemoteArguments;

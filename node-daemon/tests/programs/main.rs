@@ -2,6 +2,7 @@
 
 mod machines;
 mod quorum_device;
+mod units;
 
 use std::time::{Duration, Instant};
 

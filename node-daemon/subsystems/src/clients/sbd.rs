@@ -104,7 +104,12 @@ mod tests {
         ping_at(Duration::ZERO, clients, name, privileged)
     }
 
-    fn ping_at(elapsed: Duration, clients: &mut Clients, name: &str, privileged: bool) -> (SessionId, String) {
+    fn ping_at(
+        elapsed: Duration,
+        clients: &mut Clients,
+        name: &str,
+        privileged: bool,
+    ) -> (SessionId, String) {
         let access = Access { pid: 7, user: "user".to_owned(), privileged };
         let id = clients.connected(Endpoint::Supervisor, access, 1 << 16);
         let text = format!("<m crm_task='ping' crm_sys_to='pacemakerd' crm_sys_from='7_{name}'/>");

@@ -187,7 +187,8 @@ mod tests {
     fn with(root: &Path, remove: bool, dry_run: bool) -> Outcome {
         let arguments =
             Arguments { root: root.to_owned(), only: None, keep_stack: false, dry_run, remove };
-        execute(&arguments, program(), crate::links()).unwrap()
+        let links = [crate::links(), vec![("pacemaker-remoted", None)]].concat();
+        execute(&arguments, program(), links).unwrap()
     }
 
     fn files(root: &Path) -> Vec<PathBuf> {
@@ -223,5 +224,41 @@ mod tests {
         assert!(pages.join("cibadmin.8").exists() && !pages.join("crm_mon.8").exists());
         assert_eq!(with(root, true, false).done, first.done);
         assert_eq!(files(root), [crm_mon]);
+    }
+
+    #[test]
+    fn the_layout_follows_the_distribution() {
+        for (marker, here, not_here) in
+            [("etc/debian_version", "lib", "libexec"), ("etc/redhat-release", "libexec", "lib")]
+        {
+            let root = tempfile::tempdir().unwrap();
+            let root = root.path();
+            fs::create_dir(root.join("etc")).unwrap();
+            ["etc/os-release", marker].iter().for_each(|it| fs::write(root.join(it), "").unwrap());
+            with(root, false, false);
+            let has =
+                |place| root.join(format!("usr/{place}/pacemaker/pacemaker-fenced")).is_symlink();
+            assert!(has(here) && !has(not_here), "{marker}");
+            assert_eq!(root.join("etc/dpkg").exists(), here == "lib");
+        }
+    }
+
+    #[test]
+    fn an_upgrade_replaces_the_links_of_earlier_releases() {
+        let root = tempfile::tempdir().unwrap();
+        let alias = root.path().join("usr/local/lib/systemd/system/corosync.service");
+        let remoted = root.path().join("usr/sbin/pacemaker-remoted");
+        for (link, target) in
+            [(&alias, "/usr/lib/systemd/system/understudy.service"), (&remoted, PROGRAM)]
+        {
+            fs::create_dir_all(link.parent().unwrap()).unwrap();
+            std::os::unix::fs::symlink(target, link).unwrap();
+        }
+        with(root.path(), false, false);
+        assert!(!alias.is_symlink());
+        assert!(
+            remoted.symlink_metadata().unwrap().is_file(),
+            "sbd compares /proc/PID/exe with it"
+        );
     }
 }
