@@ -225,7 +225,7 @@ fn fed_while_the_node_runs_and_disarmed_when_it_stops() {
     for options in [&[][..], &["--single-process"]] {
         let mut node = Node::start(Device::Works, options);
         node.until_fed();
-        assert!(is_armed(&node));
+        until("the log line", || is_armed(&node).then_some(()));
         node.until_fed();
         node.until_logged("runs");
         send(node.supervisor(), Signal::TERM);
@@ -393,7 +393,7 @@ fn a_supervisor_that_takes_over_goes_on_feeding() {
     node.again(Device::Works, "3");
     node.until_logged("runs already, and goes on");
     node.until_fed();
-    assert!(is_armed(&node));
+    until("the log line", || is_armed(&node).then_some(()));
     send(node.supervisor(), Signal::TERM);
     assert_eq!(node.end(), Some(0));
     assert!(node.written().ends_with(b"V"));
