@@ -19,11 +19,11 @@ record! {
             image: String = "image",
             /// The id of the primitive that runs inside the containers.
             resource: String,
-            /// The number of containers.
+            /// The number of containers; by default `promoted-max`, and at least 1.
             replicas: i64 = "replicas",
-            /// The maximum number of containers on one node.
+            /// How many containers a node may run; 1 by default.
             replicas_per_host: i64 = "replicas-per-host",
-            /// The maximum number of promoted instances.
+            /// How many replicas may be promoted; 0 by default.
             promoted_max: i64 = "promoted-max",
             /// The name of `promoted-max` before schema 3.0.
             masters: i64 = "masters",
@@ -49,13 +49,13 @@ record! {
         values {
             /// The address of the first container.
             ip_range_start: String = "ip-range-start",
-            /// The port of Pacemaker Remote in a container.
+            /// The port of Pacemaker Remote in a container; 3121 by default.
             control_port: i64 = "control-port",
             /// The host's interface for the addresses.
             host_interface: String = "host-interface",
-            /// The prefix length of the containers' IP addresses.
+            /// The prefix length of the addresses; 32 by default.
             host_netmask: i64 = "host-netmask",
-            /// Whether the containers get each other's names in `/etc/hosts`.
+            /// Whether the containers get each other's names in `/etc/hosts`; `true` by default.
             add_host: bool = "add-host",
         }
         lists {

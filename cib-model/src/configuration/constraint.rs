@@ -32,7 +32,7 @@ record! {
             score: ScoreValue = "score",
             /// With `rule`, the node attribute that holds the score.
             score_attribute: String,
-            /// Whether the resource is probed on these nodes.
+            /// Whether the resource is probed on these nodes; `always` by default.
             resource_discovery: Discovery = "resource-discovery",
         }
         lists {
@@ -51,17 +51,17 @@ record! {
             id: String = "id",
             /// The dependent resource.
             resource: String = "rsc",
-            /// The role of `resource` that the constraint is limited to.
+            /// The role of the dependent to which the constraint is limited.
             role: Role = "rsc-role",
             /// The primary resource.
             with: String = "with-rsc",
-            /// The role of the primary resource that the constraint refers to.
+            /// The role of the primary to which it is limited.
             with_role: Role = "with-rsc-role",
             /// The colocation score, `INFINITY` by default. A negative score keeps the resources apart.
             score: ScoreValue = "score",
             /// The node attribute whose value must match on both resources' nodes; by default the node name.
             node_attribute: String = "node-attribute",
-            /// Whether the dependent's location preferences influence the placement of the primary.
+            /// Whether the primary moves for the sake of the dependent; by default the dependent's `critical`.
             influence: Text = "influence",
         }
         lists {
@@ -85,13 +85,13 @@ record! {
             then: String = "then",
             /// The action of `then`; the same as `first-action` by default.
             then_action: Action = "then-action",
-            /// How strictly the ordering is enforced; `Mandatory` by default.
+            /// `Mandatory` (the default), `Optional` if both act anyway, or `Serialize` for never at once.
             kind: OrderKind = "kind",
             /// Deprecated alternative to `kind`.
             score: ScoreValue = "score",
-            /// Whether the opposite actions run in the opposite order.
+            /// Whether the opposite actions run in the opposite order; `true` by default, except for `Serialize`.
             symmetrical: bool = "symmetrical",
-            /// Whether `then` waits for all instances of a clone.
+            /// Whether `then` waits for all instances of a clone; `true` by default.
             require_all: bool = "require-all",
         }
         lists {
@@ -111,9 +111,9 @@ record! {
             ticket: String = "ticket",
             /// The resource that depends on the ticket.
             resource: String = "rsc",
-            /// The role of `resource` that the constraint is limited to.
+            /// The role that needs the ticket.
             role: Role = "rsc-role",
-            /// What happens when the ticket is revoked.
+            /// What happens when the ticket is revoked; by default `stop`, or `demote` for the promoted role.
             loss_policy: LossPolicy = "loss-policy",
         }
         lists {
@@ -150,9 +150,9 @@ record! {
             reference: String = "id-ref",
             /// Whether the constraint also holds among the members; `true` by default.
             sequential: bool = "sequential",
-            /// Whether the next set waits for all members.
+            /// Whether the next set waits for all members; `true` by default.
             require_all: bool = "require-all",
-            /// The direction of colocation among the members.
+            /// The direction of colocation among the members; `group` by default.
             ordering: SetOrdering = "ordering",
             /// The action of the members that an ordering constraint applies to.
             action: Action = "action",

@@ -4,7 +4,7 @@
 
 mod tables;
 
-pub use tables::{cluster, fencing, primitive};
+pub use tables::{clone, cluster, fencing, group, operation, other_meta, primitive};
 
 use cib_model::Score;
 use cib_model::scalar::{parse_boolean, parse_integer, parse_interval_ms};
@@ -25,57 +25,6 @@ pub(crate) const OPERATIONS: &[&str] = &[
     "meta-data",
     "validate-all",
     "status",
-];
-
-/// Meta attributes that only clones and bundles read.
-pub(crate) const CLONE: &[(&str, Kind)] = &[
-    ("clone-max", Kind::NonNegative),
-    ("clone-min", Kind::NonNegative),
-    ("clone-node-max", Kind::NonNegative),
-    ("globally-unique", Kind::Boolean),
-    ("interleave", Kind::Boolean),
-    ("master-max", Kind::NonNegative),
-    ("master-node-max", Kind::NonNegative),
-    ("notify", Kind::Boolean),
-    ("promotable", Kind::Boolean),
-    ("promoted-max", Kind::NonNegative),
-    ("promoted-node-max", Kind::NonNegative),
-];
-
-/// Meta attributes of resources that neither [`primitive`] nor [`CLONE`] lists.
-pub(crate) const OTHER_META: &[(&str, Kind)] = &[
-    ("collocated", Kind::Boolean),
-    ("container", Kind::Text),
-    ("description", Kind::Text),
-    ("external-ip", Kind::Text),
-    ("ordered", Kind::Boolean),
-    ("provides", Kind::Select(&["unfencing"])),
-];
-
-/// Meta attributes of operations.
-pub(crate) const OPERATION_META: &[(&str, Kind)] = &[
-    ("description", Kind::Text),
-    ("enabled", Kind::Boolean),
-    ("interval", Kind::Duration),
-    ("interval-origin", Kind::Text),
-    ("name", Kind::Text),
-    (
-        "on-fail",
-        Kind::Select(&[
-            "ignore",
-            "block",
-            "demote",
-            "stop",
-            "restart",
-            "standby",
-            "fence",
-            "restart-container",
-        ]),
-    ),
-    ("record-pending", Kind::Boolean),
-    ("role", Kind::Text),
-    ("start-delay", Kind::Duration),
-    ("timeout", Kind::Duration),
 ];
 
 /// What values an option has.

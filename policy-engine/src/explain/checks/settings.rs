@@ -6,7 +6,7 @@ use crate::cluster::options::{NoQuorumPolicy, PlacementStrategy};
 use crate::cluster::{Cluster, presumed};
 use crate::model::nearest::{did_you_mean, nearest};
 use crate::model::role::Role;
-use crate::options::{self, CLONE, Described, Kind, OPERATION_META, OTHER_META};
+use crate::options::{self, Described, Kind};
 use cib_model::Element;
 use cib_model::nvpair::BOOTSTRAP_OPTIONS;
 use std::borrow::Cow;
@@ -15,16 +15,17 @@ use std::collections::BTreeMap;
 /// Known names with the kinds of their values.
 type Table = BTreeMap<Cow<'static, str>, Kind>;
 
-fn table(described: Vec<Described>, more: &[&[(&'static str, Kind)]]) -> Table {
+fn table(described: Vec<Described>, more: &[(&'static str, Kind)]) -> Table {
     let former = described.iter().filter_map(|option| Some((option.former?, option.kind)));
-    let more = more.iter().copied().flatten().copied().chain(former);
+    let more = more.iter().copied().chain(former);
     let mut table: Table = more.map(|(name, kind)| (name.into(), kind)).collect();
     table.extend(described.into_iter().map(|option| (option.name, option.kind)));
     table
 }
 
 fn meta_attributes() -> Table {
-    table(options::primitive(), &[CLONE, OTHER_META])
+    let all = [options::primitive(), options::clone(), options::group(), options::other_meta()];
+    table(all.concat(), &[])
 }
 
 pub(super) fn is_meta_attribute(name: &str) -> bool {
@@ -32,8 +33,8 @@ pub(super) fn is_meta_attribute(name: &str) -> bool {
 }
 
 pub(super) fn check<'d>(cluster: &Cluster<'d>, configuration: Element<'d>) -> Vec<Finding> {
-    let options = table(options::cluster(), &[&[("last-lrm-refresh", Kind::Text)]]);
-    let (of_resources, of_operations) = (meta_attributes(), table(Vec::new(), &[OPERATION_META]));
+    let options = table(options::cluster(), &[("last-lrm-refresh", Kind::Text)]);
+    let (of_resources, of_operations) = (meta_attributes(), table(options::operation(), &[]));
     let mut out = Vec::new();
     for block in configuration.descendants() {
         let Some(owner) = block.parent() else { continue };
@@ -142,7 +143,7 @@ impl Setting<'_> {
             && !self.owner.ancestors().any(|e| matches!(e.name(), "clone" | "bundle"));
         let (name, subject) = (self.name, self.subject());
         let text = format!("{name} has no effect on {subject}, which is not a clone");
-        (is_plain && CLONE.iter().any(|(known, _)| *known == name))
+        (is_plain && table(options::clone(), &[]).contains_key(name))
             .then(|| self.finding(Code::IneffectiveSetting, text))
     }
 
