@@ -7,8 +7,10 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use cluster_configuration::{command_name, program};
 use cluster_tools::{check, claims, install, keygen, moving, page, policy, ring, simulate, survey};
+use cluster_tools::{manual, status};
 use node_daemon::{demo, remote, supervisor};
 
 #[derive(Parser)]
@@ -20,9 +22,11 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
+    /// Show the health of the cluster, what needs attention, and how to fix it
+    Status(status::Arguments),
     /// Plan and simulate a cluster offline (options of crm_simulate)
     Simulate(Box<simulate::Arguments>),
-    /// Tell what would come of every failure, and every pair of failures
+    /// Predict the outcome of every single and double failure
     Survey(survey::Invocation),
     /// Print the configuration of a cluster or a CIB as a TOML policy file
     Export(policy::ExportArguments),
@@ -32,30 +36,30 @@ enum Command {
     Plan(policy::PlanArguments),
     /// Apply a policy file to the running cluster as one change
     Apply(policy::ApplyArguments),
-    /// Show the cluster on a page in the browser, which answers: why there, what if
+    /// Serve the web UI, which explains placement and simulates changes
     Page(page::Arguments),
-    /// Show a cluster of three nodes on this machine that survives the death of one
+    /// Demonstrate a failover in a three-node cluster on this host
     Demo(demo::Arguments),
     /// An agent of the demonstration
     #[command(hide = true)]
     DemoAgent(demo::AgentArguments),
-    /// Look at the ring of a running node, change its votes, have its configuration read again
+    /// Show membership and links, change votes, or reload corosync.conf
     Ring(ring::Arguments),
     /// List which node may run which resource, or force the release of a claim
     Claims(claims::Arguments),
     /// Install this program, with its unit, links for the classic commands, manual pages and completions
     Install(install::Arguments),
-    /// Take the place of a running cluster of corosync and Pacemaker; its services go on
+    /// Take over a running corosync and Pacemaker cluster; its resources keep running
     Adopt(moving::Arguments),
-    /// Give the cluster back to corosync and Pacemaker; its services go on
+    /// Hand the cluster back to corosync and Pacemaker; its resources keep running
     Release(moving::Arguments),
-    /// Make the secret key that all nodes share
+    /// Generate the secret key that all nodes share
     Keygen(keygen::Arguments),
-    /// Say whether a node can start with its corosync.conf and key, and what to do if not
+    /// Check whether this node can start, and show how to fix it if not
     Check(check::Arguments),
-    /// Run this machine as a cluster node
+    /// Run this host as a cluster node
     Run(supervisor::RunCommand),
-    /// Run this machine as a Pacemaker Remote node
+    /// Run this host as a Pacemaker Remote node
     Remote(remote::RemoteArguments),
 }
 
@@ -73,6 +77,18 @@ fn links() -> Vec<install::Link> {
     links
 }
 
+/// Parses the command line, with usage and help under the name by which the binary was called.
+fn parse(args: &[OsString]) -> Cli {
+    let matches = manual::named(Cli::command(), program::name()).try_get_matches_from(args);
+    matches.and_then(|matches| Cli::from_arg_matches(&matches)).unwrap_or_else(|error| {
+        if error.use_stderr() && args.get(1).is_some_and(|word| word == "status") {
+            let _ = error.print();
+            std::process::exit(status::USAGE.into());
+        }
+        error.exit()
+    })
+}
+
 fn main() -> ExitCode {
     let args: Vec<OsString> = std::env::args_os().collect();
     let name = args.first().map(Path::new).and_then(Path::file_name).and_then(|n| n.to_str());
@@ -88,9 +104,10 @@ fn main() -> ExitCode {
         _ if is_node && args[1] == "subsystem" => {
             supervisor::run_subsystem(&SubsystemCli::parse_from(&args[1..]).arguments)
         }
-        _ => match Cli::parse_from(args).command {
+        _ => match parse(&args).command {
+            Command::Status(arguments) => status::run(&arguments),
             Command::Simulate(arguments) => policy::refuse_in_place(&arguments)
-                .unwrap_or_else(|| simulate::run("node-daemon simulate", *arguments)),
+                .unwrap_or_else(|| simulate::run(command_name!("simulate"), *arguments)),
             Command::Survey(arguments) => survey::invoke(&arguments),
             Command::Export(arguments) => policy::export(&arguments),
             Command::Verify(arguments) => policy::verify(&arguments),

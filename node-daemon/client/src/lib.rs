@@ -72,7 +72,7 @@ pub use cluster_ipc::client::ClientError;
 #[doc(hidden)]
 pub use {
     error::Cause,
-    status::leaves,
+    status::{failed_resource, leaves, without_number},
     wait::{Pending, in_flight, scheduled, summary},
 };
 

@@ -303,7 +303,8 @@ impl fmt::Debug for Status {
 }
 
 /// `web` for the clone instance `web:1`.
-pub(crate) fn without_number(id: &str) -> &str {
+#[doc(hidden)]
+pub fn without_number(id: &str) -> &str {
     id.split(':').next().unwrap_or(id)
 }
 
@@ -423,13 +424,18 @@ impl Role {
     }
 }
 
+/// The id of the resource whose operation failed.
+#[doc(hidden)]
+pub fn failed_resource(failure: &monitor::Failure) -> &str {
+    // The key is `RESOURCE_OPERATION_INTERVAL`, and both names may contain underscores.
+    let key = failure.op_key.as_str();
+    let named = key.rsplit_once('_').map_or(key, |(named, _)| named);
+    let resource = named.strip_suffix(&failure.task).and_then(|rest| rest.strip_suffix('_'));
+    resource.or_else(|| Some(named.rsplit_once('_')?.0)).unwrap_or(named)
+}
+
 impl Failure {
     fn of(failure: &monitor::Failure) -> Failure {
-        // The key is `RESOURCE_OPERATION_INTERVAL`, and both names may contain underscores.
-        let key = failure.op_key.as_str();
-        let named = key.rsplit_once('_').map_or(key, |(named, _)| named);
-        let resource = named.strip_suffix(&failure.task).and_then(|rest| rest.strip_suffix('_'));
-        let resource = resource.or_else(|| Some(named.rsplit_once('_')?.0)).unwrap_or(named);
         let result = match failure.status {
             0 => result_text(failure.exit_code),
             status => execution_text(status),
@@ -437,7 +443,7 @@ impl Failure {
         let reason = failure.exit_reason.as_deref().filter(|reason| !reason.is_empty());
         let since_epoch = failure.last_rc_change.map(|at| Duration::from_secs(at.unsigned_abs()));
         Failure {
-            resource: resource.to_owned(),
+            resource: failed_resource(failure).to_owned(),
             node: failure.node.clone(),
             operation: failure.task.clone(),
             interval: Duration::from_millis(failure.interval.parse().unwrap_or(0)),

@@ -6,14 +6,16 @@ use cpg::configuration::WrittenAddress;
 use cpg::driver::{KeyFileError, LoadError};
 
 use crate::SettingsError;
+use crate::program;
 
 /// The next step, as a sentence for people, where one follows from the error.
 pub fn next_step(error: &SettingsError) -> Option<String> {
     match error {
         SettingsError::Read { path, source } if source.kind() == ErrorKind::NotFound => {
+            let program = program::name();
             let directory = path.parent().unwrap_or(path).display();
             Some(format!(
-                "every node needs the same corosync.conf in {directory}; `node-daemon check --example` \
+                "every node needs the same corosync.conf in {directory}; `{program} check --example` \
                  prints one to start from"
             ))
         }
@@ -65,10 +67,10 @@ fn about_configuration(error: &SettingsError) -> Option<String> {
         return Some(step.to_owned());
     }
     if error.starts_with("No interfaces defined") {
-        return Some(
-            "list the nodes in a section nodelist; `node-daemon check --example` shows one"
-                .to_owned(),
-        );
+        return Some(format!(
+            "list the nodes in a section nodelist; `{} check --example` shows one",
+            program::name()
+        ));
     }
     None
 }
@@ -76,10 +78,11 @@ fn about_configuration(error: &SettingsError) -> Option<String> {
 fn about_key(error: &KeyFileError) -> Option<String> {
     Some(match error {
         KeyFileError::Open { path, source } if source.kind() == ErrorKind::NotFound => format!(
-            "make a key with `node-daemon keygen {0}` on one node, and copy it to the others; or send in \
+            "make a key with `{1} keygen {0}` on one node, and copy it to the others; or send in \
              clear, as corosync does where `crypto_cipher` is not set, with `crypto_cipher: none` and \
              `crypto_hash: none` in the section totem",
-            path.display()
+            path.display(),
+            program::name()
         ),
         KeyFileError::Open { source, .. } | KeyFileError::Read { source, .. } => {
             (source.kind() == ErrorKind::PermissionDenied).then(|| "run it as root".to_owned())?
@@ -87,7 +90,7 @@ fn about_key(error: &KeyFileError) -> Option<String> {
         KeyFileError::Permissions { path, .. } => format!("chmod 400 {}", path.display()),
         KeyFileError::Owner { path, .. } => format!("chown root {}", path.display()),
         KeyFileError::Short { path, .. } | KeyFileError::Key { path, .. } => {
-            format!("make a new key with `node-daemon keygen --force {}`", path.display())
+            format!("make a new key with `{} keygen --force {}`", program::name(), path.display())
         }
     })
 }

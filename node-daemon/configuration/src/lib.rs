@@ -47,6 +47,10 @@ pub mod desk;
 
 pub mod directories;
 
+pub mod drift;
+
+pub mod program;
+
 pub mod understood;
 
 pub mod sbd;

@@ -74,7 +74,14 @@ impl Drop for ReportSocket {
 /// # Errors
 /// When no node runs with that state, it may not be looked at, or its answer is no report.
 pub fn look(state: &Path) -> io::Result<RingReport> {
-    let stream = UnixStream::connect(socket_of(state))?;
+    read_report(&UnixStream::connect(socket_of(state))?)
+}
+
+/// Reads the report from a new connection to [`socket_of`].
+///
+/// # Errors
+/// When the node does not answer, or its answer is no report.
+pub fn read_report(stream: &UnixStream) -> io::Result<RingReport> {
     stream.set_read_timeout(Some(PATIENCE))?;
     let mut json = Vec::new();
     stream.take(MAX_REPORT).read_to_end(&mut json)?;

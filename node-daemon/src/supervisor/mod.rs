@@ -140,7 +140,7 @@ pub fn run_command(command: &RunCommand) -> ExitCode {
     let is_all = arguments.single_process || arguments.messaging_only;
     let held = memory::hold(if is_all { Hold::Program } else { Hold::Used });
     if let Err(error) = start_log(&arguments.places, None) {
-        eprintln!("node-daemon: {error}");
+        eprintln!("{}: {error}", cluster_configuration::program::name());
         return ExitCode::from(74);
     }
     memory::tell(held, is_all);

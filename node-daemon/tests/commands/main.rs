@@ -31,6 +31,7 @@ mod policy;
 mod power;
 mod secrets;
 mod session;
+mod status;
 mod surroundings;
 
 use std::path::{Path, PathBuf};

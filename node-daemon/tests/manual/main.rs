@@ -34,7 +34,7 @@ const EXCERPTED: [&str; 4] = [
 ];
 
 /// These change the host, need a running node or its files, or do not exit. Only their arguments are checked.
-const PARSED_ONLY: [&str; 11] = [
+const PARSED_ONLY: [&str; 12] = [
     "node-daemon apply --try",
     "node-daemon check",
     "node-daemon claims",
@@ -46,6 +46,7 @@ const PARSED_ONLY: [&str; 11] = [
     "node-daemon run",
     "node-daemon simulate /var/lib/",
     "pacemakerd",
+    "understudy status --",
 ];
 
 /// Other programs. The web UI's tests send the request that `curl` does.

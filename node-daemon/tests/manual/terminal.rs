@@ -20,7 +20,9 @@ impl Terminal {
         for folder in ["bin", "etc", "node-daemon/examples"] {
             fs::create_dir_all(path.join(folder)).unwrap();
         }
-        for tool in cluster_tools::TOOLS.iter().map(|tool| tool.name).chain(["node-daemon"]) {
+        for tool in
+            cluster_tools::TOOLS.iter().map(|tool| tool.name).chain(["node-daemon", "understudy"])
+        {
             symlink(PROGRAM, path.join("bin").join(tool)).unwrap();
         }
         let example = Path::new(PROGRAM).with_file_name("examples").join("plan");

@@ -8,4 +8,5 @@ mod log;
 mod power;
 mod preflight;
 mod reload;
+mod status;
 mod votes;

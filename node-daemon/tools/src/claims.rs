@@ -52,7 +52,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("node-daemon claims: {error}");
+            eprintln!("{} claims: {error}", cluster_configuration::program::name());
             ExitCode::FAILURE
         }
     }
@@ -109,7 +109,8 @@ impl Session {
         };
         let Some(holder) = self.list()?.holders.into_iter().find(holds) else {
             return Err(io::Error::other(format!(
-                "node '{node}' holds no claim on resource '{resource}'; `node-daemon claims` lists the names"
+                "node '{node}' holds no claim on resource '{resource}'; `{} claims` lists the names",
+                cluster_configuration::program::name()
             )));
         };
         if !force {

@@ -37,13 +37,14 @@ pub fn run(arguments: &Arguments) -> ExitCode {
         }
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
             eprintln!(
-                "node-daemon keygen: {shown} is there already. All nodes must have the same key: copy \
-                 this one to the others, or replace it with --force."
+                "{} keygen: {shown} is there already. All nodes must have the same key: copy \
+                 this one to the others, or replace it with --force.",
+                cluster_configuration::program::name()
             );
             ExitCode::FAILURE
         }
         Err(error) => {
-            eprintln!("node-daemon keygen: {shown}: {error}");
+            eprintln!("{} keygen: {shown}: {error}", cluster_configuration::program::name());
             ExitCode::FAILURE
         }
     }

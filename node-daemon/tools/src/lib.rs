@@ -49,6 +49,8 @@ mod iso8601;
 #[doc(hidden)]
 pub mod keygen;
 #[doc(hidden)]
+pub mod manual;
+#[doc(hidden)]
 pub mod moving;
 mod node;
 mod options;
@@ -66,6 +68,8 @@ pub mod ring;
 pub mod simulate;
 mod source;
 mod spellings;
+#[doc(hidden)]
+pub mod status;
 mod stonith_admin;
 #[doc(hidden)]
 pub mod survey;

@@ -113,9 +113,9 @@ pub fn date(time: SystemTime) -> String {
 #[derive(Debug, Clone, Copy)]
 pub struct Existing<'d> {
     pub id: &'d str,
-    pub(crate) resource: &'d str,
-    node: Option<&'d str>,
-    is_ban: bool,
+    pub resource: &'d str,
+    pub node: Option<&'d str>,
+    pub is_ban: bool,
     element: Element<'d>,
 }
 

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use crate::daemons;
 use clap::{Command, ValueEnum};
 use clap_complete::Shell;
-use clap_mangen::Man;
 use cluster_configuration::directories::UNIT_ALIASES;
+use cluster_configuration::program::LINK;
 
 /// File name of the program, and target of every link.
 pub const PROGRAM: &str = "node-daemon";
@@ -146,7 +146,8 @@ pub type Link = (&'static str, Option<Command>);
 /// None in practice: texts are written to memory.
 pub fn all(program: Command, links: Vec<Link>, is_debian: bool) -> io::Result<Vec<Item>> {
     let mut items = node(is_debian);
-    explain(PROGRAM, program, &mut items)?;
+    explain(PROGRAM, program.clone(), &mut items)?;
+    items.extend(own_link(program)?);
     for (name, command) in links {
         let path = format!("/usr/sbin/{name}");
         items.push(match name {
@@ -173,6 +174,13 @@ pub fn all(program: Command, links: Vec<Link>, is_debian: bool) -> io::Result<Ve
     Ok(items)
 }
 
+/// The link `understudy`, with its completions and manual pages.
+fn own_link(program: Command) -> io::Result<impl Iterator<Item = Item>> {
+    let mut items = vec![item(LINK, format!("/usr/sbin/{LINK}"), Content::Link(PROGRAM.into()))];
+    explain(LINK, crate::manual::named(program, LINK), &mut items)?;
+    Ok(items.into_iter().map(|item| Item { part: Part::Node, ..item }))
+}
+
 /// Adds completions and manual pages.
 fn explain(name: &str, mut command: Command, items: &mut Vec<Item>) -> io::Result<()> {
     command.build();
@@ -189,8 +197,7 @@ fn explain(name: &str, mut command: Command, items: &mut Vec<Item>) -> io::Resul
 /// The page of a command, and those of its subcommands.
 fn manual(name: &str, command: &Command, items: &mut Vec<Item>) -> io::Result<()> {
     let title = command.get_display_name().unwrap_or(name).to_owned();
-    let mut text = Vec::new();
-    Man::new(command.clone()).section("8").source(MARK).render(&mut text)?;
+    let text = crate::manual::page(name, command, MARK)?;
     items.push(item(name, format!("/usr/share/man/man8/{title}.8"), Content::Text(text)));
     let visible = |part: &&Command| !part.is_hide_set() && part.get_name() != "help";
     command.get_subcommands().filter(visible).try_for_each(|part| manual(name, part, items))
@@ -220,8 +227,14 @@ mod tests {
         }
         let drop_in = "corosync-qdevice.service.d/understudy.conf";
         assert!(items.iter().any(|item| item.path.ends_with(drop_in)), "pcs starts that unit");
-        for page in ["crm_mon.8", "crm_simulate.8", "node-daemon-run.8"] {
-            assert!(items.iter().any(|item| item.path.ends_with(page)), "{page}");
+        for page in ["crm_mon.8", "crm_simulate.8", "node-daemon-run.8", "understudy-run.8"] {
+            let item = items.iter().find(|item| item.path.ends_with(page)).expect(page);
+            let Content::Text(text) = &item.content else { panic!("{page}") };
+            for section in [".SH \"EXIT STATUS\"\n.TP", ".SH FILES\n.TP", ".SH EXAMPLES\n.TP"] {
+                assert!(String::from_utf8_lossy(text).contains(section), "{page}: {section}");
+            }
         }
+        let link = items.iter().find(|item| item.path.ends_with("sbin/understudy")).unwrap();
+        assert_eq!(link.part, Part::Node);
     }
 }

@@ -53,7 +53,7 @@ pub fn run(arguments: &Arguments, program: clap::Command, links: Vec<Link>) -> E
             ExitCode::SUCCESS
         }
         Err(error) => {
-            eprintln!("node-daemon install: {error}");
+            eprintln!("{} install: {error}", cluster_configuration::program::name());
             ExitCode::FAILURE
         }
     }
@@ -171,7 +171,7 @@ fn tell(arguments: &Arguments, outcome: &Outcome) {
         return;
     }
     println!("Next steps:");
-    println!("    node-daemon check                     # is the configuration right?");
+    println!("    understudy check                      # is the configuration right?");
     println!("    systemctl enable --now {UNIT}     # start this node, now and with the machine");
 }
 

@@ -53,7 +53,7 @@ fn end(command: &str, result: Result<(), String>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("node-daemon {command}: {error}");
+            eprintln!("{} {command}: {error}", cluster_configuration::program::name());
             ExitCode::FAILURE
         }
     }

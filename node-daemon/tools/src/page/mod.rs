@@ -23,8 +23,9 @@ use crate::crm_verify::advised_timeouts;
 use crate::simulate::{Voice, input};
 use crate::source::{USER_VARIABLE, now};
 
-const TOOL: &str = "node-daemon page";
-const VOICE: Voice = Voice { tool: TOOL, classic: false };
+fn voice() -> Voice {
+    Voice { tool: cluster_configuration::command_name!("page"), classic: false }
+}
 
 /// How often a file is checked for changes.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -66,7 +67,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
     match serve(arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(reason) => {
-            eprintln!("{TOOL}: {reason}");
+            eprintln!("{}: {reason}", voice().tool);
             ExitCode::FAILURE
         }
     }
@@ -82,7 +83,8 @@ fn serve(arguments: &Arguments) -> Result<(), String> {
             // Only here are agents asked: a file from elsewhere must not choose programs to run.
             let board = Arc::new(board.with_agents(advised_timeouts()));
             let shown = Arc::clone(&board);
-            let watch = crate::node::cluster(TOOL).watch().map_err(|error| error.to_string())?;
+            let watch =
+                crate::node::cluster(voice().tool).watch().map_err(|error| error.to_string())?;
             thread::spawn(move || follow_cluster(&shown, watch));
             access = access.with_readers(readers(Arc::clone(&board)));
             board
@@ -150,19 +152,19 @@ fn readers(board: Arc<Board>) -> impl Fn(u32) -> bool {
 }
 
 fn show_file(board: &Board, path: &Path) -> Result<(), String> {
-    let cib = prepare(input::read(VOICE, Some(path)).map_err(reason)?)?;
+    let cib = prepare(input::read(voice(), Some(path)).map_err(reason)?)?;
     let planned = cib.root().attribute("execution-date").and_then(|date| date.parse().ok());
     board.show(cib, planned.and_then(local_time).unwrap_or_else(now));
     Ok(())
 }
 
 fn prepare(bytes: Vec<u8>) -> Result<Document, String> {
-    input::prepare(VOICE, bytes, &mut |line| eprintln!("{line}")).map_err(reason)
+    input::prepare(voice(), bytes, &mut |line| eprintln!("{line}")).map_err(reason)
 }
 
 fn reason(error: input::InputError) -> String {
-    let text = error.text(VOICE).unwrap_or_default();
-    text.trim_start_matches(TOOL).trim_start_matches(": ").to_owned()
+    let text = error.text(voice()).unwrap_or_default();
+    text.trim_start_matches(voice().tool).trim_start_matches(": ").to_owned()
 }
 
 fn local_time(epoch: i64) -> Option<DateTime> {
@@ -209,7 +211,7 @@ fn follow_cluster(board: &Board, mut watch: Watch) {
 }
 
 fn show_cluster(board: &Board, status: &Status) {
-    match input::complete(VOICE, status.cib().clone(), &mut |line| log::debug!("{line}")) {
+    match input::complete(voice(), status.cib().clone(), &mut |line| log::debug!("{line}")) {
         Ok(cib) => board.show(cib, now()),
         Err(error) => board.lose(&error.to_string()),
     }

@@ -28,7 +28,7 @@ const HAS_CHANGES: u8 = 2;
 
 fn finish(command: &str, result: Result<ExitCode, String>) -> ExitCode {
     result.unwrap_or_else(|error| {
-        eprintln!("node-daemon {command}: {error}");
+        eprintln!("{} {command}: {error}", cluster_configuration::program::name());
         ExitCode::FAILURE
     })
 }
@@ -93,7 +93,8 @@ pub fn refuse_in_place(arguments: &crate::simulate::Arguments) -> Option<ExitCod
     let path = arguments.file().filter(|path| arguments.in_place && path.is_file())?;
     is_toml(path, &read(path).ok()?).then(|| {
         eprintln!(
-            "node-daemon simulate: --in-place would overwrite the policy file; use --save-output"
+            "{} simulate: --in-place would overwrite the policy file; use --save-output",
+            cluster_configuration::program::name()
         );
         ExitCode::from(crate::exit::USAGE)
     })

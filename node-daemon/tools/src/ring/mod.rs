@@ -18,13 +18,13 @@ use cluster_page::metrics::Ring;
 /// What to show or to do.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 enum Part {
-    /// The ring, its members and links, and the votes; ends with status 2 without quorum
+    /// Show members, links and votes; exit with 2 if there is no quorum
     Status,
     /// Counters of the ring and of the links
     Stats,
     /// Process groups and their members
     Groups,
-    /// Have all nodes read their corosync.conf again
+    /// Reload corosync.conf on all nodes
     Reload,
     /// Set the expected votes of the running cluster
     Expected {
@@ -41,9 +41,9 @@ enum Part {
         #[arg(value_parser = order::votes, allow_hyphen_values = true)]
         votes: u32,
     },
-    /// Let no node wait for all others any longer (wait_for_all)
+    /// Stop waiting for all nodes (wait_for_all)
     CancelWaitForAll,
-    /// Stop this node in order
+    /// Shut this node down cleanly
     ShutDown,
 }
 
@@ -56,7 +56,7 @@ pub struct Arguments {
     /// State directory of the node
     #[arg(long, value_name = "DIR", global = true, default_value_os_t = settings::default_state().to_owned())]
     state: PathBuf,
-    /// Everything that is known of the ring, for machines
+    /// Print the whole report as JSON
     #[arg(long, global = true)]
     json: bool,
 }
@@ -84,8 +84,9 @@ fn show(arguments: &Arguments) -> ExitCode {
         Err(error) => {
             let path = report_socket::socket_of(&arguments.state);
             eprintln!(
-                "node-daemon ring: {}: {error}; does a node run with this state directory, and may you \
+                "{} ring: {}: {error}; does a node run with this state directory, and may you \
                  open it?",
+                cluster_configuration::program::name(),
                 path.display()
             );
             return ExitCode::FAILURE;
@@ -95,7 +96,7 @@ fn show(arguments: &Arguments) -> ExitCode {
         match serde_json::to_string_pretty(&report) {
             Ok(json) => println!("{json}"),
             Err(error) => {
-                eprintln!("node-daemon ring: {error}");
+                eprintln!("{} ring: {error}", cluster_configuration::program::name());
                 return ExitCode::FAILURE;
             }
         }

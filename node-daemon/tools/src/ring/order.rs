@@ -79,8 +79,9 @@ pub(super) fn ask(state: &Path, order: &Order) -> Option<Answer> {
             Ok(answer) => return Some(answer),
             Err(error) => {
                 eprintln!(
-                    "node-daemon ring: no answer: {error}; does a node run with this state directory, and \
-                     may you order it anything?"
+                    "{} ring: no answer: {error}; does a node run with this state directory, and \
+                     may you order it anything?",
+                    cluster_configuration::program::name()
                 );
                 return None;
             }

@@ -19,23 +19,24 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-const TOOL: &str = "node-daemon survey";
-const VOICE: Voice = Voice { tool: TOOL, classic: false };
+fn voice() -> Voice {
+    Voice { tool: cluster_configuration::command_name!("survey"), classic: false }
+}
 
 /// Why there is no survey.
 #[derive(Debug, thiserror::Error)]
 enum SurveyError {
-    #[error("{}", .0.text(VOICE).unwrap_or_default())]
+    #[error("{}", .0.text(voice()).unwrap_or_default())]
     Input(#[from] input::InputError),
-    #[error("{TOOL}: --threads: {0}")]
+    #[error("{tool}: --threads: {0}", tool = voice().tool)]
     Threads(#[from] rayon::ThreadPoolBuildError),
-    #[error("{TOOL}: --domain: {0}")]
+    #[error("{tool}: --domain: {0}", tool = voice().tool)]
     Domain(#[from] UnknownDomain),
-    #[error("{TOOL}: nothing to survey: no {0} is up or active")]
+    #[error("{tool}: nothing to survey: no {0} is up or active", tool = voice().tool)]
     Nothing(&'static str),
-    #[error("{TOOL}: could not write '{path}': {reason}")]
+    #[error("{tool}: could not write '{path}': {reason}", tool = voice().tool)]
     Output { path: String, reason: std::io::Error },
-    #[error("{TOOL}: could not write JSON: {0}")]
+    #[error("{tool}: could not write JSON: {0}", tool = voice().tool)]
     Json(#[from] serde_json::Error),
 }
 
@@ -62,9 +63,9 @@ fn execute(invocation: &Invocation) -> Result<(), SurveyError> {
     let arguments = &invocation.arguments;
     let warn = &mut |line: &str| eprintln!("{line}");
     let document = if invocation.live_check {
-        input::complete(VOICE, input::read_live(VOICE)?, warn)?
+        input::complete(voice(), input::read_live(voice())?, warn)?
     } else {
-        input::prepare(VOICE, input::read(VOICE, arguments.file())?, warn)?
+        input::prepare(voice(), input::read(voice(), arguments.file())?, warn)?
     };
     let time = Request { now: Some(now()), ..Request::default() }.evaluation_time(&document);
     let surveyor = Surveyor::prepare(&document, time, &arguments.survey());

@@ -168,7 +168,7 @@ mod tests {
             <node_state id="2" uname="b" in_ccm="true" crmd="online" join="member" expected="member"/>
             </status></cib>"#;
         let document =
-            input::prepare(crate::survey::VOICE, cib.to_vec(), &mut |_| {}).expect("a valid CIB");
+            input::prepare(crate::survey::voice(), cib.to_vec(), &mut |_| {}).expect("a valid CIB");
         let now = DateTime::from_epoch(1_700_000_000, 0);
         let surveyor = Surveyor::prepare(&document, now, &Survey::default());
         let outcomes = surveyor.scenarios().iter().map(|scenario| surveyor.run(scenario)).collect();

@@ -1,0 +1,136 @@
+//! Whether a failed node can be fenced.
+
+use std::collections::BTreeSet;
+
+use cib_model::scalar::{is_true, parse_interval_ms};
+use cluster_client::leaves;
+use policy_engine::lint::unfenceable_nodes;
+use policy_engine::report::snapshot::PrimitiveStatus;
+
+use super::{Cluster, JOURNAL, counted, value_of};
+use crate::Severity::{Critical, Note, Warning};
+use crate::{Code, FenceState, Finding, Watchdog};
+
+pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
+    out.extend(failed_operations(cluster));
+    if !cluster.status.facts.fencing_enabled {
+        return out.push(disabled(cluster));
+    }
+    if has_no_means(cluster) {
+        let reason =
+            "Fencing is enabled, so resources do not start and lost nodes are not recovered.";
+        let title = "No fence device is configured";
+        let finding = Finding::new(Critical, Code::NoFencing, "fencing", title, reason);
+        out.push(finding.fix("Add one. List the agents", &["stonith_admin", "--list-installed"]));
+    }
+    for node in unfenceable_nodes(cluster.cib, cluster.facts.now) {
+        let reason =
+            "No fence device that another node may use has it in pcmk_host_list or pcmk_host_map.";
+        let title = format!("Node {node} cannot be fenced");
+        let finding = Finding::new(Warning, Code::UnfenceableNode, &node, title, reason);
+        out.push(finding.fix("Add it to one, then verify", &["stonith_admin", "--list", &node]));
+    }
+    out.extend(watchdog(cluster));
+}
+
+/// Fencing is enabled without a device or a watchdog.
+pub(super) fn has_no_means(cluster: &Cluster<'_>) -> bool {
+    let by_watchdog =
+        watchdog_timeout(cluster).is_some() && is_true(cluster.option("have-watchdog"));
+    cluster.status.facts.fencing_enabled && devices(cluster).is_empty() && !by_watchdog
+}
+
+pub(super) fn is_device(primitive: &PrimitiveStatus) -> bool {
+    primitive.resource_agent.starts_with("stonith:")
+}
+
+fn devices<'c>(cluster: &'c Cluster<'_>) -> BTreeSet<&'c str> {
+    let all = cluster.status.snapshot.resources.iter().flat_map(leaves);
+    all.filter(|one| is_device(one) && !one.removed).map(|one| one.shown_id.as_str()).collect()
+}
+
+fn disabled(cluster: &Cluster<'_>) -> Finding {
+    let severity = if cluster.status.facts.nodes > 1 { Warning } else { Note };
+    let reason = "After a split brain or a hang, a resource can run twice and corrupt its data.";
+    let names = ["fencing-enabled", "stonith-enabled"];
+    let name = names.into_iter().find(|name| cluster.option(name).is_some()).unwrap_or(names[0]);
+    Finding::new(severity, Code::FencingDisabled, "fencing", "Fencing is disabled", reason).fix(
+        "Configure a fence device, then",
+        &["crm_attribute", "--name", name, "--update", "true"],
+    )
+}
+
+/// The timeout for watchdog fencing, if that is switched on.
+fn watchdog_timeout<'c>(cluster: &Cluster<'c>) -> Option<&'c str> {
+    let names = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];
+    let timeout = names.into_iter().find_map(|name| cluster.option(name))?;
+    parse_interval_ms(timeout.trim_start_matches('-')).is_ok_and(|ms| ms > 0).then_some(timeout)
+}
+
+fn watchdog(cluster: &Cluster<'_>) -> Option<Finding> {
+    let timeout = watchdog_timeout(cluster)?;
+    let (severity, title, reason) = match cluster.facts.watchdog.known() {
+        Some(Watchdog::Unused) if covers_local_node(cluster) => (
+            Critical,
+            "This node's watchdog is not armed",
+            format!(
+                "If it is lost, the others assume that it has reset (fencing-watchdog-timeout is {timeout}), \
+                 but neither Understudy nor sbd has a watchdog device open."
+            ),
+        ),
+        _ if !is_true(cluster.option("have-watchdog")) => (
+            Warning,
+            "Watchdog fencing is configured, but the DC has no watchdog",
+            format!("fencing-watchdog-timeout is {timeout}, and have-watchdog is false."),
+        ),
+        _ => return None,
+    };
+    let finding = Finding::new(severity, Code::Watchdog, "watchdog", title, reason);
+    Some(finding.fix("Check sbd or SBD_WATCHDOG_DEV, and read the log", &JOURNAL))
+}
+
+/// A `fence_watchdog` device can limit watchdog fencing to some nodes.
+fn covers_local_node(cluster: &Cluster<'_>) -> bool {
+    let mut all = cluster.configured("resources");
+    let device = all.find(|element| element.attribute("type") == Some("fence_watchdog"));
+    let hosts = device.and_then(|device| value_of(device.descendants(), "pcmk_host_list"));
+    let (Some(hosts), Some(membership)) = (hosts, cluster.facts.membership.known()) else {
+        return true;
+    };
+    hosts.split([' ', ',', ';']).any(|host| host.eq_ignore_ascii_case(&membership.local))
+}
+
+/// The nodes whose latest operation failed. For an unclean node, that finding has the reason.
+fn failed_operations(cluster: &Cluster<'_>) -> Vec<Finding> {
+    let unclean = cluster.status.snapshot.nodes.iter().filter(|node| node.unclean);
+    let mut seen: BTreeSet<&str> = unclean.map(|node| node.name.as_str()).collect();
+    let history = cluster.facts.fencing.known().into_iter().flatten();
+    let latest = history.filter(|operation| seen.insert(&operation.target));
+    let failed = latest.filter_map(|operation| {
+        let FenceState::Failed(reason) = &operation.state else { return None };
+        let (node, action) = (operation.target.as_str(), &operation.action);
+        let title = format!("The last attempt to fence {node} ({action}) failed");
+        let reason = reason.as_deref().unwrap_or("No reason is recorded.");
+        let finding = Finding::new(Warning, Code::FencingFailed, node, title, reason);
+        Some(
+            finding
+                .fix("Once the device works", &["stonith_admin", "--history", node, "--cleanup"]),
+        )
+    });
+    failed.collect()
+}
+
+pub(super) fn summary(cluster: &Cluster<'_>) -> String {
+    let state = if cluster.status.facts.fencing_enabled { "enabled" } else { "disabled" };
+    let mut text = format!("{state}, {}", counted(devices(cluster).len(), "device"));
+    if let Some(timeout) = watchdog_timeout(cluster) {
+        text += &format!(", watchdog timeout {timeout}");
+    }
+    match cluster.facts.watchdog.known() {
+        Some(Watchdog::Own(device)) => text += &format!("; {device} armed"),
+        Some(Watchdog::Sbd(device)) => text += &format!("; {device} armed by sbd"),
+        Some(Watchdog::Unused) => text += "; no watchdog",
+        None => {}
+    }
+    text
+}

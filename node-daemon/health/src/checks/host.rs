@@ -1,0 +1,85 @@
+//! This node: whether its daemons run, whether they answered, and whether a restart is due.
+
+use super::{JOURNAL, listed};
+use crate::Severity::{Critical, Unknown, Warning};
+use crate::{Code, Drift, Facts, Finding, Probe};
+
+pub(super) fn check(facts: &Facts) -> Vec<Finding> {
+    let mut out: Vec<Finding> = not_running(facts).into_iter().collect();
+    out.extend(failed("CIB", &facts.cib));
+    out.extend(failed("membership", &facts.membership));
+    if facts.cib.known().is_some() {
+        out.extend(failed("fencing history", &facts.fencing));
+        out.extend(failed("watchdog", &facts.watchdog));
+    }
+    out.extend(failed("binary", &facts.replaced_binary));
+    out.extend(failed("corosync.conf", &facts.drift));
+    if let Some(Some(path)) = facts.replaced_binary.known() {
+        let reason = format!("{path} was replaced or removed after this node started.");
+        let title = "This node runs an outdated binary";
+        out.push(restart(Finding::new(Warning, Code::RestartDue, "binary", title, reason)));
+    }
+    out.extend(facts.drift.known().into_iter().flat_map(drift));
+    out
+}
+
+fn not_running(facts: &Facts) -> Option<Finding> {
+    let stopped = |title, reason| {
+        Finding::new(Critical, Code::NotRunning, "node", title, reason)
+            .fix("Start it", &["systemctl", "start", "understudy"])
+    };
+    Some(match (&facts.cib, &facts.membership) {
+        (Probe::NotRunning | Probe::Skipped, Probe::NotRunning) => stopped(
+            "Understudy is not running on this node",
+            "Nothing is known here about the other nodes, which may be running.",
+        ),
+        (Probe::NotRunning, _) => stopped(
+            "The resource manager is not running on this node",
+            "This node runs no resources. If it is meant to run messaging only, use --messaging-only.",
+        ),
+        (Probe::Known(_), Probe::NotRunning) => unknown(
+            "membership",
+            "Messaging does not run in this state directory. This is a remote node, or --state is wrong.",
+        ),
+        (Probe::Skipped, Probe::Skipped) => unknown("cluster", "No facts were collected."),
+        _ => return None,
+    })
+}
+
+fn failed<T>(subject: &str, probe: &Probe<T>) -> Option<Finding> {
+    match probe {
+        Probe::Failed(reason) => Some(unknown(subject, reason)),
+        Probe::NotRunning if !matches!(subject, "CIB" | "membership") => {
+            Some(unknown(subject, "Its daemon is not running.").fix("Read the log", &JOURNAL))
+        }
+        _ => None,
+    }
+}
+
+fn unknown(subject: &str, reason: &str) -> Finding {
+    let article = if subject.ends_with(".conf") { "" } else { "the " };
+    Finding::new(
+        Unknown,
+        Code::CheckFailed,
+        subject,
+        format!("Cannot check {article}{subject}"),
+        reason,
+    )
+}
+
+fn restart(finding: Finding) -> Finding {
+    let advice = "Restart one node at a time; its resources move away";
+    finding.fix(advice, &["systemctl", "try-restart", "understudy-messaging", "understudy"])
+}
+
+fn drift(drift: &Drift) -> impl Iterator<Item = Finding> {
+    let finding = |code, step: &str, keys: &[String]| {
+        let reason = format!("The file differs from the settings in effect: {}.", listed(keys));
+        let title = format!("A change in corosync.conf needs a {step}");
+        (!keys.is_empty()).then(|| Finding::new(Warning, code, "corosync.conf", title, reason))
+    };
+    let reload = finding(Code::ReloadDue, "reload", &drift.reload).map(|finding| {
+        finding.fix("Copy the file to all nodes, then reload", &["corosync-cfgtool", "-R"])
+    });
+    finding(Code::RestartDue, "restart", &drift.restart).map(restart).into_iter().chain(reload)
+}

@@ -1,0 +1,155 @@
+//! Nodes that cannot run resources.
+
+use policy_engine::report::snapshot::NodeStatus;
+
+use super::{Cluster, JOURNAL, counted};
+use crate::Severity::{Critical, Warning};
+use crate::{Code, Facts, FenceState, Finding};
+
+/// `crm_mon` hides attributes whose names start with `#`.
+const HEALTH: &str = "//nvpair[starts-with(@name,\"#health\")]";
+
+pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
+    for node in own_nodes(cluster) {
+        out.extend(membership(cluster, node));
+        out.extend(mode(cluster, node));
+    }
+}
+
+/// Without guest nodes, which are assessed through the resources that launch them.
+fn own_nodes<'c>(cluster: &'c Cluster<'_>) -> impl Iterator<Item = &'c NodeStatus> {
+    cluster.status.snapshot.nodes.iter().filter(|node| node.id_as_resource.is_none())
+}
+
+/// The absent nodes of `corosync.conf` that the CIB does not report as such.
+pub(super) fn check_absent(facts: &Facts, cluster: Option<&Cluster<'_>>, out: &mut Vec<Finding>) {
+    let nodes = facts.membership.known().into_iter().flat_map(|membership| &membership.nodes);
+    for node in nodes.filter(|node| node.votes.is_none()) {
+        let mut recorded = cluster.into_iter().flat_map(own_nodes);
+        if !recorded.any(|n| n.name.eq_ignore_ascii_case(&node.name) && (n.unclean || !n.online)) {
+            out.push(offline(&node.name, "It is in corosync.conf, but not in this partition."));
+        }
+    }
+}
+
+fn offline(name: &str, reason: &str) -> Finding {
+    Finding::new(Warning, Code::NodeOffline, name, format!("Node {name} is offline"), reason)
+        .fix(format!("On {name}"), &["systemctl", "start", "understudy"])
+}
+
+fn membership(cluster: &Cluster<'_>, node: &NodeStatus) -> Option<Finding> {
+    let name = node.name.as_str();
+    let mut voters = cluster.facts.membership.known().into_iter().flat_map(|all| &all.nodes);
+    let votes = voters.any(|voter| voter.name.eq_ignore_ascii_case(name) && voter.votes.is_some());
+    let pending = |state: &str, reason: &str| {
+        Finding::new(Warning, Code::NodePending, name, format!("Node {name} is {state}"), reason)
+            .fix(format!("If this lasts, read the log on {name}"), &JOURNAL)
+    };
+    Some(match node {
+        NodeStatus { unclean: true, .. } => unclean(cluster, name),
+        NodeStatus { pending: true, .. } => pending("joining", "The DC has not admitted it yet."),
+        NodeStatus { online: true, shutdown: true, .. } => {
+            pending("shutting down", "It leaves once its resources have stopped.")
+        }
+        NodeStatus { online: true, .. } => return None,
+        NodeStatus { kind: "remote", .. } => {
+            offline(name, "Its connection resource is not running.")
+                .fix(format!("On {name}"), &["systemctl", "start", "pacemaker_remote"])
+        }
+        _ if votes => {
+            offline(name, "Its messaging runs and votes, but its resource manager does not.")
+        }
+        _ => offline(name, "It was shut down or fenced, is unreachable, or has never joined."),
+    })
+}
+
+fn unclean(cluster: &Cluster<'_>, name: &str) -> Finding {
+    let history = cluster.facts.fencing.known().into_iter().flatten();
+    let own = history.filter(|op| op.target.eq_ignore_ascii_case(name) && op.action != "on");
+    let (pending, completed): (Vec<_>, Vec<_>) =
+        own.map(|op| &op.state).partition(|state| **state == FenceState::Pending);
+    let failure = match completed.first() {
+        Some(FenceState::Failed(Some(cause))) => {
+            Some(format!(" The last attempt failed: {cause}."))
+        }
+        Some(FenceState::Failed(None)) => Some(" The last attempt failed.".to_owned()),
+        _ => None,
+    };
+    let progress = match (pending.is_empty(), cluster.status.facts.quorate) {
+        (false, _) => " Fencing is in progress.",
+        (true, false) => " This partition has no quorum.",
+        (true, true) => "",
+    };
+    let reason = format!(
+        "Its resources cannot be recovered until it is fenced.{progress}{}",
+        failure.as_deref().unwrap_or_default()
+    );
+    let finding =
+        Finding::new(Critical, Code::NodeUnclean, name, format!("Node {name} is unclean"), reason);
+    if !pending.is_empty() && failure.is_none() {
+        return finding.fix("Follow it", &["stonith_admin", "--history", name]);
+    }
+    let advice = format!("Only after you have verified that {name} is powered off");
+    finding.fix(advice, &["stonith_admin", "--confirm", name])
+}
+
+fn mode(cluster: &Cluster<'_>, node: &NodeStatus) -> Option<Finding> {
+    let name = node.name.as_str();
+    let finding = |code, state: &str, reason: &str| {
+        Finding::new(Warning, code, name, format!("Node {name} is {state}"), reason)
+    };
+    let end = |finding: Finding, attribute: &str| {
+        let words = ["crm_attribute", "--node", name, "--name", attribute, "--delete"];
+        let transient = is_transient(cluster, node, attribute).then_some(["--lifetime", "reboot"]);
+        finding.fix(
+            "When the work is done",
+            &words.into_iter().chain(transient.into_iter().flatten()).collect::<Vec<_>>(),
+        )
+    };
+    Some(match node {
+        NodeStatus { maintenance: true, .. } => {
+            let reason = "Its resources are neither monitored nor recovered.";
+            end(finding(Code::Maintenance, "in maintenance", reason), "maintenance")
+        }
+        NodeStatus { standby_onfail: true, .. } => {
+            finding(Code::NodeStandby, "in standby", "An operation with on-fail=standby failed.")
+                .fix("Once the cause is fixed", &["crm_resource", "--cleanup", "--node", name])
+        }
+        // The scheduler also puts a joining node in standby.
+        NodeStatus { standby: true, pending: false, .. } => {
+            end(finding(Code::NodeStandby, "in standby", "It may not run resources."), "standby")
+        }
+        NodeStatus { online: true, health: "red", .. } => finding(
+            Code::NodeUnhealthy,
+            "unhealthy",
+            "Its #health attributes ban resources from it.",
+        )
+        .fix("Show the attributes", &["cibadmin", "--query", "--xpath", HEALTH]),
+        _ => return None,
+    })
+}
+
+fn is_transient(cluster: &Cluster<'_>, node: &NodeStatus, attribute: &str) -> bool {
+    let states = cluster.cib.root().child("status").into_iter().flat_map(|all| all.children());
+    let own = states.filter(|state| state.xml_id() == Some(&node.id));
+    let pairs = own.filter_map(|state| state.child("transient_attributes"));
+    super::value_of(pairs.flat_map(|set| set.descendants()), attribute).is_some()
+}
+
+pub(super) fn summary(facts: &Facts, cluster: Option<&Cluster<'_>>) -> Option<String> {
+    let membership = facts.membership.known();
+    let name = cluster.and_then(|cluster| cluster.option("cluster-name"));
+    let name = name.or_else(|| membership?.cluster.as_deref());
+    let mut parts: Vec<String> = name.map(str::to_owned).into_iter().collect();
+    if let Some(cluster) = cluster {
+        let online = own_nodes(cluster).filter(|node| node.online && !node.unclean).count();
+        parts.push(format!("{online} of {} online", counted(own_nodes(cluster).count(), "node")));
+        parts.extend(cluster.status.facts.dc.as_ref().map(|dc| format!("DC {}", dc.name)));
+    } else {
+        let nodes = &membership?.nodes;
+        let members = nodes.iter().filter(|node| node.votes.is_some()).count();
+        parts.push(format!("{members} of {} in this partition", counted(nodes.len(), "node")));
+    }
+    parts.extend(membership.map(|membership| format!("seen from {}", membership.local)));
+    Some(parts.join(", "))
+}

@@ -1,0 +1,61 @@
+//! Failed operations and fail counts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cluster_client::{failed_resource, without_number};
+use policy_engine::report::monitor::Failure;
+use policy_engine::report::tables::{execution_text, result_text};
+
+use crate::Severity::Warning;
+use crate::checks::{Cluster, listed};
+use crate::{Code, Finding};
+
+pub(super) fn resource_of(failure: &Failure) -> &str {
+    without_number(failed_resource(failure))
+}
+
+pub(super) fn failures<'c>(
+    cluster: &'c Cluster<'_>,
+    id: &'c str,
+) -> impl Iterator<Item = &'c Failure> {
+    cluster.status.details.failures.iter().filter(move |failure| resource_of(failure) == id)
+}
+
+pub(super) fn describe(failure: &Failure) -> String {
+    let result = match failure.status {
+        0 => result_text(failure.exit_code),
+        status => execution_text(status),
+    };
+    let detail = failure.exit_reason.as_deref().filter(|reason| !reason.is_empty());
+    let detail = detail.map(|reason| format!(" ({reason})")).unwrap_or_default();
+    format!("Its {} on {} failed: {result}{detail}.", failure.task, failure.node)
+}
+
+/// Failures that count towards `migration-threshold`, of the primitives that have no other finding for them.
+pub(super) fn past_failures(cluster: &Cluster<'_>, covered: &BTreeSet<&str>) -> Vec<Finding> {
+    let details = &cluster.status.details;
+    let mut counts: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    counts.extend(details.failures.iter().map(|failure| (resource_of(failure), Vec::new())));
+    for node in &details.histories {
+        for history in &node.resources {
+            if let Some(count) = &history.fail_count {
+                let entry = counts.entry(without_number(&history.id)).or_default();
+                entry.push(format!("{count} on {}", node.node));
+            }
+        }
+    }
+    counts.retain(|id, _| !covered.contains(id));
+    let findings = counts.into_iter().map(|(id, counts)| {
+        let last = failures(cluster, id).max_by_key(|failure| failure.last_rc_change).map(describe);
+        let counts = (!counts.is_empty()).then(|| format!("Fail count: {}.", listed(&counts)));
+        let reason = last.into_iter().chain(counts).collect::<Vec<_>>().join(" ");
+        let title = format!("Resource {id} has recorded failures");
+        Finding::new(Warning, Code::OperationFailed, id, title, reason)
+            .fix("Once the cause is fixed", &cleanup(id))
+    });
+    findings.collect()
+}
+
+pub(super) fn cleanup(id: &str) -> [&str; 4] {
+    ["crm_resource", "--cleanup", "--resource", id]
+}

@@ -1,0 +1,20 @@
+//! Assesses the health of a cluster: what needs attention, why, and how to fix it.
+//!
+//! **Internal to `node-daemon`**, whose `status` command collects the [`Facts`] and prints the [`Assessment`].
+//! [`assess`] is pure: it reads no clock, file or socket.
+
+#![doc(hidden)]
+#![forbid(unsafe_code)]
+
+mod assessment;
+mod checks;
+mod facts;
+#[cfg(test)]
+mod tests;
+
+pub use assessment::{Assessment, Code, Finding, Fix, Health, Severity, Summary};
+pub use checks::assess;
+pub use facts::{
+    Drift, Facts, FenceOperation, FenceState, Link, Membership, Probe, QuorumDevice, Voter,
+    Watchdog,
+};

@@ -1,0 +1,105 @@
+//! `status`: the health of the cluster on one screen, for people and for monitoring.
+
+mod collect;
+mod processes;
+mod screen;
+
+use std::io::{self, IsTerminal, Write};
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::Args;
+use cluster_configuration::settings;
+use cluster_health::{Assessment, Health, assess};
+use crossterm::terminal::{self, Clear, ClearType};
+use crossterm::{cursor, queue};
+
+use self::screen::Size;
+
+/// Options of `status`.
+#[derive(Debug, Clone, Args)]
+pub struct Arguments {
+    /// A CIB file to assess instead of the running cluster; `-` is standard input
+    file: Option<PathBuf>,
+    /// List all findings, even if they do not fit on one screen
+    #[arg(long, short)]
+    all: bool,
+    /// Print the assessment with all findings as one line of JSON
+    #[arg(long)]
+    json: bool,
+    /// Repeat the check until interrupted; without a terminal, print only when the result changes
+    #[arg(long, short)]
+    watch: bool,
+    /// Seconds between two checks of --watch
+    #[arg(long, value_name = "SECONDS", default_value = "2", value_parser = seconds, requires = "watch")]
+    interval: Duration,
+    /// Seconds to wait for the node's daemons
+    #[arg(long, value_name = "SECONDS", default_value = "8", value_parser = seconds)]
+    timeout: Duration,
+    /// The node is meant to run without a resource manager
+    #[arg(long, conflicts_with = "file")]
+    messaging_only: bool,
+    /// The node's corosync.conf, or its directory
+    #[arg(long, value_name = "PATH", default_value = "/etc/corosync", conflicts_with = "file")]
+    config: PathBuf,
+    /// State directory of the node
+    #[arg(long, value_name = "DIR", default_value_os_t = settings::default_state().to_owned(), conflicts_with = "file")]
+    state: PathBuf,
+}
+
+fn seconds(text: &str) -> Result<Duration, &'static str> {
+    let seconds = text.parse().ok().filter(|seconds| (0.1..=86_400.0).contains(seconds));
+    seconds.map(Duration::from_secs_f64).ok_or("expected seconds, from 0.1 to 86400")
+}
+
+/// The exit status for a wrong command line. Monitoring would read the usual 2 as an outage.
+pub const USAGE: u8 = Health::Unknown as u8;
+
+/// Prints the status. The exit status is that of a monitoring plugin.
+pub fn run(arguments: &Arguments) -> ExitCode {
+    let mut previous = None;
+    loop {
+        let assessment = assess(&collect::facts(arguments));
+        let code = ExitCode::from(assessment.health as u8);
+        match print(arguments, &assessment, previous.as_ref()) {
+            Ok(()) if arguments.watch => previous = Some(assessment),
+            Ok(()) => return code,
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return code,
+            Err(error) => {
+                let program = cluster_configuration::program::name();
+                eprintln!("{program} status: failed to write the result: {error}");
+                return ExitCode::from(Health::Unknown as u8);
+            }
+        }
+        std::thread::sleep(arguments.interval);
+    }
+}
+
+fn print(
+    arguments: &Arguments,
+    assessment: &Assessment,
+    previous: Option<&Assessment>,
+) -> io::Result<()> {
+    let is_screen = io::stdout().is_terminal() && !arguments.json;
+    if previous == Some(assessment) && !is_screen {
+        return Ok(());
+    }
+    if arguments.json {
+        return writeln!(io::stdout(), "{}", serde_json::to_string(assessment)?);
+    }
+    let window = is_screen.then(terminal::size).and_then(Result::ok);
+    let mut size = window.map_or(Size::DEFAULT, |(columns, rows)| Size::of(columns, rows));
+    if arguments.all {
+        size.rows = usize::MAX;
+    }
+    if arguments.watch && is_screen {
+        queue!(io::stdout(), cursor::MoveTo(0, 0), Clear(ClearType::FromCursorDown))?;
+    } else if previous.is_some() {
+        writeln!(io::stdout())?;
+    }
+    // This stream drops the colours without a terminal, or with NO_COLOR.
+    let mut out = anstream::stdout().lock();
+    out.write_all(screen::render(assessment, size).as_bytes())?;
+    out.flush()
+}

@@ -1,0 +1,174 @@
+//! An assessment as text that fits on one screen.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use anstyle::{AnsiColor, Style};
+use cluster_health::{Assessment, Finding, Health, Severity};
+
+/// The width of the column with labels and severities.
+const MARGIN: usize = 11;
+const BOLD: Style = Style::new().bold();
+const SEVERITIES: [Severity; 4] =
+    [Severity::Critical, Severity::Unknown, Severity::Warning, Severity::Note];
+
+/// The space for the text.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Size {
+    pub columns: usize,
+    pub rows: usize,
+}
+
+impl Size {
+    /// Without a terminal.
+    pub const DEFAULT: Size = Size { columns: 80, rows: 23 };
+
+    /// Of a terminal, less the row of the prompt. A serial console may report no size.
+    pub fn of(columns: u16, rows: u16) -> Size {
+        match (usize::from(columns), usize::from(rows)) {
+            (columns @ 40.., rows @ 1..) => Size { columns, rows: rows - 1 },
+            _ => Size::DEFAULT,
+        }
+    }
+}
+
+fn label(severity: Severity) -> (&'static str, Style) {
+    let (text, colour) = match severity {
+        Severity::Critical => ("CRITICAL", AnsiColor::Red),
+        Severity::Unknown => ("UNKNOWN", AnsiColor::Magenta),
+        Severity::Warning => ("WARNING", AnsiColor::Yellow),
+        Severity::Note => ("NOTE", AnsiColor::Cyan),
+    };
+    (text, colour.on_default().bold())
+}
+
+/// Names and exit reasons come from outside, and must not control the terminal.
+fn printable(text: &str) -> String {
+    text.replace(char::is_control, " ")
+}
+
+/// Lines of text, and the rows that they take.
+struct Lines {
+    columns: usize,
+    text: String,
+    rows: usize,
+}
+
+impl Lines {
+    fn new(columns: usize) -> Lines {
+        Lines { columns, text: String::new(), rows: 0 }
+    }
+
+    /// Adds a line that the terminal may wrap, but which stays whole when it is copied.
+    fn line(&mut self, (label, colour): (&str, Style), text: &str, style: Style) {
+        self.text += &format!("{colour}{label}{colour:#}{style}{text}{style:#}\n");
+        self.rows += (label.len() + text.chars().count()).div_ceil(self.columns).max(1);
+    }
+
+    fn paragraph(&mut self, (mut label, colour): (&str, Style), text: &str, style: Style) {
+        let options = textwrap::Options::new(self.columns - MARGIN)
+            .word_splitter(textwrap::WordSplitter::NoHyphenation);
+        for line in textwrap::wrap(&printable(text), options) {
+            self.line((&format!("{:MARGIN$}", std::mem::take(&mut label)), colour), &line, style);
+        }
+    }
+
+    fn of(finding: &Finding, columns: usize) -> Lines {
+        let (mut lines, plain) = (Lines::new(columns), Style::new());
+        lines.paragraph(label(finding.severity), &finding.title, BOLD);
+        let advice = finding.fix.iter().map(|fix| format!(" {}:", fix.advice));
+        let end = if finding.reason.ends_with('.') { "" } else { "." };
+        lines.paragraph(
+            ("", plain),
+            &format!("{}{end}{}", finding.reason, advice.collect::<String>()),
+            plain,
+        );
+        if let Some(fix) = &finding.fix {
+            lines.line((&format!("{:MARGIN$}$ ", ""), plain), &printable(&fix.command), plain);
+        }
+        lines
+    }
+}
+
+pub(super) fn render(assessment: &Assessment, size: Size) -> String {
+    let mut lines = head(assessment, size.columns);
+    let findings = &assessment.findings;
+    // One row separates the findings, and one counts those left out.
+    let shown = select(findings, size.columns, size.rows.saturating_sub(lines.rows + 2));
+    if !shown.is_empty() {
+        lines.text.push('\n');
+    }
+    lines.text.extend(shown.iter().map(|index| Lines::of(&findings[*index], size.columns).text));
+    let hidden = findings.iter().enumerate().filter(|(index, _)| !shown.contains(index));
+    let hidden = counts(&hidden.map(|(_, finding)| finding).collect::<Vec<_>>());
+    if !hidden.is_empty() {
+        lines.text += &format!("Not shown: {hidden}. Use --all to list them.\n");
+    }
+    lines.text
+}
+
+/// The first line is the one that monitoring systems show.
+fn head(assessment: &Assessment, columns: usize) -> Lines {
+    let (mut lines, plain) = (Lines::new(columns), Style::new());
+    let mut problems =
+        assessment.findings.iter().filter(|finding| finding.severity > Severity::Note);
+    match problems.next() {
+        Some(worst) => {
+            let more = match problems.count() {
+                0 => String::new(),
+                count => format!(" (and {count} more)"),
+            };
+            lines.line(
+                label(worst.severity),
+                &format!(": {}{more}", printable(&worst.title)),
+                BOLD,
+            );
+        }
+        None => {
+            debug_assert_eq!(assessment.health, Health::Ok);
+            let text = match assessment.not_checked.is_empty() {
+                true => ": the cluster is healthy",
+                false => ": no problems in what could be checked",
+            };
+            lines.line(("OK", AnsiColor::Green.on_default().bold()), text, BOLD);
+        }
+    }
+    for summary in &assessment.summary {
+        lines.paragraph((summary.area, plain), &summary.text, plain);
+    }
+    if !assessment.not_checked.is_empty() {
+        lines.paragraph(("unchecked", plain), &assessment.not_checked.join(", "), plain);
+    }
+    lines
+}
+
+/// The indices of the findings that fit, and at least one. Each kind of problem is shown once before any is repeated,
+/// so that 400 stopped resources do not hide the ban that stopped them.
+fn select(findings: &[Finding], columns: usize, mut rows: usize) -> BTreeSet<usize> {
+    let mut kinds = BTreeSet::new();
+    let rank = |(index, finding): (usize, &Finding)| {
+        let is_repeat = !kinds.insert((finding.severity, finding.code));
+        (finding.severity == Severity::Note, is_repeat, Reverse(finding.severity), index)
+    };
+    let ranked: BTreeSet<_> = findings.iter().enumerate().map(rank).collect();
+    let mut shown = BTreeSet::new();
+    for (.., index) in ranked {
+        let needed = Lines::of(&findings[index], columns).rows;
+        if needed > rows && !shown.is_empty() {
+            break;
+        }
+        rows = rows.saturating_sub(needed);
+        shown.insert(index);
+    }
+    shown
+}
+
+/// Such as `2 critical, 1 warning`.
+fn counts(findings: &[&Finding]) -> String {
+    let parts = SEVERITIES.into_iter().filter_map(|severity| {
+        let count = findings.iter().filter(|finding| finding.severity == severity).count();
+        let plural = if count > 1 && severity <= Severity::Warning { "s" } else { "" };
+        (count > 0).then(|| format!("{count} {}{plural}", label(severity).0.to_lowercase()))
+    });
+    parts.collect::<Vec<_>>().join(", ")
+}
