@@ -13,6 +13,9 @@ use cluster_tools::{check, claims, install, keygen, moving, page, policy, ring, 
 use cluster_tools::{manual, status};
 use node_daemon::{demo, remote, supervisor};
 
+#[cfg(test)]
+mod reference;
+
 #[derive(Parser)]
 #[command(name = "node-daemon", version, about = "Understudy: a high-availability cluster stack")]
 struct Cli {

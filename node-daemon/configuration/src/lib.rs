@@ -49,6 +49,8 @@ pub mod directories;
 
 pub mod drift;
 
+pub mod key_descriptions;
+
 pub mod program;
 
 pub mod understood;

@@ -18,7 +18,7 @@ pub fn root() -> PathBuf {
 /// Paths relative to [`root`].
 pub fn all() -> Vec<String> {
     let mut pages = Vec::new();
-    for folder in ["", "docs/", "docs/rules/", "node-daemon/"] {
+    for folder in ["", "docs/", "docs/how-to/", "docs/reference/", "docs/rules/", "node-daemon/"] {
         let entries = fs::read_dir(root().join(folder)).unwrap();
         let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
         pages.extend(

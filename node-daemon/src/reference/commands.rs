@@ -1,0 +1,130 @@
+//! The pages from the `clap` definitions.
+
+use clap::{Arg, Command, CommandFactory};
+use cluster_configuration::program::LINK;
+use cluster_tools::manual::{self, Sections};
+
+use super::{Page, code};
+use crate::{Cli, links};
+
+fn program() -> Command {
+    let mut program = manual::named(Cli::command(), LINK);
+    program.build();
+    program
+}
+
+fn subcommands(command: &Command) -> impl Iterator<Item = &Command> {
+    command.get_subcommands().filter(|part| !part.is_hide_set() && part.get_name() != "help")
+}
+
+fn about(command: &Command) -> String {
+    let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+    about.split("\n\n").next().unwrap_or_default().to_owned()
+}
+
+fn words(command: &Command) -> Vec<&str> {
+    command.get_bin_name().unwrap_or(command.get_name()).split(' ').collect()
+}
+
+pub(super) fn overview() -> Page {
+    let introduction = "`understudy` is a link to the binary `node-daemon`; both names take the same subcommands.\n\
+                        Each has a manual page, such as `man understudy-status`.";
+    let mut page = Page::new("commands.md", "Commands", introduction);
+    let program = program();
+    let link = |part: &Command| [format!("[`{0}`](commands/{0}.md)", part.get_name()), about(part)];
+    page.table(["subcommand", "purpose"], subcommands(&program).map(link));
+    page.heading("Commands of Pacemaker and corosync");
+    page.paragraph("These are links to the same binary. `--help` lists their options; see also [what differs](../command-lines.md).");
+    let (known, others): (Vec<_>, Vec<_>) =
+        links().into_iter().partition(|(_, tool)| tool.is_some());
+    let row = |(name, tool): (&str, Option<Command>)| {
+        Some([code([name]), about(&manual::named(tool?, LINK))])
+    };
+    page.table(["command", "purpose"], known.into_iter().filter_map(row));
+    page.paragraph(&format!("Also: {}.", code(others.iter().map(|(name, _)| name))));
+    page
+}
+
+pub(super) fn pages() -> Vec<Page> {
+    subcommands(&program()).map(page).collect()
+}
+
+fn page(command: &Command) -> Page {
+    let name = command.get_name();
+    let mut page = Page::new(
+        &format!("commands/{name}.md"),
+        &format!("{LINK} {name}"),
+        &(about(command) + "."),
+    );
+    page.paragraph(&format!("```text\n{}\n```", command.clone().render_usage()));
+    options(&mut page, command.get_arguments());
+    for part in subcommands(command) {
+        page.heading(&format!("{name} {}", part.get_name()));
+        page.paragraph(&(about(part) + "."));
+        options(&mut page, part.get_arguments().filter(|argument| !argument.is_global_set()));
+    }
+    let sections = Sections::of(&words(command), command);
+    page.heading("Examples");
+    page.table(
+        ["purpose", "command"],
+        sections.examples.into_iter().map(|(purpose, line)| [purpose, code([line])]),
+    );
+    page.heading("Exit status");
+    page.table(["status", "meaning"], sections.exit_statuses.into_iter().map(Into::into));
+    page.heading("Files");
+    page.table(
+        ["path", "content"],
+        sections.files.into_iter().map(|(path, content)| [code([path]), content]),
+    );
+    page
+}
+
+fn options<'c>(page: &mut Page, arguments: impl Iterator<Item = &'c Arg>) {
+    let shown = arguments.filter(|argument| !argument.is_hide_set() && argument.get_id() != "help");
+    page.table(
+        ["option", "default", "meaning"],
+        shown.map(|argument| {
+            let takes_values = argument.get_action().takes_values();
+            let short = argument.get_short().filter(|_| argument.get_long().is_some());
+            let names =
+                short.map(|letter| format!("-{letter}")).into_iter().chain([argument.to_string()]);
+            let defaults = argument.get_default_values().iter().filter(|_| takes_values);
+            let mut meaning = argument.get_help().map(ToString::to_string).unwrap_or_default();
+            assert!(!meaning.is_empty(), "{argument} has no help");
+            let choices = argument.get_possible_values();
+            if takes_values && !choices.is_empty() {
+                meaning +=
+                    &format!(". One of {}", code(choices.iter().map(|choice| choice.get_name())));
+            }
+            if let Some(variable) = argument.get_env() {
+                meaning += &format!(". Environment: `{}`", variable.display());
+            }
+            [code(names), code(defaults.map(|value| value.to_string_lossy())), meaning]
+        }),
+    );
+}
+
+#[test]
+fn every_command_has_examples_that_parse() {
+    let program = program();
+    let tools = links().into_iter().filter_map(|(name, tool)| Some(tool?.name(name)));
+    let own = subcommands(&program).map(|part| (program.clone(), part.clone()));
+    let mut errors = Vec::new();
+    for (parser, command) in own.chain(tools.map(|tool| (tool.clone(), tool))) {
+        let examples = Sections::of(&words(&command), &command).examples;
+        errors
+            .extend(examples.is_empty().then(|| format!("{} has no example", command.get_name())));
+        for (_, line) in examples {
+            let typed = line.split(['>', '|']).next().unwrap().split_whitespace();
+            let typed = typed.skip_while(|word| *word != parser.get_name());
+            errors.extend(
+                parser
+                    .clone()
+                    .try_get_matches_from(typed)
+                    .err()
+                    .map(|error| format!("{line}: {error}")),
+            );
+        }
+    }
+    assert!(errors.is_empty(), "{}", errors.join("\n"));
+}
