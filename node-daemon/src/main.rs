@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use cluster_configuration::{command_name, program};
 use cluster_tools::{check, claims, install, keygen, moving, page, policy, ring, simulate, survey};
-use cluster_tools::{manual, status};
+use cluster_tools::{manual, status, why};
 use node_daemon::{demo, remote, supervisor};
 
 #[cfg(test)]
@@ -50,6 +50,8 @@ enum Command {
     Ring(ring::Arguments),
     /// List which node may run which resource, or force the release of a claim
     Claims(claims::Arguments),
+    /// Explain the last incident of a node or resource: cause, timeline and outage
+    Why(why::Arguments),
     /// Install this program, with its unit, links for the classic commands, manual pages and completions
     Install(install::Arguments),
     /// Take over a running corosync and Pacemaker cluster; its resources keep running
@@ -125,6 +127,7 @@ fn main() -> ExitCode {
             Command::DemoAgent(arguments) => demo::agent(&arguments),
             Command::Ring(arguments) => ring::run(&arguments),
             Command::Claims(arguments) => claims::run(&arguments),
+            Command::Why(arguments) => why::run(&arguments),
             Command::Install(arguments) => install::run(&arguments, Cli::command(), links()),
             Command::Adopt(arguments) => moving::adopt(&arguments),
             Command::Release(arguments) => moving::release(&arguments),

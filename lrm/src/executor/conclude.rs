@@ -141,6 +141,7 @@ impl Executor {
     }
 
     fn report(&mut self, now: Now, op: usize, ending: Ending) {
+        self.note_duration(now, op);
         let operation = &mut self.operations[op];
         let registration = &self.registrations[operation.registration];
         let request = &operation.request;

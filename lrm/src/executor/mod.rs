@@ -14,6 +14,7 @@ mod detached;
 mod fence;
 mod output;
 mod queue;
+mod slow;
 mod task;
 mod timers;
 
@@ -30,6 +31,8 @@ pub use output::{
     Alert, Event, EventKind, FenceAction, FenceRequest, Input, Invocation, Now, OperationResult,
     Output, Recipients, RunEnd, RunId, Scope, Signal, Started, Task,
 };
+#[doc(hidden)]
+pub use slow::SlowRun;
 
 use self::conclude::Ending;
 use self::detached::Detached;
@@ -164,6 +167,7 @@ pub struct Executor {
     runs: BTreeMap<RunId, Runner>,
     timers: Timers,
     outputs: VecDeque<Output>,
+    slow_runs: VecDeque<SlowRun>,
     last_run: u64,
     last_call: u32,
     last_alert: u64,
@@ -183,6 +187,7 @@ impl Executor {
             runs: BTreeMap::new(),
             timers: Timers::default(),
             outputs: VecDeque::new(),
+            slow_runs: VecDeque::new(),
             last_run: 0,
             last_call: 0,
             last_alert: 0,

@@ -55,6 +55,7 @@ mod options;
 mod alerts;
 mod attributes;
 mod older_release;
+mod recorder;
 mod remote;
 mod start_state;
 mod status;

@@ -60,6 +60,7 @@ mod names;
 mod orders;
 mod presence;
 mod receiving;
+mod recorder;
 pub mod reload;
 mod reloading;
 mod report;
@@ -91,6 +92,7 @@ use quorum::votes;
 
 use self::device::Device;
 use self::names::Names;
+use self::recorder::Recorder;
 use self::tenures::Tenures;
 use self::waiting::Waiting;
 
@@ -156,6 +158,7 @@ pub struct Messaging {
     waiting: Waiting,
     fragments: Fragments,
     tenures: Tenures,
+    recorder: Recorder,
     /// Of each piece of a message of this node that came to its CIB manager and is not known to be everywhere:
     /// whether it was the last.
     unstable: VecDeque<bool>,
@@ -205,6 +208,7 @@ impl Messaging {
             waiting: Waiting::default(),
             fragments: Fragments::default(),
             tenures: Tenures::new(me),
+            recorder: Recorder::default(),
             unstable: VecDeque::new(),
             together: Vec::new(),
             joins: BTreeMap::new(),
@@ -288,6 +292,7 @@ impl Messaging {
     /// A subsystem of this node has ended.
     pub fn detach(&mut self, room: Room, node: &mut Node, time: cpg::Time) {
         self.attached.remove(&room);
+        self.record_exit(room);
         self.announce_presence(room);
         self.waiting.forget(Speaker::Room(room));
         if let Some(Connection::Open(client)) = self.connections.remove(&Speaker::Room(room)) {
@@ -304,6 +309,7 @@ impl Messaging {
     /// Reports a change of `self.membership`.
     fn tell_all(&mut self) {
         self.update_tenure_quorum();
+        self.record_quorum();
         for room in self.attached.clone() {
             self.tell(room, self.membership.clone());
         }
@@ -323,6 +329,7 @@ impl Messaging {
 
     /// Lets timers of the votes and of the quorum device run out.
     pub fn handle_timeout(&mut self, now: Now) {
+        self.recorder.set_wall_clock(now);
         let due = |at: Option<Duration>| at.is_some_and(|at| at <= now.elapsed);
         if due(self.names.awaited(&self.membership.members)) {
             self.names.give_up(now.elapsed);

@@ -12,6 +12,7 @@ use super::{Connection, Messaging, Speaker, TENURES, reload, reloading};
 impl Messaging {
     /// Takes an event of the node.
     pub fn event(&mut self, now: Now, event: NodeEvent) {
+        self.recorder.set_wall_clock(now);
         match event {
             NodeEvent::Client(client, Event::Message(message)) => {
                 let Some(speaker) = self.speaker(client) else { return };
@@ -34,6 +35,7 @@ impl Messaging {
                     TENURES if message.payload.first() == Some(&reloading::MARK) => {
                         self.reload_received(now, sender, &message.payload[1..]);
                     }
+                    TENURES if self.ring_events_message(sender, &message.payload) => {}
                     TENURES => self.tenure_received(sender, &message.payload),
                     Speaker::Room(room) => {
                         let arrived = self.received(room, sender, &message.payload);

@@ -11,8 +11,12 @@ impl Messaging {
     pub fn send(&mut self, envelope: &Envelope) {
         let room = envelope.to.room();
         if room == Room::Messaging {
-            if let Some(Extension::TenureRequest(request)) = envelope.body.extension() {
-                self.tenure_request(envelope.from.room, request);
+            match envelope.body.extension() {
+                Some(Extension::TenureRequest(request)) => {
+                    self.tenure_request(envelope.from.room, request)
+                }
+                Some(Extension::Events(bytes)) => self.local_events_message(&bytes),
+                _ => {}
             }
             return;
         }

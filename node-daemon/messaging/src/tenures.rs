@@ -143,6 +143,10 @@ impl Messaging {
         self.tenures.is_dirty = true;
     }
 
+    pub(super) fn runs_older_release(&self, node: NodeId) -> bool {
+        self.tenures.not_upgraded.contains(&node)
+    }
+
     fn log_gate(&self, not_upgraded: &[NodeId]) {
         if not_upgraded.is_empty() {
             return log::info!("messaging: the start gate is on: all members enforce claims");

@@ -14,6 +14,7 @@ impl Messaging {
     /// Sees whether the ring still holds; to be called before each event, too. What was reported before the process
     /// was stopped may be read long after: a verdict on a ring that is over is told to nobody.
     pub fn look(&mut self, node: &Node, time: cpg::Time) {
+        self.watch_ring(node, time);
         let protocol = node.protocol();
         let holds = protocol.token_deadline().is_some_and(|until| until > time);
         self.present = protocol.ring().filter(|_| holds).map(|(ring, _)| ring.sequence);
@@ -47,6 +48,7 @@ impl Messaging {
         let ids = |nodes: &[cpg::NodeId]| -> Vec<quorum::NodeId> {
             nodes.iter().map(|node| NodeId::from(*node).into()).collect()
         };
+        self.record_ring(&configuration);
         self.tenure_ring_changed(&configuration);
         self.reload_ring_changed(now, &configuration);
         match configuration.kind {

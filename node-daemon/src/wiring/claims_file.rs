@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 const FORMAT: &str = "understudy claims 1";
-const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
+pub(super) const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
 pub(super) struct ClaimsFile {
     path: PathBuf,

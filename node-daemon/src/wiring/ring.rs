@@ -1,6 +1,7 @@
 //! The loop of messaging: the ring on its sockets, the mailboxes of the node, and programs written for corosync.
 
 mod device;
+mod events;
 mod order;
 mod programs;
 mod reload;
@@ -70,6 +71,7 @@ pub struct RingLoop {
     /// The node is shutting down because of its `config_version`.
     is_outdated: bool,
     pulse: Pulse,
+    links: events::LinkWatch,
     /// Keys of the map that administrators have made.
     own_keys: OwnKeys,
     reloading: Reloading,
@@ -130,6 +132,7 @@ impl RingLoop {
         let votes = Votes::new(node.votes()?.0, remembered);
         let messaging = Messaging::new(node.id, node.node_names(), votes, Box::new(store));
         let messaging = messaging.with_reloads();
+        let messaging = events::open(messaging, node)?;
         let claims = ClaimsFile::in_directory(&rooms::fleeting(&node.state, &node.ipc));
         let stored = claims.read()?;
         let mut messaging =
@@ -165,6 +168,7 @@ impl RingLoop {
             unshown: true,
             is_outdated: false,
             pulse: Pulse::default(),
+            links: events::LinkWatch::default(),
             own_keys: OwnKeys::default(),
             reloading: Reloading::default(),
             waker,
@@ -206,6 +210,7 @@ impl RingLoop {
             let behind = more || self.driver.is_behind() || self.subsystem_socket.is_behind();
             let wait = if behind { Some(Duration::ZERO) } else { timer };
             let ready = self.driver.turn(wait)?;
+            self.links.turned(&self.driver, &mut self.messaging);
             if ready.is_empty() && !behind && self.rests() {
                 continue; // the ring has only turned
             }
@@ -424,6 +429,8 @@ impl RingLoop {
             self.carry(mailboxes)?;
             self.driver.turn(Some(Duration::from_millis(10)))?;
         }
+        self.messaging.record(cluster_incident::event::Event::Stopped);
+        self.links.turned(&self.driver, &mut self.messaging);
         self.driver.act(|node, time| node.shut_down(time))?;
         while let Some(left) =
             end.checked_duration_since(Instant::now()).filter(|left| !left.is_zero())

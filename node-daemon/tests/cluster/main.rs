@@ -21,6 +21,7 @@ mod planted_double_starts;
 mod power_cuts;
 mod scene;
 mod stories;
+mod why;
 mod world;
 
 use std::cell::Cell;

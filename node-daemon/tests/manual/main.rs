@@ -45,6 +45,7 @@ const PARSED_ONLY: [&str; 12] = [
     "node-daemon release",
     "node-daemon run",
     "node-daemon simulate /var/lib/",
+    "node-daemon why",
     "pacemakerd",
     "understudy status --",
 ];

@@ -266,6 +266,14 @@ impl Collector<'_> {
         self.output("machine.txt", Path::new("sh"), &["-c", machine])?;
         let version = format!("understudy {}\n", env!("CARGO_PKG_VERSION"));
         self.put("version.txt", &version)?;
+        let events = cluster_incident::files::DIRECTORY;
+        if let Err(error) =
+            cluster_incident::files::copy(&state.join(events), &self.directory.join(events))
+        {
+            eprintln!(
+                "crm_report: failed to copy the record of events: {error}; it is missing from the report"
+            );
+        }
         self.inputs(&state.join("pengine"))?;
         self.journal()?;
         self.logs(&settings)

@@ -75,6 +75,8 @@ mod stonith_admin;
 pub mod survey;
 mod validity;
 mod version;
+#[doc(hidden)]
+pub mod why;
 
 use std::ffi::OsString;
 use std::process::ExitCode;

@@ -17,6 +17,7 @@ use cluster_mailbox::{
 use policy_engine::transition::FEATURE_SET;
 
 use crate::options::Options;
+use crate::recorder::Recorder;
 use crate::state::State;
 
 pub(crate) use calls::Call;
@@ -71,6 +72,7 @@ pub(crate) struct Context {
     /// Failed attempts since the last success, by target.
     pub fence_failures: BTreeMap<String, u32>,
     pub calls: Calls,
+    pub recorder: Recorder,
 }
 
 impl Context {
@@ -108,6 +110,7 @@ impl Context {
             summaries_above: cluster_mailbox::SMALL_CLUSTER,
             shutting_down: false,
             fence_failures: BTreeMap::new(),
+            recorder: Recorder::default(),
             calls: Calls::beginning_after(random.u64(..1 << 30)),
         }
     }

@@ -288,6 +288,10 @@ impl Controller {
         self.cx.now = now;
         std::mem::swap(&mut self.cx.out, out);
         work(self);
+        if self.is_settled() {
+            let is_dc = self.leads();
+            self.cx.recorder.idle(is_dc);
+        }
         std::mem::swap(&mut self.cx.out, out);
     }
 }
@@ -308,6 +312,7 @@ impl Subsystem for Controller {
 
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         self.turn(now, out, |controller| {
+            crate::recorder::observe(&mut controller.cx, &envelope);
             controller.input(envelope);
             controller.proceed();
         });

@@ -17,6 +17,8 @@ mod stale_history;
 mod transition;
 mod trial;
 
+pub(crate) use results::{node_name, quoted};
+
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -227,6 +227,7 @@ impl Leader {
         let Some(key) = TransitionKey::parse(text) else {
             return self.restart_transition(cx, "Bad event");
         };
+        crate::recorder::result_seen(cx, &entry.node, &entry.resource, &entry.get);
         let recurring = number("interval").is_some_and(|interval| interval > 0);
         let ours = key.uuid == cx.uuid;
         let run = self.run.as_ref();
@@ -366,7 +367,7 @@ fn is_of_remote_node(cx: &Context, path: &str) -> bool {
     quoted(path, "node_state").is_some_and(|id| cx.peers.by_xml_id(id).is_none())
 }
 
-fn node_name(cx: &Context, xml_id: &str) -> String {
+pub(crate) fn node_name(cx: &Context, xml_id: &str) -> String {
     let node = cx.peers.by_xml_id(xml_id);
     node.map_or_else(|| xml_id.to_owned(), |node| cx.peers.name(node).to_owned())
 }
@@ -436,7 +437,7 @@ fn creates(change: &Change, name: &str) -> bool {
 }
 
 /// The id that a step of a path names: `…/NAME[@id='ID']/…`.
-fn quoted<'p>(path: &'p str, name: &str) -> Option<&'p str> {
+pub(crate) fn quoted<'p>(path: &'p str, name: &str) -> Option<&'p str> {
     let start = path.find(&format!("/{name}[@id='"))? + name.len() + 7;
     let end = path[start..].find("']")? + start;
     Some(&path[start..end])

@@ -178,6 +178,7 @@ impl Leader {
                         step.action.resource.is_some() && task(&step.action) == Task::Stop
                     });
                 let transition = without_shutdown_of(transition, &input.migration_targets);
+                crate::recorder::decided(cx, &transition, answer.input.as_deref());
                 self.load(cx, transition, answer.input, rules);
                 if let Some(run) = &mut self.run {
                     run.is_followed = is_followed;

@@ -72,6 +72,8 @@ pub enum Extension {
     },
     /// From any node's messaging to all controllers: claims of this cluster node were released by force.
     ClaimsRevoked(NodeId),
+    /// To and from messaging: a message of `cluster-incident` about the record of events.
+    Events(Vec<u8>),
 }
 
 impl From<Extension> for Body {

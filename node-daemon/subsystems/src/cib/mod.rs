@@ -2,6 +2,7 @@
 
 #[doc(hidden)]
 pub mod apply;
+mod audit;
 mod backlog;
 mod directory;
 mod host;
@@ -104,12 +105,18 @@ impl CibManager {
         self.manager.handle(now, self.disk());
         let backlog = self.backlog.take().into_iter();
         for input in backlog.map(|(from, change)| Input::Delivered(from, change)).chain([input]) {
+            let author = audit::author(&input);
             self.manager.handle(now, input);
             loop {
                 while let Some(operation) = self.manager.poll_local_changes() {
                     self.store.store_local_changes(operation);
                 }
                 let Some(output) = self.manager.poll_output() else { break };
+                if let (Some(author), Output::Save { patch: Some(patch), .. }) = (&author, &output)
+                    && let Some(event) = audit::event(author, patch)
+                {
+                    event.record(out);
+                }
                 self.carry_out(now, output, out);
             }
         }

@@ -9,7 +9,9 @@ use std::time::{Duration, Instant};
 use cluster_mailbox::Now;
 use lrm::agent::AgentSpec;
 use lrm::driver::{Driver, DriverConfig, Fencer};
-use lrm::executor::{Alert, CancelError, Event, ExecuteError, Executor, FenceRequest, RunId};
+use lrm::executor::{
+    Alert, CancelError, Event, ExecuteError, Executor, FenceRequest, RunId, SlowRun,
+};
 use lrm::operation::{Action, CallId, ClientId, Interval, Request, Resource, ResourceId};
 use lrm::outcome::Outcome;
 
@@ -79,6 +81,12 @@ pub trait LocalExecutor {
 
     /// The next request to the fencer.
     fn poll_fence(&mut self) -> Option<FenceRequest>;
+
+    /// The next run that came close to its timeout.
+    #[doc(hidden)]
+    fn poll_slow_run(&mut self) -> Option<SlowRun> {
+        None
+    }
 
     /// When to call [`LocalExecutor::turn`] at the latest.
     fn poll_timeout(&self) -> Option<Duration>;
@@ -206,6 +214,11 @@ impl LocalExecutor for RealExecutor {
 
     fn poll_fence(&mut self) -> Option<FenceRequest> {
         self.requests.0.lock().ok()?.pop_front()
+    }
+
+    fn poll_slow_run(&mut self) -> Option<SlowRun> {
+        let has_one = self.driver.executor().has_slow_runs();
+        has_one.then(|| self.driver.with_core(|core, _| core.poll_slow_run()))?
     }
 
     fn poll_timeout(&self) -> Option<Duration> {

@@ -12,6 +12,7 @@ mod metadata;
 mod network;
 mod programs;
 mod remote;
+mod slow;
 mod visitors;
 
 pub use links::{LinkEvent, LinkOrder, Links, NoLinks};
@@ -458,6 +459,8 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
                 }
             } else if let Some(request) = self.local.poll_fence() {
                 self.fence(request, out);
+            } else if let Some(run) = self.local.poll_slow_run() {
+                slow::record(&run, out);
             } else if let Some(told) = self.connections.poll(now) {
                 self.connection_told(now, told, out);
             } else {

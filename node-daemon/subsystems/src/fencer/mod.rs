@@ -4,6 +4,7 @@ mod agents;
 mod boot_mark;
 #[doc(hidden)]
 pub mod configuration;
+mod events;
 mod request;
 #[cfg(test)]
 mod tests;
@@ -258,6 +259,7 @@ impl<A: FenceAgents> FencerRoom<A> {
 
     fn request(&mut self, now: Now, from: Address, request: FenceRequest, out: &mut Outputs) {
         let FenceRequest { token, client, task } = request;
+        events::requested(&client, &task, out);
         if self.calls.len() >= MAX_CALLS {
             let result = result_of(&Outcome::invalid(1, "too many requests wait"));
             return out.reply(from, FenceAnswer::Ended { token, result });
@@ -374,7 +376,11 @@ impl<A: FenceAgents> FencerRoom<A> {
     fn drain(&mut self, now: Now, out: &mut Outputs) {
         loop {
             while let Some(output) = self.fencer.poll_output() {
+                let event = events::output(&output);
                 self.carry_out(now, output, out);
+                if let Some(event) = event {
+                    event.record(out);
+                }
             }
             let finished = self.agents.take_finished();
             if finished.is_empty() {

@@ -230,6 +230,10 @@ impl LocalExecutor for VirtualExecutor {
         self.fences.pop_front()
     }
 
+    fn poll_slow_run(&mut self) -> Option<lrm::executor::SlowRun> {
+        self.core.poll_slow_run()
+    }
+
     fn poll_timeout(&self) -> Option<Duration> {
         let work = self.work.iter().map(|work| work.at).min();
         [work, self.core.poll_timeout()].into_iter().flatten().min()

@@ -208,6 +208,7 @@ impl World {
     pub fn kill(&mut self, node: NodeId) {
         self.paused.remove(&node);
         self.stored_claims.remove(&node);
+        self.events.lose_power(node, self.now);
         // Also what a node left behind that is gone already.
         self.reality.lock().unwrap().power_lost(node);
         if self.nodes.remove(&node).is_none() {

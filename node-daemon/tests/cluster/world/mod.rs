@@ -2,6 +2,7 @@
 
 mod admin;
 mod disk;
+mod events;
 mod faults;
 mod file_system;
 mod network;
@@ -166,6 +167,7 @@ pub struct World {
     disks: BTreeMap<NodeId, Arc<Mutex<Disk>>>,
     /// In memory, so lost with the power.
     stored_claims: BTreeMap<NodeId, Arc<Mutex<Vec<u8>>>>,
+    pub events: events::Records,
     queue: BTreeMap<(Duration, u64), Event>,
     sequence: u64,
     /// Nothing gets from the one to the other, since then.
@@ -249,6 +251,7 @@ impl World {
             remotes: BTreeMap::new(),
             lines: Arc::default(),
             stored_claims: BTreeMap::new(),
+            events: events::Records::new(seed),
             queue: BTreeMap::new(),
             sequence: 0,
             cut: BTreeMap::new(),
@@ -368,6 +371,7 @@ impl World {
         let votes = Votes::new(settings, votes);
         let mut messaging =
             Messaging::new(node, configured, votes, Box::new(VirtualVotes(disk.clone())));
+        messaging = self.events.open(node, messaging, self.boots);
         let claims = self.stored_claims.entry(node).or_default().clone();
         let stored = claims.lock().unwrap().clone();
         messaging = messaging.with_stored_claims(&stored, move |new| {
@@ -571,6 +575,7 @@ impl World {
                 self.disks[&node].lock().unwrap().sync();
                 sim.gone.insert(Room::Controller);
                 sim.messaging.detach(Room::Controller, &mut sim.ring, time);
+                sim.messaging.record(cluster_incident::event::Event::Stopped);
                 sim.ring.shut_down(time);
             }
             self.ring_work(node);

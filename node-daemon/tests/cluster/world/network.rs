@@ -90,6 +90,7 @@ impl World {
                 node.ring.handle_silent(other.into(), !is_heard, time);
             }
             node.ring.handle_reachable(other.into(), answers, time);
+            self.events.link(&mut node.messaging, of, other, answers);
             self.ring_work(of);
         }
     }

@@ -30,6 +30,9 @@ impl World {
         if room == Room::Controller && matches!(envelope.body, Body::FenceAnswer(_)) {
             sim.fence_answers.push(envelope.body.clone());
         }
+        if room == Room::Observer {
+            self.events.take_answer(&envelope.body);
+        }
         if room == Room::Clients {
             self.answers.push((node, envelope.body.clone()));
             let members: BTreeSet<_> = sim.messaging.membership().members.iter().copied().collect();

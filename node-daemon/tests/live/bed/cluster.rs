@@ -24,7 +24,7 @@ pub const LIMIT: Duration = Duration::from_secs(120);
 const STEP: Duration = Duration::from_millis(50);
 
 /// Names under which the program is a command line.
-const TOOLS: [&str; 11] = [
+const TOOLS: [&str; 12] = [
     "node-daemon",
     "crm_mon",
     "cibadmin",
@@ -32,6 +32,7 @@ const TOOLS: [&str; 11] = [
     "crm_master",
     "attrd_updater",
     "crm_node",
+    "crm_report",
     "crm_resource",
     "crm_standby",
     "crmadmin",

@@ -23,6 +23,9 @@ ip link set bridge up; exec sleep 1800";
 
 const HOST: &str = "ip link set lo up; exec sleep 1800";
 
+/// Each node also has an address in this network, for clusters with two links.
+pub const SECOND_LINK: &str = "10.78.1";
+
 /// How long a namespace may take to be there.
 const LIMIT: Duration = Duration::from_secs(60);
 
@@ -124,7 +127,8 @@ impl Namespaces {
         let last: u8 = address.rsplit('.').next().and_then(|part| part.parse().ok()).unwrap();
         let up = format!(
             "ip link set lo up && ip link set eth0 address 02:00:00:00:00:{last:02x} && \
-             ip addr add {address}/24 dev eth0 && ip link set eth0 up"
+             ip addr add {address}/24 dev eth0 && ip addr add {SECOND_LINK}.{last}/24 dev eth0 && \
+             ip link set eth0 up"
         );
         output(self.inside(&["-n"], "sh").args(["-c", &up])).map(drop)
     }

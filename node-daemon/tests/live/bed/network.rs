@@ -30,6 +30,11 @@ pub fn deafen(node: &Node) {
     filter(node, "iifname eth0 drop").unwrap();
 }
 
+/// A node receives nothing on its second link.
+pub fn cut_second_link(node: &Node) {
+    filter(node, &format!("ip daddr {}.0/24 drop", super::namespaces::SECOND_LINK)).unwrap();
+}
+
 /// So many packets in a hundred that arrive at a node are lost.
 pub fn lossy(node: &Node, percent: u32) {
     filter(node, &format!("iifname eth0 numgen random mod 100 < {percent} drop")).unwrap();

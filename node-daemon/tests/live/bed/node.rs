@@ -181,6 +181,18 @@ impl Node {
         kill_process(*pid, signal).unwrap();
     }
 
+    /// Sends a signal to all of its processes, as when a VM is paused or resumed.
+    pub fn signal_all(&self, signal: Signal) {
+        // `nsenter` stops itself when its child stops, and would do so again after it was resumed.
+        let is_spared = |pid: &Pid| {
+            signal == Signal::STOP && words_of(*pid).first().is_some_and(|word| word == "nsenter")
+        };
+        for pid in self.processes().into_iter().filter(|pid| !is_spared(pid)) {
+            // An agent may have exited meanwhile.
+            let _ = kill_process(pid, signal);
+        }
+    }
+
     /// The processes of a subsystem.
     pub fn subsystem(&self, name: &str) -> Vec<Pid> {
         let own = |words: &[String]| {

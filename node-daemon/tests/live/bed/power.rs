@@ -20,6 +20,8 @@ pub enum FenceMode {
     Fails,
     /// Does nothing and says that it did.
     Lies,
+    /// Leaves the order pending until the mode changes.
+    Waits,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -119,6 +121,9 @@ fn off(folder: &Path, grid: &mut Grid, name: &str) {
 
 /// Carries out the orders that were given.
 fn serve(folder: &Path, grid: &Mutex<Grid>) {
+    if lock(grid).mode == FenceMode::Waits {
+        return;
+    }
     let Ok(entries) = fs::read_dir(folder.join("power")) else { return };
     for path in entries.flatten().map(|entry| entry.path()) {
         if path.extension().is_none_or(|extension| extension != "order") {

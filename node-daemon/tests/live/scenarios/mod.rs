@@ -14,3 +14,4 @@ mod remote;
 mod start;
 mod subsystem;
 mod upgrade;
+mod why;

@@ -71,6 +71,12 @@ fn resources_move_and_changes_replicate_during_an_upgrade_and_a_downgrade() {
             for option in &written {
                 cluster.until_read(option, "written");
             }
+            if (direction, name) == ("up", "node1") {
+                cluster.wait("why names the nodes that keep no record", || {
+                    super::why::why(&cluster, name, "d").matches("runs an older release").count()
+                        == 2
+                });
+            }
             match (direction, name) {
                 ("up", "node3") => expect_gate(&cluster, name, "on"),
                 ("up", _) => expect_gate(&cluster, name, "off"),

@@ -1,0 +1,282 @@
+//! The controller's part of the node's record of events: results of operations, and the DC's decisions with their
+//! triggers.
+
+use std::collections::BTreeSet;
+
+use cib_model::patch::{Change, Content};
+use cluster_incident::event::{
+    Decision, Event, Failure, Operation, PlannedFencing, SlowOperation, Trigger,
+};
+use cluster_mailbox::{
+    Body, CibChanged, ControllerPeer, Envelope, ExecutorEvent, NodeId, OperationEnd, RemoteEvent,
+    RemoteNews,
+};
+use policy_engine::transition::{ActionKind, GraphAction, Transition};
+
+use crate::context::Context;
+use crate::leader::{node_name, quoted};
+use crate::resources::history::{CANCELLED, DONE, INVALID};
+
+/// With more, the cause is not known anyway.
+const MAX_TRIGGERS: usize = 16;
+/// The most resources that a decision lists as lost with one node.
+const MAX_LOST: usize = 1000;
+/// The actions that change where a resource is available.
+const CHANGES: [&str; 6] = ["start", "stop", "promote", "demote", "migrate_to", "migrate_from"];
+
+#[derive(Default)]
+pub(crate) struct Recorder {
+    /// Since this controller was last idle. A follower collects them too, because it may be the next DC.
+    triggers: Vec<Trigger>,
+    /// Controllers that have come and not yet joined this DC.
+    newcomers: BTreeSet<NodeId>,
+    /// Resources, with their node, whose last recorded result is a failure.
+    failing: BTreeSet<(String, String)>,
+}
+
+impl Recorder {
+    fn add(&mut self, trigger: Trigger) {
+        let trigger = if self.triggers.len() < MAX_TRIGGERS { trigger } else { Trigger::Other };
+        if !self.triggers.contains(&trigger) {
+            self.triggers.push(trigger);
+        }
+    }
+
+    /// The controller has nothing left to react to.
+    pub fn idle(&mut self, is_dc: bool) {
+        self.triggers.clear();
+        if !is_dc {
+            self.newcomers.clear();
+        }
+    }
+}
+
+/// Sees each envelope before the controller does.
+pub(crate) fn observe(cx: &mut Context, envelope: &Envelope) {
+    let name = |cx: &Context, node| cx.peers.name(node).to_owned();
+    let from = envelope.from.node;
+    match &envelope.body {
+        Body::ExecutorEvent(ExecutorEvent::Ended(end)) => executed(cx, cx.name.clone(), end),
+        Body::RemoteEvent(RemoteEvent {
+            node,
+            news: RemoteNews::Executor(ExecutorEvent::Ended(end)),
+        }) => {
+            executed(cx, node.clone(), end);
+            slow_on_remote_node(cx, end);
+        }
+        Body::CibChanged(changed) => cib_changed(cx, changed),
+        Body::GroupView(view) => {
+            cx.recorder.newcomers.extend(&view.joined);
+            for node in &view.left {
+                cx.recorder.add(Trigger::NodeLeft { node: name(cx, *node) });
+            }
+        }
+        Body::Membership(membership)
+            if membership.settled && !membership.quorate && cx.ever_quorate =>
+        {
+            cx.recorder.add(Trigger::QuorumLost);
+        }
+        Body::FencerNotice(notice) if notice.result.ok && notice.action != "on" => {
+            cx.recorder.add(Trigger::Fenced { node: notice.target.clone() });
+        }
+        Body::ControllerPeer(message) => match **message {
+            ControllerPeer::ShutdownRequest => {
+                Event::ShutdownRequested { node: name(cx, from) }.record(&mut cx.out);
+            }
+            ControllerPeer::JoinConfirm { .. } if cx.recorder.newcomers.remove(&from) => {
+                cx.recorder.add(Trigger::NodeJoined { node: name(cx, from) });
+            }
+            _ => {}
+        },
+        _ => {}
+    }
+}
+
+fn executed(cx: &mut Context, node: String, end: &OperationEnd) {
+    let operation = Operation {
+        resource: end.resource.clone(),
+        node,
+        action: end.action.clone(),
+        key: end.key.clone(),
+        call: end.call.into(),
+        failure: None,
+        duration_ms: Some(end.exec_ms),
+    };
+    result(cx, operation, end.interval_ms > 0, Failure { exit: end.exit, status: end.status });
+}
+
+/// The executor reports those of this node.
+fn slow_on_remote_node(cx: &mut Context, end: &OperationEnd) {
+    let OperationEnd { exec_ms: duration_ms, timeout_ms, .. } = *end;
+    if end.status == DONE && timeout_ms > 0 && duration_ms > timeout_ms / 2 {
+        let (resource, action) = (end.resource.clone(), end.action.clone());
+        Event::SlowOperation(SlowOperation { resource, action, duration_ms, timeout_ms })
+            .record(&mut cx.out);
+    }
+}
+
+/// The DC has seen a history entry. Its copy stands in for the record of a node that is down or runs an older release.
+pub(crate) fn result_seen<'e>(
+    cx: &mut Context,
+    node: &str,
+    resource: &str,
+    get: &dyn Fn(&str) -> Option<&'e str>,
+) {
+    let text = |name| get(name).unwrap_or_default().to_owned();
+    let number = |name| get(name).and_then(|text| text.parse::<i32>().ok()).unwrap_or(0);
+    let operation = Operation {
+        resource: resource.to_owned(),
+        node: node.to_owned(),
+        action: text("operation"),
+        key: text("transition-key"),
+        call: number("call-id").into(),
+        failure: None,
+        duration_ms: None,
+    };
+    result(
+        cx,
+        operation,
+        number("interval") > 0,
+        Failure { exit: number("rc-code"), status: number("op-status") },
+    );
+}
+
+fn result(cx: &mut Context, mut operation: Operation, recurs: bool, outcome: Failure) {
+    if matches!(outcome.status, CANCELLED | INVALID) || operation.action == "notify" {
+        return;
+    }
+    let exit = match outcome.exit {
+        190 => 0,
+        191 => 8,
+        exit => exit,
+    };
+    let is_probe = operation.action == "monitor" && !recurs;
+    // A probe that finds the agent not installed only rules the node out.
+    let is_fine = match (is_probe, outcome.status) {
+        (true, DONE) => matches!(exit, 0 | 2 | 5 | 7 | 8),
+        (true, _) => exit == 5,
+        (false, status) => status == DONE && exit == lrm::history::expected_exit(&operation.key),
+    };
+    let (is_own, is_change) =
+        (operation.duration_ms.is_some(), CHANGES.contains(&operation.action.as_str()));
+    let place = (operation.resource.clone(), operation.node.clone());
+    if is_fine {
+        let recovered = cx.recorder.failing.remove(&place) && recurs;
+        if !(recovered || is_change && (is_own || operation.node != cx.name)) {
+            return;
+        }
+    } else {
+        operation.failure = Some(outcome);
+        cx.recorder.failing.insert(place.clone());
+        if !is_own {
+            cx.recorder.add(Trigger::Failure {
+                resource: place.0,
+                node: place.1,
+                action: operation.action.clone(),
+            });
+        }
+    }
+    Event::Operation(operation).record(&mut cx.out);
+}
+
+fn cib_changed(cx: &mut Context, CibChanged { origin, patch }: &CibChanged) {
+    if origin.client == "controller" {
+        return;
+    }
+    let has_earlier =
+        cx.recorder.triggers.iter().any(|known| matches!(known, Trigger::Configuration { .. }));
+    if !has_earlier && patch.touches_configuration() {
+        let version =
+            patch.versions.and_then(|versions| versions.target).map(|version| version.fields());
+        let trigger = version.map(|[admin_epoch, epoch, _]| Trigger::Configuration {
+            version: [admin_epoch, epoch],
+        });
+        cx.recorder.add(trigger.unwrap_or(Trigger::Other));
+    }
+    if patch.touches("/cib/status/tickets") {
+        cx.recorder.add(Trigger::Ticket);
+    }
+    for change in &patch.changes {
+        let Some(id) = quoted(change.path(), "node_state") else { continue };
+        for (name, is_deleted) in changed_attributes(change, id) {
+            let node = node_name(cx, id);
+            cx.recorder.add(match name {
+                "shutdown" if !is_deleted => Trigger::Shutdown { node },
+                _ if name.starts_with("fail-count-") && is_deleted => Trigger::Cleanup { node },
+                _ if ["fail-count-", "last-failure-", "#", "shutdown"]
+                    .iter()
+                    .any(|own| name.starts_with(own)) =>
+                {
+                    continue;
+                }
+                _ => Trigger::Attribute { node, name: name.to_owned() },
+            });
+        }
+    }
+}
+
+/// The names of the transient attributes that a change sets or deletes, and whether it deletes them.
+fn changed_attributes<'c>(change: &'c Change, node_id: &str) -> Vec<(&'c str, bool)> {
+    match change {
+        Change::Create { content: Content::Element(content), .. } => {
+            let pairs = content.root().descendants().filter(|element| element.name() == "nvpair");
+            pairs.filter_map(|pair| Some((pair.attribute("name")?, false))).collect()
+        }
+        Change::Modify { name, result, .. } if name == "nvpair" => result
+            .iter()
+            .filter(|(key, _)| key == "name")
+            .map(|(_, name)| (name.as_str(), false))
+            .collect(),
+        Change::Delete { path, .. } => {
+            let prefix = format!("status-{node_id}-");
+            let id = quoted(path, "nvpair");
+            id.map(|id| (id.strip_prefix(&prefix).unwrap_or(id), true)).into_iter().collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// The DC is about to execute a transition.
+pub(crate) fn decided(cx: &mut Context, transition: &Transition, input: Option<&str>) {
+    let actions = || transition.synapses().iter().map(|step| &step.action);
+    let fences = |action: &&GraphAction| {
+        action.head.kind == ActionKind::Cluster
+            && action.attributes.get("CRM_meta_stonith_action").is_some_and(|verb| verb != "on")
+    };
+    let fencing: Vec<PlannedFencing> =
+        actions().filter(fences).filter_map(|fence| planned_fencing(transition, fence)).collect();
+    if fencing.is_empty() && !actions().any(|action| CHANGES.contains(&&*action.head.operation)) {
+        return;
+    }
+    let decision = Decision {
+        transition: format!("{}:{}", transition.attribute("transition_id").unwrap_or("0"), cx.uuid),
+        input: input.map(str::to_owned),
+        triggers: cx.recorder.triggers.clone(),
+        fencing,
+    };
+    Event::Decision(decision).record(&mut cx.out);
+}
+
+/// The stops and demotions that a fence action implies are pseudo-actions that wait for it. They name their resource
+/// only in their key. Those of groups and clones are told apart by the `stopped` or `demoted` that follows them.
+fn planned_fencing(transition: &Transition, fence: &GraphAction) -> Option<PlannedFencing> {
+    let pseudo =
+        || transition.synapses().iter().filter(|step| step.action.head.kind == ActionKind::Pseudo);
+    let implied = |suffix: &str, suffix_of_collective: &str| {
+        let collectives: BTreeSet<&str> = pseudo()
+            .filter_map(|step| step.action.head.operation_key.strip_suffix(suffix_of_collective))
+            .collect();
+        pseudo()
+            .filter(|step| step.inputs.iter().any(|input| input.id == fence.head.id))
+            .filter_map(|step| step.action.head.operation_key.strip_suffix(suffix))
+            .filter(|name| !collectives.contains(name))
+            .take(MAX_LOST)
+            .map(str::to_owned)
+            .collect()
+    };
+    Some(PlannedFencing {
+        node: fence.head.node.as_deref()?.0.clone(),
+        active: implied("_stop_0", "_stopped_0"),
+        promoted: implied("_demote_0", "_demoted_0"),
+    })
+}

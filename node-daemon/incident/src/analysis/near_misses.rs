@@ -1,0 +1,36 @@
+//! Counts the times that more than half of a timeout was used.
+
+use std::collections::BTreeMap;
+
+use super::is_instance_of;
+use super::timeline::Timeline;
+use crate::event::Event;
+use crate::report::{NearMiss, Timeout};
+
+/// For a node, its token and its operations; for a resource, its operations and the token of every node.
+pub(super) fn count(timeline: &Timeline<'_>, subject: &str, is_node: bool) -> Vec<NearMiss> {
+    let mut counted: BTreeMap<(Timeout, &str), NearMiss> = BTreeMap::new();
+    for (_, entry) in timeline.iter().filter(|(_, entry)| !is_node || entry.node == subject) {
+        let (of, worst_ms, timeout_ms) = match &entry.event {
+            Event::Steady { longest_gap_ms, token_ms } if *longest_gap_ms > token_ms / 2 => {
+                (Timeout::Token, *longest_gap_ms, *token_ms)
+            }
+            Event::SlowOperation(slow) if is_node || is_instance_of(&slow.resource, subject) => {
+                let of = Timeout::Operation {
+                    resource: slow.resource.clone(),
+                    action: slow.action.clone(),
+                };
+                (of, slow.duration_ms, slow.timeout_ms)
+            }
+            _ => continue,
+        };
+        let first =
+            NearMiss { of: of.clone(), node: entry.node.clone(), count: 0, worst_ms, timeout_ms };
+        let total = counted.entry((of, &entry.node)).or_insert(first);
+        total.count += 1;
+        if worst_ms > total.worst_ms {
+            (total.worst_ms, total.timeout_ms) = (worst_ms, timeout_ms);
+        }
+    }
+    counted.into_values().collect()
+}

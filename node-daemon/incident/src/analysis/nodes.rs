@@ -1,0 +1,264 @@
+//! Incidents of nodes: loss, shutdown, fencing, and the exit of a subsystem.
+
+use super::cases::Cases;
+use super::loss::Loss;
+use super::timeline::Timeline;
+use super::triggers::failure_cause;
+use crate::event::{Decision, Event, PlannedFencing, RingId, Trigger};
+use crate::report::{Cause, Unavailable};
+
+/// How long after a node's return the DC may still be reacting to its absence.
+const AFTERMATH_MS: i64 = 30_000;
+
+/// A node's latest case.
+pub(super) struct NodeState {
+    pub case: usize,
+    phase: Phase,
+    /// The outage of its membership.
+    outage: Option<usize>,
+    /// A quorate partition has continued without it, so its own actions no longer count.
+    pub is_excluded: bool,
+    fencing: Fencing,
+    /// The last ring whose quorum is in the case.
+    shown: RingId,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    /// Still a member, and about to shut down or be fenced.
+    Leaving,
+    Away,
+    /// A member again, but subsystems may still exit as a consequence.
+    Back,
+    Over,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Fencing {
+    NotRequested,
+    Pending,
+    Failed,
+    Done,
+}
+
+impl NodeState {
+    fn is_open(&self) -> bool {
+        matches!(self.phase, Phase::Leaving | Phase::Away) || self.fencing == Fencing::Pending
+    }
+}
+
+impl Cases {
+    fn open_node(&mut self, node: &str, cause: Cause, index: usize, phase: Phase) -> usize {
+        let case = self.open(cause, index);
+        self.all[case].nodes.push(node.to_owned());
+        let (fencing, shown) = (Fencing::NotRequested, RingId::default());
+        let state = NodeState { case, phase, outage: None, is_excluded: false, fencing, shown };
+        self.nodes.insert(node.to_owned(), state);
+        case
+    }
+
+    /// Adds an entry to a node's open case, or opens one with this cause.
+    fn node_step(&mut self, node: &str, index: usize, cause: Cause) -> &mut NodeState {
+        let case = match self.nodes.get(node) {
+            Some(state) if state.is_open() => state.case,
+            _ => self.open_node(node, cause, index, Phase::Leaving),
+        };
+        self.all[case].steps.insert(index);
+        self.nodes.get_mut(node).expect("found or opened")
+    }
+
+    pub(super) fn node_lost(&mut self, index: usize, loss: Loss) {
+        let Loss { node, ring, began_ms, is_quorate, cause, evidence } = loss;
+        if !self.nodes.get(&node).is_some_and(NodeState::is_open) {
+            self.open_node(&node, cause.clone(), index, Phase::Away);
+        }
+        let state = self.node_step(&node, ring, cause);
+        (state.phase, state.is_excluded) = (Phase::Away, is_quorate);
+        let case = state.case;
+        self.all[case].steps.extend(evidence);
+        self.begin_absence(&node, began_ms);
+    }
+
+    /// A node that rejoins only to be fenced has one outage, until its last return.
+    fn begin_absence(&mut self, node: &str, began_ms: i64) {
+        let Some(state) = self.nodes.get(node) else { return };
+        let (case, outage) = (state.case, state.outage);
+        let outage =
+            outage.unwrap_or_else(|| self.begin_outage(case, Unavailable::Node, node, began_ms));
+        self.outages[outage].end = None;
+        self.nodes.entry(node.to_owned()).and_modify(|state| state.outage = Some(outage));
+    }
+
+    /// A node's latest case, unless it was over long before the entry at an index, and so cannot explain it.
+    pub(super) fn current(
+        &self,
+        timeline: &Timeline<'_>,
+        index: usize,
+        node: &str,
+    ) -> Option<&NodeState> {
+        let is_recent =
+            |last: &usize| timeline.time(index).saturating_sub(timeline.time(*last)) < AFTERMATH_MS;
+        self.nodes.get(node).filter(|state| {
+            state.is_open() || self.all[state.case].steps.last().is_some_and(is_recent)
+        })
+    }
+
+    /// When the node's latest absence began.
+    pub(super) fn absent_since(&self, node: &str) -> Option<i64> {
+        Some(self.outages[self.nodes.get(node)?.outage?].began_ms)
+    }
+
+    pub(super) fn fencing_planned(
+        &mut self,
+        timeline: &Timeline<'_>,
+        index: usize,
+        decision: &Decision,
+        fencing: &PlannedFencing,
+    ) {
+        let node = &fencing.node;
+        let has_left = decision.triggers.contains(&Trigger::NodeLeft { node: node.clone() });
+        let continues = self.current(timeline, index, node).is_some_and(|state| {
+            state.is_open()
+                || state.fencing == Fencing::Failed
+                || has_left && state.fencing != Fencing::Done
+        });
+        if !continues {
+            let failure = decision.triggers.iter().rev().find_map(|trigger| match trigger {
+                // A remote node has the name of its connection resource.
+                Trigger::Failure { resource, node: on, action }
+                    if on == node || resource == node =>
+                {
+                    failure_cause(timeline, index, resource, on, action)
+                }
+                _ => None,
+            });
+            self.open_fenced(node, index, failure);
+        }
+        let Some(state) = self.nodes.get_mut(node) else { return };
+        state.fencing = Fencing::Pending;
+        let case = state.case;
+        self.all[case].steps.insert(index);
+        let began_ms = self.absent_since(node).unwrap_or(timeline.time(index));
+        self.resources_lost(case, fencing, began_ms);
+    }
+
+    /// Opens the case of a member that is fenced, because of a failure if one is known.
+    fn open_fenced(&mut self, node: &str, index: usize, failure: Option<(usize, Cause)>) {
+        let (root, cause) = failure.unwrap_or((index, Cause::Unknown { candidates: Vec::new() }));
+        let case = self.open_node(node, cause, index, Phase::Leaving);
+        self.all[case].steps.insert(root);
+    }
+
+    pub(super) fn node_event(&mut self, timeline: &Timeline<'_>, index: usize) {
+        let me = &timeline[index].node;
+        let unknown = || Cause::Unknown { candidates: Vec::new() };
+        match &timeline[index].event {
+            Event::ShutdownRequested { node }
+                if !self.nodes.get(node).is_some_and(NodeState::is_open) =>
+            {
+                self.node_step(node, index, Cause::Shutdown { node: node.clone() });
+            }
+            Event::FenceRequested { target, client } => {
+                let cause = client.clone().map_or_else(unknown, |client| Cause::FenceRequest {
+                    node: target.clone(),
+                    client,
+                    origin: me.clone(),
+                });
+                self.node_step(target, index, cause).fencing = Fencing::Pending;
+            }
+            Event::FenceAgentStarted { target, .. } => {
+                self.node_step(target, index, unknown());
+            }
+            Event::Fenced { target, ok, .. } => self.fenced(timeline, index, target, *ok),
+            Event::SubsystemExited { subsystem } => self.subsystem_exited(index, me, subsystem),
+            Event::Quorum { quorate, members } => self.quorum(timeline, index, *quorate, members),
+            Event::Started { .. } | Event::Stopped => {
+                if let Some(state) = self.nodes.get(me).filter(|state| state.is_open()) {
+                    self.all[state.case].steps.insert(index);
+                }
+            }
+            Event::Steady { .. } => {
+                if let Some(state) =
+                    self.nodes.get_mut(me).filter(|state| state.phase == Phase::Back)
+                {
+                    state.phase = Phase::Over;
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn fenced(&mut self, timeline: &Timeline<'_>, index: usize, node: &str, ok: bool) {
+        let state = self.node_step(node, index, Cause::Unknown { candidates: Vec::new() });
+        let was =
+            std::mem::replace(&mut state.fencing, if ok { Fencing::Done } else { Fencing::Failed });
+        let case = state.case;
+        match (ok, state.phase) {
+            (true, Phase::Away) => {}
+            (true, _) => {
+                state.phase = Phase::Away;
+                self.begin_absence(node, timeline.time(index));
+            }
+            (false, Phase::Leaving) => state.phase = Phase::Over,
+            (false, _) => {}
+        }
+        // The requester's record is missing, so the fencing itself may be what halted the node.
+        let cause = &mut self.all[case].cause;
+        if ok && was == Fencing::NotRequested && matches!(cause, Cause::Halted { .. }) {
+            *cause = Cause::Unknown { candidates: Vec::new() };
+        }
+    }
+
+    fn subsystem_exited(&mut self, index: usize, node: &str, subsystem: &str) {
+        let case = match self.nodes.get(node) {
+            Some(state)
+                if state.is_open()
+                    && matches!(self.all[state.case].cause, Cause::Shutdown { .. }) =>
+            {
+                return;
+            }
+            Some(state) if state.is_open() || state.phase == Phase::Back => state.case,
+            _ => {
+                let cause = Cause::SubsystemExited {
+                    node: node.to_owned(),
+                    subsystem: subsystem.to_owned(),
+                };
+                self.open_node(node, cause, index, Phase::Back)
+            }
+        };
+        self.all[case].steps.insert(index);
+    }
+
+    fn quorum(&mut self, timeline: &Timeline<'_>, index: usize, quorate: bool, members: &[String]) {
+        let entry = &timeline[index];
+        let mut returned = Vec::new();
+        for (node, state) in self.nodes.iter_mut().filter(|(_, state)| state.phase == Phase::Away) {
+            if members.contains(node) && entry.node != *node && (quorate || !state.is_excluded) {
+                returned.push(node.clone());
+            } else if !quorate
+                && std::mem::replace(&mut state.shown, entry.position.ring) != entry.position.ring
+            {
+                // A node that has just started is alone at first, which is no news.
+                let steps = &mut self.all[state.case].steps;
+                let is_start =
+                    |step: &usize| matches!(timeline[*step].event, Event::Started { .. });
+                if !steps.iter().any(is_start) {
+                    steps.insert(index);
+                }
+            }
+        }
+        returned.iter().for_each(|node| self.node_returned(node, index));
+    }
+
+    pub(super) fn node_returned(&mut self, node: &str, index: usize) {
+        let Some(state) = self.nodes.get_mut(node).filter(|state| state.phase == Phase::Away)
+        else {
+            return;
+        };
+        (state.phase, state.is_excluded) = (Phase::Back, false);
+        self.all[state.case].steps.insert(index);
+        if let Some(outage) = state.outage {
+            self.outages[outage].end = Some(index);
+        }
+    }
+}

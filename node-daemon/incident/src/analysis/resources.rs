@@ -1,0 +1,236 @@
+//! Outages of resources: from a failure, a stop or the loss of a node until the next start.
+
+use std::collections::BTreeSet;
+
+use super::cases::Cases;
+use super::timeline::Timeline;
+use crate::event::{Event, Operation, PlannedFencing, Trigger};
+use crate::report::{Cause, Unavailable};
+
+#[derive(Default)]
+pub(super) struct Resources {
+    /// Outages without an end, the oldest first.
+    open: Vec<usize>,
+    /// Resource and node, as far as starts are recorded.
+    active: BTreeSet<(String, String)>,
+    /// Resource and node of a failed start or of a migration's source, with the outage that its stop belongs to.
+    leftovers: Vec<((String, String), usize)>,
+}
+
+fn place(operation: &Operation) -> (String, String) {
+    (operation.resource.clone(), operation.node.clone())
+}
+
+/// What an operation takes down or brings back.
+fn subject(operation: &Operation) -> Unavailable {
+    let resource = operation.resource.clone();
+    match (operation.action.as_str(), operation.failure) {
+        ("promote" | "demote", None) => Unavailable::PromotedRole { resource },
+        ("migrate_to" | "migrate_from", None) => Unavailable::Migration { resource },
+        _ => Unavailable::Resource { resource },
+    }
+}
+
+impl Cases {
+    pub(super) fn operation(
+        &mut self,
+        timeline: &Timeline<'_>,
+        index: usize,
+        operation: &Operation,
+    ) {
+        if let Some(state) = self.nodes.get(&operation.node).filter(|state| state.is_excluded) {
+            let on_node = self.open_outage(&subject(operation), Some(&operation.node));
+            return match on_node {
+                Some(outage) => self.outages[outage].steps.push(index),
+                None if operation.failure.is_some() => {
+                    self.all[state.case].steps.insert(index);
+                }
+                None => {}
+            };
+        }
+        let decision = operation.transition().and_then(|name| self.decisions.get(&name).copied());
+        let outage = match (operation.action.as_str(), operation.failure) {
+            (_, Some(_)) => Some(self.failed(timeline, index, operation, decision)),
+            ("stop" | "demote" | "migrate_to", None) => {
+                Some(self.stopped(timeline, index, operation, decision))
+            }
+            (_, None) => self.started(timeline, index, operation, decision),
+        };
+        if let Some(outage) = outage {
+            // A recurring monitor has the key of the transition that once started it.
+            let decision = decision.filter(|_| operation.action != "monitor");
+            self.outages[outage].steps.extend(decision.into_iter().chain([index]));
+        }
+    }
+
+    /// The open outage of the case that led to a decision.
+    fn open_outage_behind(
+        &mut self,
+        timeline: &Timeline<'_>,
+        decision: usize,
+        of: &Unavailable,
+    ) -> Option<usize> {
+        let case = self.case_of_decision(timeline, decision);
+        let is_open = |outage: &usize| {
+            self.outages[*outage].of == *of && self.resources.open.contains(outage)
+        };
+        self.all[case].outages.iter().copied().find(is_open)
+    }
+
+    /// The latest one.
+    fn open_outage(&self, of: &Unavailable, node: Option<&str>) -> Option<usize> {
+        self.resources.open.iter().copied().rfind(|outage| {
+            let outage = &self.outages[*outage];
+            outage.of == *of && node.is_none_or(|node| outage.node == node)
+        })
+    }
+
+    fn begin_resource_outage(
+        &mut self,
+        case: usize,
+        of: Unavailable,
+        node: &str,
+        began_ms: i64,
+    ) -> usize {
+        let outage = self.open_outage(&of, Some(node)).unwrap_or_else(|| {
+            let outage = self.begin_outage(case, of, node, began_ms);
+            self.resources.open.push(outage);
+            outage
+        });
+        self.all[case].outages.insert(outage);
+        outage
+    }
+
+    pub(super) fn resources_lost(&mut self, case: usize, fencing: &PlannedFencing, began_ms: i64) {
+        let active =
+            fencing.active.iter().cloned().map(|resource| Unavailable::Resource { resource });
+        let promoted =
+            fencing.promoted.iter().cloned().map(|resource| Unavailable::PromotedRole { resource });
+        for of in active.chain(promoted) {
+            self.begin_resource_outage(case, of, &fencing.node, began_ms);
+        }
+        for resource in &fencing.active {
+            self.resources.active.remove(&(resource.clone(), fencing.node.clone()));
+        }
+        self.resources.leftovers.retain(|((_, node), _)| *node != fencing.node);
+    }
+
+    fn failed(
+        &mut self,
+        timeline: &Timeline<'_>,
+        index: usize,
+        operation: &Operation,
+        decision: Option<usize>,
+    ) -> usize {
+        let of = subject(operation);
+        if let Some(outage) = self.open_outage(&of, Some(&operation.node)) {
+            return outage;
+        }
+        match (operation.action.as_str(), self.open_outage(&of, None)) {
+            ("start", Some(outage)) => {
+                self.resources.leftovers.push((place(operation), outage));
+                return outage;
+            }
+            // The outage began with the decision to stop.
+            ("stop", _) if decision.is_some() => {
+                return self.stopped(timeline, index, operation, decision);
+            }
+            _ => {}
+        }
+        let Operation { resource, node, action, failure, .. } = operation.clone();
+        let unknown = || Cause::Unknown { candidates: Vec::new() };
+        let cause = failure.map_or_else(unknown, |failure| Cause::OperationFailed {
+            resource,
+            node,
+            action,
+            failure,
+        });
+        let case = self.rooted_at(index, cause);
+        self.begin_resource_outage(case, of, &operation.node, began(timeline, index, operation))
+    }
+
+    fn stopped(
+        &mut self,
+        timeline: &Timeline<'_>,
+        index: usize,
+        operation: &Operation,
+        decision: Option<usize>,
+    ) -> usize {
+        let (of, place) = (subject(operation), place(operation));
+        if operation.action == "stop" {
+            self.resources.active.remove(&place);
+            let leftovers = &mut self.resources.leftovers;
+            if let Some(found) = leftovers.iter().position(|(left, _)| *left == place) {
+                return leftovers.remove(found).1;
+            }
+        }
+        if let Some(outage) = self.open_outage(&of, Some(&operation.node)) {
+            return outage;
+        }
+        let case = match decision {
+            Some(decision) => self.case_of_decision(timeline, decision),
+            None => self.case_without_decision(index, operation),
+        };
+        self.begin_resource_outage(case, of, &operation.node, began(timeline, index, operation))
+    }
+
+    /// The DC's record is missing. The demotion of a failed instance is the only action whose reason is certain.
+    fn case_without_decision(&mut self, index: usize, operation: &Operation) -> usize {
+        let of = Unavailable::Resource { resource: operation.resource.clone() };
+        let failed = self.open_outage(&of, Some(&operation.node));
+        let case = failed
+            .and_then(|outage| self.all.iter().position(|case| case.outages.contains(&outage)));
+        case.unwrap_or_else(|| self.rooted_at(index, Cause::Unknown { candidates: Vec::new() }))
+    }
+
+    fn started(
+        &mut self,
+        timeline: &Timeline<'_>,
+        index: usize,
+        operation: &Operation,
+        decision: Option<usize>,
+    ) -> Option<usize> {
+        // A remote node returns with its connection resource.
+        self.node_returned(&operation.resource, index);
+        self.resources.active.insert(place(operation));
+        let of = subject(operation);
+        let here = self.open_outage(&of, Some(&operation.node));
+        let outage = match decision {
+            _ if operation.action == "monitor" => here,
+            Some(decision) => self
+                .open_outage_behind(timeline, decision, &of)
+                .or(here)
+                .or_else(|| self.lost_without_fencing(timeline, decision, &of))
+                .or_else(|| self.open_outage(&of, None)),
+            None => self.open_outage(&of, None),
+        }?;
+        // An older outage on this node is over too, even if the record of its recovery is missing.
+        self.resources.open.retain(|open| *open != outage && Some(*open) != here);
+        self.outages[outage].end = Some(index);
+        if let Unavailable::Migration { resource } = of {
+            self.resources.leftovers.push(((resource, self.outages[outage].node.clone()), outage));
+        }
+        Some(outage)
+    }
+
+    /// No decision lists a lost resource that does not wait for fencing. Its recorded start shows where it ran.
+    fn lost_without_fencing(
+        &mut self,
+        timeline: &Timeline<'_>,
+        decision: usize,
+        of: &Unavailable,
+    ) -> Option<usize> {
+        let Event::Decision(decision) = &timeline[decision].event else { return None };
+        let Unavailable::Resource { resource } = of else { return None };
+        decision.triggers.iter().find_map(|trigger| {
+            let Trigger::NodeLeft { node } = trigger else { return None };
+            let (case, began_ms) = (self.nodes.get(node)?.case, self.absent_since(node)?);
+            let was_active = self.resources.active.remove(&(resource.clone(), node.clone()));
+            was_active.then(|| self.begin_resource_outage(case, of.clone(), node, began_ms))
+        })
+    }
+}
+
+fn began(timeline: &Timeline<'_>, index: usize, operation: &Operation) -> i64 {
+    timeline.time(index).saturating_sub_unsigned(operation.duration_ms.unwrap_or(0))
+}

@@ -1,0 +1,157 @@
+//! Merges the records by ring order, and puts the nodes' monotonic clocks on one axis to measure durations.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Index;
+
+use crate::event::{Entry, Event, RingId};
+use crate::exchange::Records;
+
+/// A node and one start of its daemon.
+type Run<'r> = (&'r str, u32);
+
+fn run_of(entry: &Entry) -> Run<'_> {
+    (&entry.node, entry.run)
+}
+
+/// All entries in order, each with its time. The rest of the analysis refers to them by index.
+pub(super) struct Timeline<'r> {
+    entries: Vec<(&'r Entry, i64)>,
+}
+
+impl<'r> Timeline<'r> {
+    pub fn merge(records: &'r Records) -> Timeline<'r> {
+        let offsets = clock_offsets(records);
+        let all = records.records.iter().flat_map(|record| &record.entries);
+        let timed =
+            |entry| (entry, offsets[&run_of(entry)].saturating_add_unsigned(entry.uptime_ms));
+        let mut entries: Vec<(&Entry, i64)> = all.map(timed).collect();
+        // Time only breaks ties, between events that cannot have caused each other.
+        entries.sort_by_key(|(entry, time)| (entry.position, *time, run_of(entry), entry.serial));
+        drop_copies(&mut entries);
+        Timeline { entries }
+    }
+
+    /// In milliseconds since 1970.
+    pub fn time(&self, index: usize) -> i64 {
+        self.entries[index].1
+    }
+
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = (usize, &'r Entry)> + use<'_, 'r> {
+        self.entries.iter().map(|(entry, _)| *entry).enumerate()
+    }
+
+    pub fn events(&self) -> impl Iterator<Item = &'r Event> {
+        self.iter().map(|(_, entry)| &entry.event)
+    }
+
+    /// The entries before an index, the latest first.
+    pub fn before(&self, index: usize) -> impl Iterator<Item = (usize, &'r Entry)> {
+        self.entries[..index].iter().map(|(entry, _)| *entry).enumerate().rev()
+    }
+
+    /// The later entries of the node that recorded this one.
+    pub fn next_of_node(&self, index: usize) -> impl Iterator<Item = (usize, &'r Entry)> {
+        let node = &self.entries[index].0.node;
+        let later = (index + 1..).zip(&self.entries[index + 1..]);
+        later
+            .map(|(index, (entry, _))| (index, *entry))
+            .filter(move |(_, entry)| entry.node == *node)
+    }
+
+    /// Ring order says nothing about a node while it is outside the ring, so time interleaves its entries.
+    pub fn for_display(&self, steps: BTreeSet<usize>) -> Vec<usize> {
+        let members: BTreeMap<RingId, &[String]> = self
+            .iter()
+            .filter_map(|(_, entry)| match &entry.event {
+                Event::Ring(ring) => Some((entry.position.ring, &ring.members[..])),
+                _ => None,
+            })
+            .collect();
+        let excludes = |one: usize, other: usize| {
+            members
+                .get(&self[one].position.ring)
+                .is_some_and(|ring| !ring.contains(&self[other].node))
+        };
+        let are_apart = |one, other| excludes(one, other) || excludes(other, one);
+        let mut ordered: Vec<usize> = Vec::new();
+        for step in steps {
+            let is_later =
+                |other: &&usize| are_apart(step, **other) && self.time(**other) > self.time(step);
+            ordered.insert(ordered.len() - ordered.iter().rev().take_while(is_later).count(), step);
+        }
+        ordered
+    }
+}
+
+impl Index<usize> for Timeline<'_> {
+    type Output = Entry;
+
+    fn index(&self, index: usize) -> &Entry {
+        self.entries[index].0
+    }
+}
+
+/// What to add to each run's `uptime_ms`. A present run's clock was read with its record. An earlier run's is aligned
+/// by the last ring that it shared with an aligned run; only if there is none, by its own wall clock.
+fn clock_offsets(records: &Records) -> BTreeMap<Run<'_>, i64> {
+    let read = records.records.iter().filter_map(|record| {
+        let (run, offset) = record.clock?;
+        Some((run_of(record.entries.iter().find(|entry| entry.run == run)?), offset))
+    });
+    let mut offsets: BTreeMap<Run<'_>, i64> = read.collect();
+    let mut rings: BTreeMap<RingId, Vec<&Entry>> = BTreeMap::new();
+    let mut latest: BTreeMap<Run<'_>, &Entry> = BTreeMap::new();
+    for entry in records.records.iter().flat_map(|record| &record.entries) {
+        latest.insert(run_of(entry), entry);
+        if let Event::Ring(_) = entry.event {
+            rings.entry(entry.position.ring).or_default().push(entry);
+        }
+    }
+    let mut runs: Vec<&Entry> = latest.into_values().collect();
+    runs.sort_by_key(|entry| entry.position);
+    loop {
+        while align(&rings, &mut offsets) {}
+        let Some(entry) = runs.iter().rfind(|entry| !offsets.contains_key(&run_of(entry))) else {
+            return offsets;
+        };
+        offsets.insert(run_of(entry), entry.wall_ms.wrapping_sub(entry.uptime_ms).cast_signed());
+    }
+}
+
+/// Returns whether another run was aligned.
+fn align<'r>(
+    rings: &BTreeMap<RingId, Vec<&'r Entry>>,
+    offsets: &mut BTreeMap<Run<'r>, i64>,
+) -> bool {
+    let before = offsets.len();
+    for entries in rings.values().rev() {
+        let time = |entry: &&'r Entry| {
+            Some(offsets.get(&run_of(entry))?.saturating_add_unsigned(entry.uptime_ms))
+        };
+        let Some(installed) = entries.iter().filter_map(time).min() else { continue };
+        for entry in entries {
+            offsets
+                .entry(run_of(entry))
+                .or_insert(installed.saturating_sub_unsigned(entry.uptime_ms));
+        }
+    }
+    offsets.len() > before
+}
+
+/// Keeps one entry for each result that several nodes recorded: the executing node's, or else the first.
+fn drop_copies(entries: &mut Vec<(&Entry, i64)>) {
+    let identity = |entry: &Entry| match &entry.event {
+        Event::Operation(operation) => {
+            Some((operation.key.clone(), operation.call, operation.failure.is_some()))
+        }
+        Event::Fenced { operation, ok, .. } => Some((operation.clone(), 0, *ok)),
+        _ => None,
+    };
+    let is_original =
+        |entry: &Entry| matches!(&entry.event, Event::Operation(own) if own.duration_ms.is_some());
+    let originals = entries.iter().filter(|(entry, _)| is_original(entry));
+    let mut seen: BTreeSet<_> = originals.filter_map(|(entry, _)| identity(entry)).collect();
+    entries.retain(|(entry, _)| {
+        is_original(entry) || identity(entry).is_none_or(|id| seen.insert(id))
+    });
+}

@@ -1,0 +1,267 @@
+//! What a node records. No event holds a parameter value, an attribute value or text written by an agent, because any
+//! of them may be a secret.
+//!
+//! These types are the stored format: add variants, or fields with `#[serde(default)]`, and rename nothing.
+
+#![allow(missing_docs, reason = "fields are documented where the name does not suffice")]
+
+use cluster_mailbox::Outputs;
+use serde::{Deserialize, Serialize};
+
+use crate::exchange::Message;
+
+/// An event with its origin and position.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Entry {
+    /// The node that recorded it.
+    pub node: String,
+    /// Distinguishes the starts of that node's daemon.
+    pub run: u32,
+    /// Counts the entries of a run.
+    pub serial: u64,
+    pub position: Position,
+    /// On the run's monotonic clock.
+    pub uptime_ms: u64,
+    /// Since 1970. Never used for ordering.
+    pub wall_ms: u64,
+    pub event: Event,
+}
+
+/// A point in the cluster's total order. If a message leads from one event to another, the second has the greater one.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Position {
+    pub ring: RingId,
+    /// The last packet of that ring that the node had delivered.
+    pub packet: u64,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct RingId {
+    pub sequence: u64,
+    pub representative: u32,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub enum Event {
+    /// Messaging started. `same_boot`: it has run before since the host booted.
+    Started {
+        same_boot: bool,
+    },
+    /// Messaging left the ring cleanly.
+    Stopped,
+    /// A subsystem's process exited or was killed.
+    SubsystemExited {
+        subsystem: String,
+    },
+    /// A new ring is installed.
+    Ring(Ring),
+    /// Quorum was calculated for a new ring, or has changed.
+    Quorum {
+        quorate: bool,
+        members: Vec<String>,
+    },
+    /// Messaging did not run for this long.
+    Stalled {
+        duration_ms: u64,
+        token_ms: u64,
+    },
+    /// Half the token timeout has passed without a token, while messaging was running.
+    TokenOverdue,
+    /// After a disturbance, the token has circulated normally for one token timeout.
+    Steady {
+        longest_gap_ms: u64,
+        token_ms: u64,
+    },
+    /// A link to a peer changed state; `working` links to that peer are up now.
+    Link {
+        peer: String,
+        link: u8,
+        up: bool,
+        working: usize,
+    },
+    /// A node asked the DC to move its resources away.
+    ShutdownRequested {
+        node: String,
+    },
+    /// The DC is about to execute a transition.
+    Decision(Decision),
+    Operation(Operation),
+    /// An operation used more than half of its timeout, and did not time out.
+    SlowOperation(SlowOperation),
+    /// A client asked this node's fencer. `client` is `None` for the DC.
+    FenceRequested {
+        target: String,
+        client: Option<String>,
+    },
+    /// This node ran the agent of a fence device.
+    FenceAgentStarted {
+        target: String,
+        device: String,
+    },
+    /// A fence operation completed. `executor` is the node that ran the agent.
+    Fenced {
+        target: String,
+        operation: String,
+        action: String,
+        executor: Option<String>,
+        ok: bool,
+    },
+    ConfigurationChanged(ConfigurationChange),
+    /// An event of a later release.
+    #[serde(other)]
+    Unknown,
+}
+
+impl Event {
+    /// Sends it from a subsystem to this node's record.
+    pub fn record(self, out: &mut Outputs) {
+        Message::Record(self).send(out);
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ring {
+    pub previous: RingId,
+    pub members: Vec<String>,
+    /// Members of the previous ring that did not move to this one together with the recording node.
+    pub left: Vec<String>,
+    /// From the last token of the previous ring until now.
+    pub silence_ms: u64,
+    pub token_ms: u64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Decision {
+    /// `NUMBER:UUID`, as in the transition keys of its actions.
+    pub transition: String,
+    /// The file with the scheduler's input.
+    pub input: Option<String>,
+    /// Everything that the DC has reacted to since it was last idle.
+    pub triggers: Vec<Trigger>,
+    pub fencing: Vec<PlannedFencing>,
+}
+
+/// A node that a transition fences, and the resources that it loses.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlannedFencing {
+    pub node: String,
+    pub active: Vec<String>,
+    pub promoted: Vec<String>,
+}
+
+/// A reason for the DC to schedule.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub enum Trigger {
+    /// The node's controller has left.
+    NodeLeft {
+        node: String,
+    },
+    NodeJoined {
+        node: String,
+    },
+    Shutdown {
+        node: String,
+    },
+    /// Fenced on the request of a client other than the DC.
+    Fenced {
+        node: String,
+    },
+    QuorumLost,
+    Failure {
+        resource: String,
+        node: String,
+        action: String,
+    },
+    /// All configuration changes from this `admin_epoch` and `epoch` on.
+    Configuration {
+        version: [i64; 2],
+    },
+    /// A transient node attribute changed.
+    Attribute {
+        node: String,
+        name: String,
+    },
+    /// A fail count was cleared.
+    Cleanup {
+        node: String,
+    },
+    Ticket,
+    /// More triggers than fit into the list, or one of a later release.
+    #[serde(other)]
+    Other,
+}
+
+/// The result of a resource operation, from the node that ran it or as the DC saw it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Operation {
+    pub resource: String,
+    pub node: String,
+    pub action: String,
+    /// The transition key.
+    pub key: String,
+    /// The executor's call id.
+    pub call: i64,
+    pub failure: Option<Failure>,
+    /// Known only to the node that ran it.
+    pub duration_ms: Option<u64>,
+}
+
+impl Operation {
+    /// Its transition, as [`Decision::transition`] names it.
+    pub fn transition(&self) -> Option<String> {
+        let mut parts = self.key.split(':');
+        let (number, uuid) = (parts.nth(1)?, parts.nth(1)?);
+        Some(format!("{number}:{uuid}"))
+    }
+}
+
+/// The OCF exit code and execution status, numbered as in the CIB.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Failure {
+    pub exit: i32,
+    pub status: i32,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SlowOperation {
+    pub resource: String,
+    pub action: String,
+    pub duration_ms: u64,
+    pub timeout_ms: u64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConfigurationChange {
+    /// `admin_epoch` and `epoch` after the change.
+    pub version: [i64; 2],
+    /// `None` for root and the cluster user, which the CIB manager does not distinguish.
+    pub user: Option<String>,
+    pub client: String,
+    /// The node on which the client ran.
+    pub origin: String,
+    /// The first few edits.
+    pub edits: Vec<Edit>,
+    /// How many more there were.
+    pub more: usize,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Edit {
+    pub kind: EditKind,
+    /// The XML element's name.
+    pub element: String,
+    pub id: Option<String>,
+    /// Settings that cannot be secret, such as `node=anna score=-INFINITY`.
+    pub detail: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum EditKind {
+    Created,
+    Modified,
+    Deleted,
+    Moved,
+}

@@ -1,0 +1,68 @@
+//! The stored form: a header line, then one line for each entry with the CRC-32 of its JSON in front.
+//!
+//! Each line is checked on its own, so a torn write or a damaged block loses only the lines that it touches.
+
+use crate::event::Entry;
+
+const MAGIC: &str = "understudy-events ";
+/// The format number.
+pub const VERSION: u32 = 1;
+
+/// The first line of a file.
+pub fn header() -> String {
+    format!("{MAGIC}{VERSION}\n")
+}
+
+/// The format that a file claims, if its header is intact.
+pub fn version(text: &str) -> Option<u32> {
+    text.strip_prefix(MAGIC)?.split_once('\n')?.0.parse().ok()
+}
+
+/// An entry's line, with the line break.
+pub fn encode(entry: &Entry) -> String {
+    let json = serde_json::to_string(entry).expect("entries have no maps or floats");
+    format!("{:08x} {json}\n", crc32fast::hash(json.as_bytes()))
+}
+
+/// The JSON of a line whose checksum is right.
+pub fn verify(line: &str) -> Option<&str> {
+    let (checksum, json) = line.trim_end().split_once(' ')?;
+    (u32::from_str_radix(checksum, 16).ok()? == crc32fast::hash(json.as_bytes())).then_some(json)
+}
+
+/// The entries of all intact lines.
+pub fn decode(text: &str) -> impl Iterator<Item = Entry> {
+    text.lines().filter_map(|line| serde_json::from_str(verify(line)?).ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::event::Event;
+
+    const FORMAT_1: &str = r#"{"node":"anna","run":7,"serial":2,"position":{"ring":{"sequence":8,"representative":1},"packet":3},"uptime_ms":5,"wall_ms":6,"event":{"type":"stalled","duration_ms":4200,"token_ms":3000}}"#;
+
+    fn line(json: &str) -> String {
+        format!("{:08x} {json}\n", crc32fast::hash(json.as_bytes()))
+    }
+
+    #[test]
+    fn format_1_is_read_and_written() {
+        let entry = decode(&line(FORMAT_1)).next().unwrap();
+        assert_eq!(entry.event, Event::Stalled { duration_ms: 4200, token_ms: 3000 });
+        assert_eq!(encode(&entry), line(FORMAT_1));
+        assert_eq!(version(&header()), Some(1));
+    }
+
+    #[test]
+    fn an_event_of_a_later_release_is_unknown() {
+        let later = line(&FORMAT_1.replace("stalled", "overheated"));
+        assert_eq!(decode(&later).next().unwrap().event, Event::Unknown);
+    }
+
+    #[test]
+    fn a_changed_line_is_skipped() {
+        let text = line(FORMAT_1).replace("4200", "4201") + &line(FORMAT_1);
+        assert_eq!(decode(&text).count(), 1);
+    }
+}

@@ -1,0 +1,285 @@
+//! The report as sentences.
+
+use std::fmt::{self, Display, Formatter};
+
+use crate::event::{
+    ConfigurationChange, Decision, Edit, EditKind, Entry, Event, Failure, Operation, Ring,
+};
+use crate::exchange::{Absence, Missing};
+use crate::report::{Cause, NearMiss, Outage, Timeout, Unavailable};
+
+/// Milliseconds, shown in a unit that suits them.
+struct Time(u64);
+
+impl Display for Time {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let seconds = self.0 / 1000;
+        match seconds {
+            0 => write!(f, "{} ms", self.0),
+            1..120 => write!(f, "{:.1} s", self.0 as f64 / 1000.0),
+            120..7200 => write!(f, "{} min {} s", seconds / 60, seconds % 60),
+            _ => write!(f, "{} h {} min", seconds / 3600, seconds % 3600 / 60),
+        }
+    }
+}
+
+impl Display for Cause {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match self {
+            Cause::Stalled { node, duration_ms, token_ms } => {
+                write!(
+                    f,
+                    "{node} stalled for {} (token timeout {})",
+                    Time(*duration_ms),
+                    Time(*token_ms)
+                )
+            }
+            Cause::Partition { node } => {
+                write!(
+                    f,
+                    "network failure: {node} kept running, but could not reach the other nodes"
+                )
+            }
+            Cause::Halted { node } => write!(
+                f,
+                "{node} stopped running without warning (power loss, crash, or a freeze until it was reset); \
+                 inferred from its record, which shows no network failure before the reboot"
+            ),
+            Cause::DaemonExited { node } => {
+                write!(
+                    f,
+                    "the cluster daemon on {node} crashed or was killed; the host did not reboot"
+                )
+            }
+            Cause::Silent { node } => write!(
+                f,
+                "not known: {node} stopped responding, and no record shows whether it lost power, \
+                 crashed, froze or lost its network"
+            ),
+            Cause::Shutdown { node } => {
+                write!(f, "the cluster daemon on {node} was asked to shut down")
+            }
+            Cause::FenceRequest { node, client, origin } => {
+                write!(f, "{client} on {origin} requested fencing of {node}")
+            }
+            Cause::SubsystemExited { node, subsystem } => {
+                write!(f, "the {subsystem} process on {node} exited or was killed")
+            }
+            Cause::LinkDown { link, between } => {
+                let pairs: Vec<String> = between.iter().map(|pair| pair.join(" and ")).collect();
+                write!(
+                    f,
+                    "link {link} failed between {}; another link kept working",
+                    pairs.join(", ")
+                )
+            }
+            Cause::OperationFailed { resource, node, action, failure } => {
+                write!(f, "{action} of {resource} on {node} {failure}")
+            }
+            Cause::Configuration(change) => change.fmt(f),
+            Cause::Attribute { node, name } => write!(f, "node attribute {name} changed on {node}"),
+            Cause::Cleanup { node } => write!(f, "a fail count on {node} was cleared"),
+            Cause::Ticket => write!(f, "a ticket was granted or revoked"),
+            Cause::NodeJoined { node } => write!(f, "{node} joined the cluster"),
+            Cause::QuorumLost => write!(f, "the partition lost quorum"),
+            Cause::Unknown { candidates } if candidates.is_empty() => {
+                write!(f, "not known: the available records do not show what triggered this")
+            }
+            Cause::Unknown { candidates } => {
+                let candidates: Vec<String> = candidates.iter().map(Cause::to_string).collect();
+                write!(f, "not known; it may be any of: {}", candidates.join(" | "))
+            }
+        }
+    }
+}
+
+impl Display for Failure {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let meaning = match (self.status, self.exit) {
+            (2, _) => return write!(f, "timed out"),
+            (0, 0) => "running unpromoted",
+            (0, 2) => "invalid parameter",
+            (0, 3) => "not implemented",
+            (0, 4) => "insufficient privileges",
+            (0, 5) => "not installed",
+            (0, 6) => "not configured",
+            (0, 7) => "not running",
+            (0, 8) => "promoted",
+            (0, 9) => "failed while promoted",
+            (0, _) => "error",
+            (status, _) => return write!(f, "could not be executed (status {status})"),
+        };
+        write!(f, "failed: {meaning} (exit code {})", self.exit)
+    }
+}
+
+impl Display for ConfigurationChange {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let ConfigurationChange { client, origin, more, .. } = self;
+        let user = self.user.as_deref().unwrap_or("root or hacluster");
+        let edits: Vec<String> = self.edits.iter().map(Edit::to_string).collect();
+        write!(
+            f,
+            "{user} changed the configuration with {client} on {origin}: {}",
+            edits.join(", ")
+        )?;
+        if *more > 0 { write!(f, " and {more} more") } else { Ok(()) }
+    }
+}
+
+impl Display for Edit {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let verb = match self.kind {
+            EditKind::Created => "created",
+            EditKind::Modified => "modified",
+            EditKind::Deleted => "deleted",
+            EditKind::Moved => "moved",
+        };
+        write!(f, "{verb} {}", self.element)?;
+        self.id.iter().try_for_each(|id| write!(f, " {id}"))?;
+        self.detail.iter().try_for_each(|detail| write!(f, " ({detail})"))
+    }
+}
+
+impl Display for Entry {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let me = &self.node;
+        match &self.event {
+            Event::Started { same_boot: true } => write!(f, "the cluster daemon on {me} restarted"),
+            Event::Started { same_boot: false } => {
+                write!(f, "{me} booted and started the cluster daemon")
+            }
+            Event::Stopped => write!(f, "{me} left the cluster cleanly"),
+            Event::SubsystemExited { subsystem } => {
+                write!(f, "the {subsystem} process on {me} exited")
+            }
+            Event::Ring(ring) => ring.fmt(f),
+            Event::Quorum { quorate, members } => {
+                let state = if *quorate { "quorum" } else { "no quorum" };
+                write!(f, "members are {}, with {state}", members.join(", "))
+            }
+            Event::Stalled { duration_ms, .. } => {
+                write!(f, "{me} resumed after a stall of {}", Time(*duration_ms))
+            }
+            Event::TokenOverdue => {
+                write!(f, "{me} received no token for half of the token timeout")
+            }
+            Event::Steady { .. } => write!(f, "the token circulates normally again"),
+            Event::Link { peer, link, up, working } => {
+                let state = if *up { "is up" } else { "went down" };
+                write!(f, "link {link} from {me} to {peer} {state} (working links: {working})")
+            }
+            Event::ShutdownRequested { node } => write!(f, "{node} requested its shutdown"),
+            Event::Decision(decision) => write!(f, "{me} (DC) {decision}"),
+            Event::Operation(operation) => operation.fmt(f),
+            Event::SlowOperation(slow) => {
+                write!(f, "{} of {} took {}", slow.action, slow.resource, Time(slow.duration_ms))
+            }
+            Event::FenceRequested { target, client } => {
+                let client = client.as_deref().unwrap_or("the DC");
+                write!(f, "{client} on {me} requested fencing of {target}")
+            }
+            Event::FenceAgentStarted { target, device } => {
+                write!(f, "{me} began fencing {target} with device {device}")
+            }
+            Event::Fenced { target, action, executor, ok, .. } => {
+                let result = if *ok { "succeeded" } else { "failed" };
+                write!(f, "fencing of {target} ({action})")?;
+                executor.iter().try_for_each(|executor| write!(f, " by {executor}"))?;
+                write!(f, " {result}")
+            }
+            Event::ConfigurationChanged(change) => change.fmt(f),
+            Event::Unknown => write!(f, "an event of a later release"),
+        }
+    }
+}
+
+impl Display for Ring {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(f, "{} continued without {}", self.members.join(", "), self.left.join(", "))?;
+        if self.silence_ms < self.token_ms / 2 {
+            return Ok(());
+        }
+        write!(
+            f,
+            " after {} without a token (timeout {})",
+            Time(self.silence_ms),
+            Time(self.token_ms)
+        )
+    }
+}
+
+impl Display for Decision {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "scheduled transition {}",
+            self.transition.split(':').next().unwrap_or_default()
+        )?;
+        self.fencing.iter().try_for_each(|fencing| write!(f, ", fencing {}", fencing.node))?;
+        self.input.iter().try_for_each(|input| write!(f, " ({input})"))
+    }
+}
+
+impl Display for Operation {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of {} on {} ", self.action, self.resource, self.node)?;
+        match self.failure {
+            Some(failure) => failure.fmt(f)?,
+            None => write!(f, "succeeded")?,
+        }
+        // The executor reports no duration for the repetitions of a monitor.
+        match self.duration_ms {
+            Some(duration @ 1..) => write!(f, " after {}", Time(duration)),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Display for Outage {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let node = &self.node;
+        match &self.of {
+            Unavailable::Node => write!(f, "{node} was out of the cluster")?,
+            Unavailable::Link { link } => write!(f, "link {link} was down")?,
+            Unavailable::Resource { resource } => write!(f, "{resource} was down")?,
+            Unavailable::PromotedRole { resource } => {
+                write!(f, "the promoted role of {resource} was down")?
+            }
+            Unavailable::Migration { resource } => write!(f, "{resource} was migrating")?,
+        }
+        match (self.duration_ms, &self.recovered_on) {
+            (Some(time), Some(to)) => {
+                write!(f, " for {} ({node} -> {to})", Time(time.unsigned_abs()))
+            }
+            (Some(time), None) => write!(f, " for {}", Time(time.unsigned_abs())),
+            (None, _) if self.of.resource().is_some() => {
+                write!(f, " on {node}; no recovery is recorded")
+            }
+            (None, _) => write!(f, "; no recovery is recorded"),
+        }
+    }
+}
+
+impl Display for NearMiss {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match &self.of {
+            Timeout::Token => write!(f, "token")?,
+            Timeout::Operation { resource, action } => write!(f, "{action} of {resource}")?,
+        }
+        let (worst, timeout) = (Time(self.worst_ms), Time(self.timeout_ms));
+        write!(f, " on {}: {} (worst {worst}, timeout {timeout})", self.node, self.count)
+    }
+}
+
+impl Display for Missing {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let reason = match self.reason {
+            Absence::NotAMember => "down or unreachable",
+            Absence::OlderRelease => "runs an older release, which keeps no record",
+            Absence::NoAnswer => "did not answer in time",
+            Absence::NotAsked => "not among the files that were read",
+        };
+        write!(f, "{} ({reason})", self.node)
+    }
+}

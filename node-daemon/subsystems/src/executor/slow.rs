@@ -1,0 +1,12 @@
+//! The executor's part of the node's record of events.
+
+use cluster_incident::event::{Event, SlowOperation};
+use cluster_incident::millis;
+use cluster_mailbox::Outputs;
+use lrm::executor::SlowRun;
+
+pub(super) fn record(run: &SlowRun, out: &mut Outputs) {
+    let (resource, action) = (run.resource.to_string(), run.action.to_string());
+    let (duration_ms, timeout_ms) = (millis(run.duration), millis(run.timeout));
+    Event::SlowOperation(SlowOperation { resource, action, duration_ms, timeout_ms }).record(out);
+}

@@ -1,0 +1,200 @@
+//! `why`: the last incident of a node or resource, from the records of all nodes.
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::{Duration, Instant, SystemTime};
+use std::{fs, io};
+
+use anstream::println;
+use clap::Args;
+use cluster_configuration::settings;
+use cluster_incident::exchange::{self, Message, Record, Records, Transport};
+use cluster_incident::report::{Incident, Report};
+use cluster_incident::{analysis, files};
+use cluster_mailbox::{Address, Envelope, NodeId, Room, Target};
+use cluster_transport::connection::Connection;
+
+/// For each answer. A ring that is re-forming delivers none.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Options of `why`.
+#[derive(Debug, Clone, Args)]
+pub struct Arguments {
+    /// Name of a node, or id of a primitive resource
+    #[arg(value_name = "NODE|RESOURCE")]
+    subject: String,
+    /// Show this many incidents, the latest first
+    #[arg(long, short = 'n', value_name = "COUNT", default_value = "1")]
+    last: std::num::NonZeroUsize,
+    /// Print JSON instead of text
+    #[arg(long)]
+    json: bool,
+    /// Read the records in an unpacked crm_report instead of asking the cluster
+    #[arg(long, value_name = "DIR", conflicts_with = "state")]
+    report: Option<PathBuf>,
+    /// State directory of the node
+    #[arg(long, value_name = "DIR", default_value_os_t = settings::default_state().to_owned())]
+    state: PathBuf,
+}
+
+/// Prints the report. Fails only if no record can be read.
+pub fn run(arguments: &Arguments) -> ExitCode {
+    let records = match &arguments.report {
+        Some(report) => read_report(report),
+        None => read_cluster(&arguments.state),
+    };
+    let report = records
+        .map(|records| analysis::explain(&records, &arguments.subject, arguments.last.get()));
+    let printed = report.and_then(|report| {
+        if arguments.json {
+            println!("{}", serde_json::to_string_pretty(&report)?);
+        } else {
+            // Clients choose their own names.
+            lines(&report)
+                .iter()
+                .for_each(|line| println!("{}", line.replace(char::is_control, "?")));
+        }
+        Ok(())
+    });
+    match printed {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("node-daemon why: {error}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn read_cluster(state: &Path) -> io::Result<Records> {
+    let error = match query(state) {
+        Ok(records) => return Ok(records),
+        Err(error) => error,
+    };
+    let hint = match error.kind() {
+        io::ErrorKind::PermissionDenied => "run this command as root",
+        io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => "it is not running",
+        _ => "it may run an older release, or serve another `why` or `claims` command",
+    };
+    let failure = format!("failed to query the node in {}: {error}; {hint}", state.display());
+    let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
+    let Some(record) = (!is_denied).then(|| read_node(state)).flatten() else {
+        return Err(io::Error::other(failure));
+    };
+    eprintln!("node-daemon why: {failure}; reading only its own record from disk");
+    Ok(Records::from_stored(vec![record]))
+}
+
+/// A node serves one such command at a time, and hangs up on the next.
+fn query(state: &Path) -> io::Result<Records> {
+    use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
+    let deadline = Instant::now() + TIMEOUT;
+    loop {
+        let result = Session::open(state).and_then(|mut session| exchange::collect(&mut session));
+        let is_busy = |error: &io::Error| {
+            matches!(error.kind(), BrokenPipe | ConnectionReset | UnexpectedEof)
+        };
+        if !result.as_ref().is_err_and(is_busy) || Instant::now() > deadline {
+            return result;
+        }
+        std::thread::sleep(Duration::from_millis(500));
+    }
+}
+
+fn read_report(report: &Path) -> io::Result<Records> {
+    let failure = |error| io::Error::other(format!("failed to read {}: {error}", report.display()));
+    let mut nodes: Vec<PathBuf> =
+        fs::read_dir(report).map_err(failure)?.flatten().map(|node| node.path()).collect();
+    nodes.retain(|node| node.is_dir());
+    nodes.sort();
+    let records: Vec<Record> = nodes.iter().filter_map(|node| read_node(node)).collect();
+    if records.is_empty() {
+        return Err(failure(io::Error::other("it has no NODE/events directory with a record")));
+    }
+    Ok(Records::from_stored(records))
+}
+
+fn read_node(directory: &Path) -> Option<Record> {
+    let (streams, errors) = files::read(&directory.join(files::DIRECTORY));
+    errors.iter().for_each(|error| eprintln!("node-daemon why: {error}"));
+    Record::from_stored(&streams)
+}
+
+struct Session {
+    connection: Connection,
+    began: (Instant, Duration),
+}
+
+impl Session {
+    fn open(state: &Path) -> io::Result<Session> {
+        let connection = Connection::open(state, Room::Observer)?;
+        connection.set_patience(TIMEOUT)?;
+        let wall = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        Ok(Session { connection, began: (Instant::now(), wall) })
+    }
+}
+
+impl Transport for Session {
+    fn send(&mut self, message: &Message) -> io::Result<()> {
+        // Messaging replaces the sender's node id.
+        let from = Address { node: NodeId::from(std::num::NonZeroU32::MIN), room: Room::Observer };
+        self.connection.send(&Envelope {
+            from,
+            to: Target::Here(Room::Messaging),
+            body: message.into(),
+        })
+    }
+
+    fn receive(&mut self) -> io::Result<Option<Message>> {
+        // Changes of the membership arrive here too, and must not extend the wait for ever.
+        let deadline = Instant::now() + TIMEOUT;
+        while Instant::now() < deadline {
+            match self.connection.receive().map(|envelope| Message::of(&envelope.body)) {
+                Ok(None) => {}
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
+                result => return result,
+            }
+        }
+        Ok(None)
+    }
+
+    fn now(&self) -> Duration {
+        self.began.1 + self.began.0.elapsed()
+    }
+}
+
+fn lines(report: &Report) -> Vec<String> {
+    let subject = &report.subject;
+    let mut lines: Vec<String> = report.incidents.iter().flat_map(incident_lines).collect();
+    if !report.is_known {
+        lines.push(format!(
+            "No record mentions a node or resource named {subject}. For a group or clone, name one of its primitives."
+        ));
+    } else if report.incidents.is_empty() {
+        lines.push(format!("No incident of {subject} is recorded."));
+    }
+    if report.earlier_incidents > 0 {
+        lines.push(format!(
+            "Earlier incidents: {} (show them with --last)",
+            report.earlier_incidents
+        ));
+    }
+    let none = if report.near_misses.is_empty() { " none" } else { "" };
+    lines.push(format!("Near misses (more than half of a timeout):{none}"));
+    lines.extend(report.near_misses.iter().map(|miss| format!("  {miss}")));
+    lines.push(format!("Records read: {}", report.records.join(", ")));
+    lines.extend(report.missing.iter().map(|missing| format!("Record missing: {missing}")));
+    lines
+}
+
+fn incident_lines(incident: &Incident) -> Vec<String> {
+    let began = jiff::Timestamp::from_millisecond(incident.began_ms).unwrap_or_default();
+    let began = began.to_zoned(jiff::tz::TimeZone::system()).strftime("%F %T %Z");
+    let mut lines = vec![format!("Incident at {began}"), format!("Cause: {}", incident.summary)];
+    lines.extend(incident.outages.iter().map(|outage| format!("Outage: {outage}")));
+    lines.push("Timeline:".to_owned());
+    for step in &incident.timeline {
+        lines.push(format!("  {:+9.3} s  {}", step.offset_ms as f64 / 1000.0, step.text));
+    }
+    lines.push(String::new());
+    lines
+}
