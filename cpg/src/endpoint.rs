@@ -1,4 +1,5 @@
-//! A whole node without I/O: links below, ring and groups above. What a driver drives.
+//! A complete node as one state machine without I/O: links, ring protocol and process groups. A driver supplies the
+//! I/O.
 
 use crate::identity::{Incarnation, NodeId};
 use crate::link::{LinkConfiguration, LinkEvent, LinkState, LinkStatistics, Links, Peer, Refused};
@@ -14,19 +15,19 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Everything a node is configured with.
+/// The complete configuration of an [`Endpoint`].
 #[derive(Debug, Clone)]
 pub struct EndpointConfiguration {
     /// Settings of the ring protocol.
     pub ring: RingConfiguration,
-    /// Addresses of the nodes, and how the links between them are watched and used.
+    /// The nodes' addresses, and how links are monitored and selected.
     pub links: LinkConfiguration,
     /// The keys; `None` switches encryption off.
     pub keyring: Option<Keyring>,
 }
 
 impl EndpointConfiguration {
-    /// Defaults for `node` among `peers`, which include it. All time-outs follow from that of the token.
+    /// The default configuration for `node`. `peers` must include it. All timeouts are derived from the token timeout.
     pub fn new(node: NodeId, peers: Vec<Peer>, token: Duration, keyring: Option<Keyring>) -> Self {
         let mut ring = RingConfiguration::new(node, peers.iter().map(|peer| peer.node).collect());
         ring.timing = Timing::from_token(token);
@@ -34,13 +35,13 @@ impl EndpointConfiguration {
     }
 }
 
-/// What the endpoint wants done, in order.
+/// An I/O action that the driver must perform for the endpoint. Actions must be performed in sequence.
 #[derive(Debug, Clone)]
 pub enum EndpointOutput {
-    /// The ring sequence that is used from now on. What the next start is given must not be less, so it is to be
-    /// durable before any later output is acted upon, itself or a higher one that was stored ahead.
+    /// Persist the ring sequence number. It must not go backwards across a restart, so this number or a higher reserved
+    /// one must be durable before any later output is performed.
     Persist {
-        /// To be given to [`Endpoint::new`] at the next start.
+        /// The ring sequence number to pass to [`Endpoint::new`] at the next start.
         ring_sequence: u64,
     },
     /// Send one datagram from the socket of a link.
@@ -51,13 +52,13 @@ pub enum EndpointOutput {
         to: SocketAddr,
         /// The content, as it goes on the wire.
         datagram: Bytes,
-        /// [`Road::Token`] when the address is one where the peer reads tokens only.
+        /// [`Road::Token`] if the destination is the peer's dedicated token socket.
         road: Road,
     },
 }
 
-/// See the module's documentation. After every call that takes `now`, drain
-/// [`Endpoint::poll_output`] and [`Endpoint::poll_event`].
+/// A complete cluster node (links, ring protocol and process groups) as a state machine without I/O. After every call
+/// that takes `now`, drain [`Endpoint::poll_output`] and [`Endpoint::poll_event`].
 #[derive(Debug)]
 pub struct Endpoint {
     links: Links,
@@ -87,25 +88,24 @@ impl Endpoint {
         endpoint
     }
 
-    /// The ring and groups, for reading.
+    /// Read-only access to the ring protocol and the process groups.
     pub fn node(&self) -> &Node {
         &self.node
     }
 
-    /// Acts on ring and groups: connect, join, multicast, leave, close, shut down.
+    /// Calls `act` with mutable access to the node, for example to connect, join, multicast, leave, close or shut down.
     pub fn with_node<R>(&mut self, now: Time, act: impl FnOnce(&mut Node) -> R) -> R {
         let result = act(&mut self.node);
         self.pump(now);
         result
     }
 
-    /// Whether a token that waits should be read before data that waits, see
-    /// [`crate::protocol::Protocol::expects_token`].
+    /// Whether a queued token should be read before queued data; see [`crate::protocol::Protocol::expects_token`].
     pub fn expects_token(&self) -> bool {
         self.node.protocol().expects_token()
     }
 
-    /// The last datagram that this node did not take, of a sender with another key for instance.
+    /// The last datagram that this node rejected, for example because the sender uses a different key.
     pub fn refused(&self) -> Option<&Refused> {
         self.links.refused()
     }
@@ -116,18 +116,19 @@ impl Endpoint {
         self.links.reports_unlisted = true;
     }
 
-    /// The last such node and its address. The datagram may have been a replay.
+    /// Takes the id and address of the last node that had the key but is not in the nodelist. The datagram may have
+    /// been a replay.
     #[doc(hidden)]
     pub fn take_unlisted(&mut self) -> Option<(NodeId, SocketAddr)> {
         self.links.unlisted.take()
     }
 
-    /// What the links have counted since the last [`Endpoint::clear_statistics`].
+    /// The link counters since the last [`Endpoint::clear_statistics`].
     pub fn link_statistics(&self) -> &LinkStatistics {
         self.links.statistics()
     }
 
-    /// The counters of ring and links begin anew, as far as they are named.
+    /// Resets the ring counters, the link counters or both.
     pub fn clear_statistics(&mut self, ring: bool, links: bool) {
         if ring {
             self.node.clear_statistics();
@@ -137,7 +138,7 @@ impl Endpoint {
         }
     }
 
-    /// Every link to every peer.
+    /// The state of every link to every peer.
     pub fn link_states(&self) -> Vec<(NodeId, Vec<LinkState>)> {
         self.links.states()
     }
@@ -171,38 +172,38 @@ impl Endpoint {
         self.pump(now);
     }
 
-    /// First step of a key rotation, at every node: accept this key too. The id is the key's name in the
-    /// next steps, [`Node::activate_key`] and [`Node::retire_keys_except`].
+    /// Loads an additional key for receiving. This is the first step of a key rotation and must be done on every node.
+    /// Returns the key id for the next steps, [`Node::activate_key`] and [`Node::retire_keys_except`].
     pub fn load_key(&mut self, key: Key) -> Result<KeyId, KeyError> {
         self.links.keyring_mut().ok_or(KeyError::Off)?.load(key)
     }
 
-    /// Name of the key used for sending; `None` when encryption is off.
+    /// The id of the key used for sending; `None` when encryption is off.
     pub fn active_key(&mut self) -> Option<KeyId> {
         self.links.keyring_mut()?.active().map(Key::id)
     }
 
-    /// Changes at run time what may change: peers that came, left or moved, how links are chosen and
-    /// judged, and what of the ring [`Reconfiguration`] lists.
+    /// Applies new settings at run time: added, removed or readdressed peers, link selection and monitoring, and the
+    /// ring settings in [`Reconfiguration`].
     pub fn reconfigure(&mut self, ring: Reconfiguration, links: LinkConfiguration, now: Time) {
         self.node.reconfigure(ring);
         self.links.reconfigure(links, now);
         self.pump(now);
     }
 
-    /// Takes a received datagram.
+    /// Processes a received datagram.
     pub fn handle_datagram(&mut self, link: u8, from: SocketAddr, datagram: BytesMut, now: Time) {
         self.links.handle_datagram(link, from, datagram, now);
         self.pump(now);
     }
 
-    /// See [`Links::handle_refused`].
+    /// Reports an ICMP port unreachable error for an address; see [`Links::handle_refused`].
     pub fn handle_refused(&mut self, to: SocketAddr, now: Time) {
         self.links.handle_refused(to, now);
         self.pump(now);
     }
 
-    /// Lets timers run out.
+    /// Fires expired timers.
     pub fn handle_timeout(&mut self, now: Time) {
         self.links.handle_timeout(now);
         self.pump(now);
@@ -218,18 +219,18 @@ impl Endpoint {
         earliest(self.links.poll_timeout(), self.node.poll_timeout())
     }
 
-    /// The next thing to be done; `None` when everything was taken.
+    /// The next I/O action to perform; `None` if there is none.
     #[must_use]
     pub fn poll_output(&mut self) -> Option<EndpointOutput> {
         self.outputs.pop_front()
     }
 
-    /// Whether [`Endpoint::poll_event`] has one.
+    /// Whether [`Endpoint::poll_event`] would return an event.
     pub fn has_events(&self) -> bool {
         !self.events.is_empty()
     }
 
-    /// The next event; `None` when all were taken.
+    /// The next event; `None` if there is none.
     #[must_use]
     pub fn poll_event(&mut self) -> Option<NodeEvent> {
         self.events.pop_front()

@@ -1,4 +1,4 @@
-//! What every phase of the protocol shares: configuration, identity, the outputs, the counters.
+//! State shared by all phases of the protocol: configuration, identity, outputs and counters.
 
 use crate::identity::{Incarnation, NodeId, RingId};
 use crate::membership::Admission;
@@ -22,30 +22,30 @@ pub(crate) struct Environment {
     pub incarnation: Incarnation,
     /// Sequence of the ring adopted last; it is durable before anything is sent for that ring.
     pub adopted: u64,
-    /// Highest ring sequence heard of.
+    /// The highest ring sequence number seen.
     pub highest: u64,
     pub outputs: VecDeque<Output>,
     /// Packets this node sends to itself: a ring of one passes its token here.
     pub loopback: VecDeque<Packet>,
     pub deliveries: VecDeque<Delivery>,
     pub troubles: VecDeque<Trouble>,
-    /// Attempts to form a ring that failed since one was installed.
+    /// The number of failed attempts to form a ring since the last one was installed.
     pub failed_attempts: u32,
     pub statistics: RingStatistics,
     pub outbox: Outbox,
     /// Nodes proven reachable both ways.
     pub reachable: BTreeSet<NodeId>,
-    /// Nodes of which nothing at all was heard for the transport's time-out.
+    /// Nodes from which nothing was received within the transport's timeout.
     pub silent: BTreeSet<NodeId>,
-    /// Nodes that were out of reach at some time since the token of an installed ring came last.
+    /// Nodes that were unreachable at some point since the token of an installed ring was last received.
     pub interrupted: BTreeSet<NodeId>,
     /// This node sends no join before then.
     pub hushed_until: Time,
-    /// Rings outside of ours, by the node that announced them.
+    /// Foreign rings, keyed by the node that announced them.
     pub sightings: BTreeMap<NodeId, Sighting>,
     pub admission: Admission,
     pub flapping: BTreeMap<NodeId, Flapping>,
-    /// What is read now may have waited since then: a timer ran out at that time, and the process did not run.
+    /// The start of a process stall: a timer expired at this time, so packets read now may have been queued since then.
     pub read_from: Option<Time>,
     /// Nodes that announced their leave since the last ring was installed.
     pub left_cleanly: BTreeSet<NodeId>,

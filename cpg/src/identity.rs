@@ -1,9 +1,9 @@
-//! Identities of nodes, of their starts, and of rings.
+//! Identifiers of nodes, node incarnations and rings.
 
 use std::fmt;
 use std::num::NonZeroU32;
 
-/// A node of the cluster. Never zero: zero means "nobody" wherever a node could be named.
+/// A cluster node id. It is never zero, because zero means "no node" on the wire.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(NonZeroU32);
 
@@ -37,7 +37,7 @@ pub struct Incarnation(pub u64);
 /// incarnation takes part in comparison only.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RingId {
-    /// Grows along the history of every node.
+    /// The ring sequence number, which increases with every ring that a node joins.
     pub sequence: u64,
     /// The lowest node id of the ring.
     pub representative: NodeId,

@@ -1,8 +1,8 @@
 //! Totally ordered group messaging with extended virtual synchrony over unreliable datagrams.
 //!
-//! Every node of a cluster delivers the same messages in the same order, and learns of nodes and
-//! processes that come and go at the same place in that order. The protocol is the Totem single
-//! ring with an accelerated token; on top are process groups with views.
+//! Every node of a cluster delivers the same messages in the same order, and sees nodes and processes join and leave at
+//! the same position in that order. The protocol is the Totem single ring with an accelerated token; process groups
+//! with views are built on top.
 //!
 //! Three nodes in memory, one group:
 //!
@@ -51,64 +51,63 @@
 //!
 //! | module | what it does | without I/O |
 //! |---|---|---|
-//! | [`link`], [`security`] | which paths work; frames that are authentic, secret and new | yes |
-//! | [`protocol`], [`membership`], configured by [`ring`] | the total order and who takes part in it | yes |
+//! | [`link`], [`security`] | link monitoring; authentication, encryption and replay protection | yes |
+//! | [`protocol`], [`membership`], configured by [`ring`] | total ordering and membership | yes |
 //! | [`group`] in [`node`] | process groups, views, fragmentation, flow control | yes |
 //! | [`endpoint`] | all of the above as one state machine | yes |
 //! | [`driver`] | an endpoint on sockets, a clock and a disk | no |
-//! | [`configuration`] | corosync.conf, read and checked | yes |
+//! | [`configuration`] | parsing and validation of corosync.conf | yes |
 //!
-//! One contract for every state machine here: after any call that takes `now`, drain its `poll_…`
-//! functions until each gives `None`, then call `handle_timeout` at `poll_timeout` at the latest. Calls
-//! that come too early do nothing. Outputs are in order, and the number of a `Persist`, or a higher one
-//! stored ahead, must be durable before anything after it is sent. Queues are bounded: client messages are refused with
-//! [`group::Refusal::TryAgain`], everything else is bounded by the protocol's windows.
+//! All state machines share one contract. After any call that takes `now`, drain the `poll_…` functions until each
+//! returns `None`, then call `handle_timeout` no later than `poll_timeout`. Early calls have no effect. Outputs must be
+//! performed in sequence, and the number in a `Persist`, or a higher reserved one, must be durable before any later
+//! output is sent. Queues are bounded: client messages are rejected with [`group::Refusal::TryAgain`], and everything
+//! else is bounded by the protocol's windows.
 //!
-//! # Where it goes beyond the classic protocol
+//! # Differences from corosync
 //!
-//! - The accelerated ring is the default; `accelerated: 0` in [`ring::FlowLimits`] is the classic one.
-//! - Ring numbers are durable before they are used, reserved ahead so that no ring waits for a disk, and ring ids
-//!   carry a random incarnation. A ring goes on without a disk.
-//! - Rings merge only when every pair of their members is proven reachable both ways, and nodes that
-//!   flap wait; a node with one-way links cannot tear a healthy ring.
-//! - A dead node costs the token time-out and not the consensus time-out on top: a member of which nothing at
-//!   all was heard for as long, on no link, is not waited for. It is quicker only where the other system says
-//!   that nothing listens at the node's port any more, and a question there stays unanswered: its process has
-//!   ended. A live node that does not get to run always has the whole token time-out, however closely its
-//!   links are watched ([`link::LinkConfiguration::silence`]).
-//! - A link is pinged four times within its time-out unless something else is configured, twice as often as
-//!   the reference does, because rings merge only over links that work ([`link::Probing`]).
-//! - Links come, go and move at run time while one stays ([`driver::Driver::reconfigure`]); the reference
-//!   wants an address deleted in one reload and created in another.
-//! - A node that does not receive is evicted by the others.
-//! - Each packet missing in recovery is re-originated by one holder.
-//! - Safe delivery is real, and the transitional configuration has an identity of its own.
-//! - A join counts as its sender's vote also when it is what made this node gather: no join interval
-//!   is lost on the way to a new ring.
-//! - One exchange synchronises the groups after a change; its state is keyed by the ring.
-//! - A datagram proves its sender: the key is derived per node and boot, and no recording of it can be
-//!   played back. What shares the key can still claim any node id.
-//! - System calls take many datagrams: rows that the kernel segments and joins, batches where it cannot.
-//! - The token has a socket of its own at every node, proven like a link, and is read before waiting data
-//!   once the predecessor is known to have passed it; when it has to be sent again it takes the common one.
-//! - Windows are in bytes besides packets: the least that a member can take by its socket buffer, less
-//!   after a lost burst, travels with the token and binds all.
-//! - Numbers that cannot be are refused where they are read or at the token's visit, also from somebody who
-//!   has the key; packets of a ring of one come from nobody else.
-//! - An idle ring's token rests as soon as all members have everything and have delivered it, and where it was
-//!   needed last: one who sends now and then finds it there, and the others have the processors. While nothing
-//!   is sent it goes round with the pings, so that a node wakes once for both.
-//! - Who sends can act on a message at once and still learn when every member has it
-//!   ([`node::Node::tell_stable`]); safe delivery holds up everybody until then.
-//! - A reader that does not read is cut off with an error of its own ([`group::Inbox`]).
+//! - The accelerated ring is the default; `accelerated: 0` in [`ring::FlowLimits`] selects the original Totem protocol.
+//! - Ring sequence numbers are persisted before use and reserved in advance, so that no ring waits for the disk. Ring
+//!   ids carry a random incarnation. A ring keeps running if the disk fails.
+//! - Rings merge only when two-way connectivity is verified between every pair of their members, and flapping nodes are
+//!   held back. A node with one-way links cannot break up a healthy ring.
+//! - A dead node costs one token timeout, without the consensus timeout on top: the ring does not wait for a member
+//!   that has been silent on all links for that long. Detection is faster only if the peer's port is reported
+//!   unreachable and a challenge goes unanswered, which means that its process has exited. A stalled node always gets
+//!   the whole token timeout, regardless of the ping settings ([`link::LinkConfiguration::silence`]).
+//! - By default a link is pinged four times per ping timeout, twice as often as in corosync, because rings merge only
+//!   over working links ([`link::Probing`]).
+//! - Links can be added, removed and readdressed at run time as long as one remains ([`driver::Driver::reconfigure`]);
+//!   corosync requires one reload to delete an address and another to create it.
+//! - A node that fails to receive is evicted by the others.
+//! - Each packet missing in recovery is retransmitted by only one node.
+//! - Safe delivery is implemented, and the transitional configuration has its own identity.
+//! - A join message counts towards consensus even if it is the one that made this node enter the gather phase, which
+//!   saves a join interval.
+//! - One exchange synchronises the groups after a membership change; its state is keyed by the ring.
+//! - Each datagram authenticates its sender: the key is derived per node and boot, and recorded traffic cannot be
+//!   replayed. A holder of the shared key can still claim any node id.
+//! - System calls handle many datagrams at once, with kernel segmentation offload where available and batches
+//!   otherwise.
+//! - Every node has a dedicated token socket, verified like a link. It is read before queued data once the predecessor
+//!   is known to have passed the token on. Token retransmissions use the common socket.
+//! - Flow control limits bytes as well as packets. The token carries the smallest window that any member's socket
+//!   buffer allows, reduced after a lost burst, and all members obey it.
+//! - Implausible sequence numbers are rejected on decoding or when the token is processed, even from a sender that has
+//!   the key. A single-node ring accepts its packets from no other node.
+//! - On an idle ring the token is held as soon as all members have received and delivered everything, at the node that
+//!   last needed it. An occasional sender therefore already has the token, and the other nodes save CPU time. While the
+//!   ring is idle, the token circulates together with the pings, so that a node wakes once for both.
+//! - A sender can act on its message immediately and still learn when every member has received it
+//!   ([`node::Node::tell_stable`]), whereas safe delivery delays all members until then.
+//! - A client that stops reading is disconnected with a specific error ([`group::Inbox`]).
 //!
-//! # What is left to the program around it
+//! # Responsibilities of the application
 //!
-//! - Events are handed over in one stream, which must be drained after every call; a program that passes
-//!   them on to slower readers gives each a [`group::Inbox`] and closes those that fall behind
-//!   ([`node::Node::close`]).
-//! - The driver runs on the thread that calls [`driver::Driver::turn`]. A thread that does other work
-//!   between turns for a good part of the token time-out holds up the ring; such work belongs elsewhere.
+//! - Events arrive in one stream, which must be drained after every call. An application that forwards them to slower
+//!   clients gives each a [`group::Inbox`], and closes clients that fall behind ([`node::Node::close`]).
+//! - The driver runs on the thread that calls [`driver::Driver::turn`]. Other work on that thread that takes a large
+//!   part of the token timeout stalls the ring, and belongs on another thread.
 
 #![forbid(unsafe_code)]
 

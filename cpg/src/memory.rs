@@ -73,27 +73,27 @@ impl Cluster {
         cluster
     }
 
-    /// Asks `filter` about every packet from now on; it may lose what it wants.
+    /// Installs a packet filter that is called for every packet from now on and may drop it.
     pub fn set_filter(&mut self, filter: impl FnMut(NodeId, NodeId, &Bytes) -> bool + 'static) {
         self.filter = Some(Box::new(filter));
     }
 
-    /// Keeps everything that nodes report, for [`Cluster::take_record`].
+    /// Enables or disables recording of all node events for [`Cluster::take_record`].
     pub fn record(&mut self, on: bool) {
         self.record = on;
     }
 
-    /// What a node reported since the last call.
+    /// Takes the events recorded for a node since the last call.
     pub fn take_record(&mut self, node: NodeId) -> Vec<NodeEvent> {
         self.running.get_mut(&node).map(|r| std::mem::take(&mut r.record)).unwrap_or_default()
     }
 
-    /// The present moment of the virtual clock.
+    /// The current time on the virtual clock.
     pub fn now(&self) -> Time {
         self.now
     }
 
-    /// Starts a node that is not running; its memory is empty, its stored ring sequence survived.
+    /// Starts a stopped node. Only its persisted ring sequence number survives from the previous run.
     pub fn start(&mut self, id: NodeId) {
         if self.running.contains_key(&id) || !self.everyone.contains(&id) {
             return;
@@ -112,7 +112,7 @@ impl Cluster {
         self.drain(id);
     }
 
-    /// Stops a node at once, without a word to the others.
+    /// Simulates a crash: stops a node immediately without notifying the others.
     pub fn kill(&mut self, id: NodeId) {
         if let Some(running) = self.running.remove(&id) {
             self.stored.insert(id, running.stored_sequence);
@@ -125,7 +125,7 @@ impl Cluster {
         }
     }
 
-    /// Leaves the cluster in order and stops.
+    /// Makes a node leave the cluster cleanly and stop.
     pub fn shut_down(&mut self, id: NodeId) {
         self.with(id, |node, now| node.shut_down(now));
         if let Some(running) = self.running.remove(&id) {
@@ -133,7 +133,7 @@ impl Cluster {
         }
     }
 
-    /// Cuts (or mends) the path between every node of `side` and every other node.
+    /// Partitions the nodes in `side` from all other nodes, or heals the partition if `apart` is `false`.
     pub fn partition(&mut self, side: &[NodeId], apart: bool) {
         for a in side {
             for b in self.everyone.clone().iter().filter(|b| !side.contains(b)) {
@@ -183,7 +183,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Leaves the group, of which the other members are told.
+    /// Leaves the group. The other members are notified.
     pub fn leave(&mut self, group: Group) -> Result<(), Refusal> {
         let now = self.now;
         let running = self.running.get_mut(&group.node).ok_or(Refusal::NotExist)?;
@@ -202,8 +202,8 @@ impl Cluster {
         self.read(group).ok().flatten()
     }
 
-    /// Like [`Cluster::next_event`], but tells a membership that was ended because its reader fell too
-    /// far behind.
+    /// Like [`Cluster::next_event`], but returns an error if the member was disconnected because its event queue
+    /// overflowed.
     pub fn read(&mut self, group: Group) -> Result<Option<Event>, Overrun> {
         let running = self.running.get_mut(&group.node);
         running
@@ -222,12 +222,12 @@ impl Cluster {
         Some(self.running.get(&node)?.node.groups())
     }
 
-    /// The node itself, for what this type does not offer.
+    /// Direct access to a node, for operations that this type does not wrap.
     pub fn node(&self, node: NodeId) -> Option<&Node> {
         Some(&self.running.get(&node)?.node)
     }
 
-    /// Lets virtual time pass.
+    /// Runs the cluster for a period of virtual time.
     pub fn run_for(&mut self, duration: Duration) {
         let end = self.now + duration;
         while let Some(at) = self.next_moment().filter(|at| *at <= end) {

@@ -1,7 +1,7 @@
-//! Planted protocol mistakes. They exist so that the simulation can show that it would find them;
-//! without the feature `mutations` no mistake can be switched on.
+//! Deliberate protocol bugs for mutation testing, which show that the simulation would detect them. They can be enabled
+//! only with the `mutations` feature.
 
-/// A mistake to plant.
+/// A deliberate protocol bug for mutation testing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mutation {
     /// The transitional configuration is not delivered.
@@ -14,7 +14,7 @@ pub enum Mutation {
     ReleaseEarly,
     /// Recovery installs the ring without waiting for the others.
     InstallEarly,
-    /// After a gap, old-ring packets of nodes that stayed behind are delivered too.
+    /// After a gap, old-ring packets from nodes that are not in the new ring are delivered too.
     DeliverPastGap,
     /// The representative re-uses the sequence of the ring before.
     ReuseRingSequence,
@@ -22,13 +22,13 @@ pub enum Mutation {
     AcceptOldToken,
     /// Join lists of an aborted synchronisation are kept.
     KeepJoinLists,
-    /// Packets are asked for that their originator may not have sent yet.
+    /// Retransmission is requested for packets that their originator may not have sent yet.
     AskTooEarly,
-    /// A visit sends more than it is allowed.
+    /// A node sends more during one token visit than flow control allows.
     OverdrawVisit,
     /// A packet missing in recovery is not re-originated by its holder.
     ForgetRecovery,
-    /// Who was stopped while it had the token goes on in its old ring.
+    /// A node that stalled while holding the token continues in its old ring.
     TrustOldRing,
 }
 

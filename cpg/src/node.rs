@@ -20,12 +20,12 @@ use crate::wire::Guarantee;
 use bytes::Bytes;
 use std::collections::VecDeque;
 
-/// What a node reports besides what its connections see.
+/// An event reported by a node: a client event, a membership change, a key rotation step or a fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NodeEvent {
-    /// Something for a connection.
+    /// An event for a client connection.
     Client(ClientId, Event),
-    /// Half of a membership change, at its place in the order.
+    /// A transitional or regular configuration change, at its position in the total order.
     Configuration(Configuration),
     /// The groups of this ring are synchronised; client messages flow.
     Synchronised(RingId),
@@ -35,7 +35,7 @@ pub enum NodeEvent {
         ring: RingId,
         /// Its number in the order of that ring, from 1.
         seq: u64,
-        /// Who originated it.
+        /// The node that sent the packet.
         originator: NodeId,
         /// The guarantee it was sent with.
         guarantee: Guarantee,
@@ -44,11 +44,12 @@ pub enum NodeEvent {
     ActivateKey(u8),
     /// All nodes send with the key of this id; the others may be dropped.
     RetireKeysExcept(u8),
-    /// Something that whoever runs the node should look into.
+    /// A fault that the operator should investigate.
     Trouble(Trouble),
 }
 
-/// See the module's documentation.
+/// One cluster node without I/O: the Totem ring protocol with process groups on top. The module documentation describes
+/// how to drive it.
 #[derive(Debug)]
 pub struct Node {
     protocol: Protocol,
@@ -79,7 +80,7 @@ impl Node {
         node
     }
 
-    /// Plants a mistake, see [`crate::mutation`].
+    /// Enables a deliberate bug for mutation testing; see [`crate::mutation`].
     #[cfg(feature = "mutations")]
     pub fn plant(&mut self, mutation: Mutation) {
         self.groups.keep_lists = mutation == Mutation::KeepJoinLists;
@@ -117,15 +118,17 @@ impl Node {
         self.groups.connect(process)
     }
 
-    /// Has the connection told the ring that is in force, right after the first view it sees; otherwise it
-    /// hears of the next one first.
+    /// Requests that the connection be sent the current ring right after its first group view. By default it is
+    /// notified only of later rings.
+    #[doc(alias = "notify_ring_after_join")]
     pub fn tell_ring_after_join(&mut self, client: ClientId) -> Result<(), Refusal> {
         self.groups.want_ring(client)
     }
 
-    /// Has the connection told which of its own messages every member of the ring has, with [`Event::Stable`].
-    /// So it can act on [`Guarantee::Agreed`] messages without delay, and promise something to others only when it
-    /// outlives this node. After a change of the ring its members are those that came along.
+    /// Requests an [`Event::Stable`] when every ring member has received the connection's own messages. The client can
+    /// then act on [`Guarantee::Agreed`] messages without delay, and acknowledge them externally only once they would
+    /// survive the loss of this node. After a membership change, only the members that remain from the old ring count.
+    #[doc(alias = "notify_stable")]
     pub fn tell_stable(&mut self, client: ClientId) -> Result<(), Refusal> {
         self.groups.want_stable(client)
     }
@@ -138,7 +141,7 @@ impl Node {
         Ok(())
     }
 
-    /// Leaves the group. The last the process sees of it is the view that shows it as left.
+    /// Leaves the group. The last group event that the process receives is the view that shows it as left.
     pub fn leave(&mut self, client: ClientId, now: Time) -> Result<(), Refusal> {
         self.admit()?;
         let submit = self.groups.leave(client)?;
@@ -167,13 +170,13 @@ impl Node {
         }
     }
 
-    /// Orders a step of a key rotation through the ring: every node sends with this key.
+    /// Broadcasts the second step of a key rotation in the total order: every node starts sending with this key.
     pub fn activate_key(&mut self, key: u8, now: Time) {
         let step = crate::group::KeyStep::Activate;
         self.submit((GroupMessage::Key { key, step }, Guarantee::Safe), now);
     }
 
-    /// Orders the last step: every node drops all keys but this.
+    /// Broadcasts the last step of a key rotation in the total order: every node discards all other keys.
     pub fn retire_keys_except(&mut self, key: u8, now: Time) {
         let step = crate::group::KeyStep::CleanUp;
         self.submit((GroupMessage::Key { key, step }, Guarantee::Safe), now);
@@ -194,7 +197,7 @@ impl Node {
         self.pump(now);
     }
 
-    /// See [`Protocol::reconfigure`].
+    /// Applies new ring settings at run time; see [`Protocol::reconfigure`].
     pub fn reconfigure(&mut self, change: crate::ring::Reconfiguration) {
         self.protocol.reconfigure(change);
     }
@@ -204,54 +207,54 @@ impl Node {
         self.protocol.compare_digests_as_versions();
     }
 
-    /// Takes a received packet.
+    /// Processes a received packet.
     pub fn handle_packet(&mut self, bytes: Bytes, now: Time) {
         self.protocol.handle_packet(bytes, now);
         self.pump(now);
     }
 
-    /// Lets timers run out.
+    /// Fires expired timers.
     pub fn handle_timeout(&mut self, now: Time) {
         self.protocol.handle_timeout(now);
         self.pump(now);
     }
 
-    /// See [`Protocol::handle_awake`].
+    /// Reports that the transport has just pinged all nodes; see [`Protocol::handle_awake`].
     pub fn handle_awake(&mut self, now: Time) {
         self.protocol.handle_awake(now);
         self.pump(now);
     }
 
-    /// See [`Protocol::handle_reachable`].
+    /// Reports that two-way connectivity with a node was established or lost; see [`Protocol::handle_reachable`].
     pub fn handle_reachable(&mut self, node: NodeId, reachable: bool, now: Time) {
         self.protocol.handle_reachable(node, reachable, now);
         self.pump(now);
     }
 
-    /// See [`Protocol::handle_silent`].
+    /// Reports that a node has gone silent or resumed sending; see [`Protocol::handle_silent`].
     pub fn handle_silent(&mut self, node: NodeId, silent: bool, now: Time) {
         self.protocol.handle_silent(node, silent, now);
         self.pump(now);
     }
 
-    /// See [`Protocol::handle_dead`].
+    /// Reports that a node's process has exited; see [`Protocol::handle_dead`].
     pub fn handle_dead(&mut self, node: NodeId, now: Time) {
         self.protocol.handle_dead(node, now);
         self.pump(now);
     }
 
-    /// See [`Protocol::force_gather`].
+    /// Forces a new membership to be formed; see [`Protocol::force_gather`].
     pub fn force_gather(&mut self, now: Time) {
         self.protocol.force_gather(now);
         self.pump(now);
     }
 
-    /// See [`Protocol::clear_statistics`].
+    /// Resets the ring counters; see [`Protocol::clear_statistics`].
     pub fn clear_statistics(&mut self) {
         self.protocol.clear_statistics();
     }
 
-    /// Leaves the cluster in order.
+    /// Leaves the cluster cleanly.
     pub fn shut_down(&mut self, now: Time) {
         self.protocol.leave(now);
         self.pump(now);
@@ -263,7 +266,7 @@ impl Node {
         self.protocol.poll_output()
     }
 
-    /// The next event; `None` when all were taken.
+    /// The next event; `None` if there is none.
     #[must_use]
     pub fn poll_event(&mut self) -> Option<NodeEvent> {
         self.events.pop_front()

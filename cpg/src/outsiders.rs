@@ -1,4 +1,4 @@
-//! What a node remembers of those outside of its ring.
+//! The state that a node keeps about nodes outside its ring.
 
 use crate::identity::{NodeId, RingId};
 use crate::time::Time;
@@ -17,7 +17,7 @@ pub(crate) struct Sighting {
 pub(crate) struct Flapping {
     pub step: u32,
     pub until: Time,
-    /// When it was last merged, or a merge with it was last tried.
+    /// The time of the last merge or merge attempt with this ring.
     pub tried: Time,
 }
 

@@ -1,9 +1,9 @@
-//! Many small messages in one packet, one large message over many.
+//! Packs small messages into one packet, and fragments large messages over several.
 //!
-//! A packet's payload is a row of chunks: a flag byte (first, last), for the first of several
-//! chunks the message's whole length (u32), the chunk's length (u16), and the bytes. A message never
-//! spans two configurations: on a change the sender starts over and receivers forget what is
-//! incomplete, so a message is delivered whole in one configuration or not at all.
+//! A packet's payload is a sequence of chunks. Each has a flag byte (first, last), the total message length (u32, only
+//! in the first of several chunks), the chunk length (u16) and the data. A message never spans two configurations:
+//! after a membership change the sender restarts it and receivers discard incomplete messages, so a message is
+//! delivered whole in one configuration or not at all.
 
 use crate::identity::NodeId;
 use crate::wire::Guarantee;
@@ -167,7 +167,7 @@ impl Outbox {
     }
 }
 
-/// A payload that does not follow the format; the rest of the packet is not looked at.
+/// A malformed packet payload. The rest of the packet is discarded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum PackingError {

@@ -50,8 +50,8 @@ pub struct Protocol {
 }
 
 impl Protocol {
-    /// Starts the node: it forms a ring of its own and merges with what it can reach. For a value that cannot work
-    /// the nearest that can is used, and that is logged; [`RingConfiguration::validate`] finds it before.
+    /// Starts the node. It forms a single-node ring and then merges with the nodes it can reach. Invalid settings are
+    /// logged and replaced by the nearest valid value; use [`RingConfiguration::validate`] to detect them beforehand.
     pub fn new(configuration: RingConfiguration, boot: Boot, now: Time) -> Protocol {
         let configuration = configuration.fitted();
         let me = configuration.node;
@@ -68,13 +68,13 @@ impl Protocol {
         protocol
     }
 
-    /// Plants a mistake, see [`crate::mutation`].
+    /// Enables a deliberate bug for mutation testing; see [`crate::mutation`].
     #[cfg(feature = "mutations")]
     pub fn plant(&mut self, mutation: Mutation) {
         self.env.mutation = Some(mutation);
     }
 
-    /// Takes one received packet. Packets that do not decode are counted and dropped.
+    /// Processes a received packet. Malformed packets are counted and dropped.
     pub fn handle_packet(&mut self, bytes: Bytes, now: Time) {
         self.env.read_from = self.expected.filter(|expected| *expected < now);
         self.wake(now);
@@ -93,14 +93,14 @@ impl Protocol {
         self.finish(now);
     }
 
-    /// Lets timers run out. Calls that come too early do nothing.
+    /// Fires expired timers. Calling it early has no effect.
     pub fn handle_timeout(&mut self, now: Time) {
         self.wake(now);
         self.run_timers(now);
         self.finish(now);
     }
 
-    /// The transport has just sent something to all nodes. What is due soon may go along.
+    /// Reports that the transport has just sent to all nodes. Timers that are due soon may fire now, to save wakeups.
     pub fn handle_awake(&mut self, now: Time) {
         self.wake(now);
         if let Phase::Operational(operational) = &mut self.phase {
@@ -110,7 +110,7 @@ impl Protocol {
         self.finish(now);
     }
 
-    /// The transport proved that packets travel both ways to and from `node`, or lost that proof.
+    /// Reports that two-way connectivity with `node` was established or lost.
     pub fn handle_reachable(&mut self, node: NodeId, reachable: bool, now: Time) {
         self.wake(now);
         let changed = if reachable {
@@ -129,7 +129,7 @@ impl Protocol {
         self.finish(now);
     }
 
-    /// The transport heard nothing at all of `node` for its time-out, or hears it again.
+    /// Reports that nothing was received from `node` within the transport's timeout, or that traffic has resumed.
     pub fn handle_silent(&mut self, node: NodeId, silent: bool, now: Time) {
         self.wake(now);
         let changed =
@@ -147,8 +147,8 @@ impl Protocol {
         self.finish(now);
     }
 
-    /// The transport has evidence that the process of `node` ended: the ring is given up without
-    /// waiting for the token, and the other members are asked to agree.
+    /// Reports that the process of `node` has exited. A new membership is formed immediately, without waiting for the
+    /// token timeout, and the other members are asked to agree.
     pub fn handle_dead(&mut self, node: NodeId, now: Time) {
         self.wake(now);
         let news = self.env.silent.insert(node);
@@ -174,21 +174,22 @@ impl Protocol {
         self.finish(now);
     }
 
-    /// Queues a message for the total order. The caller keeps to [`Protocol::has_room`].
+    /// Queues a message for totally ordered delivery. The caller must check [`Protocol::has_room`] first.
     pub fn submit(&mut self, header: Bytes, body: Bytes, guarantee: Guarantee, now: Time) {
         self.wake(now);
         self.env.outbox.submit(header, body, guarantee);
         self.submitted(now);
     }
 
-    /// Queues a message that passes the closed gate, for this configuration only.
+    /// Queues a control message, which is sent even while client messages are blocked for synchronisation. It is valid
+    /// only in the current configuration.
     pub fn submit_control(&mut self, body: Bytes, now: Time) {
         self.wake(now);
         self.env.outbox.submit_control(body);
         self.submitted(now);
     }
 
-    /// Lets client messages flow on this ring. Nothing happens when it is not the present one.
+    /// Unblocks client messages on this ring. Has no effect if `ring` is not the current ring.
     pub fn open_gate(&mut self, ring: RingId, now: Time) {
         self.wake(now);
         if self.ring().is_some_and(|(present, _)| present == ring) {
@@ -197,7 +198,7 @@ impl Protocol {
         }
     }
 
-    /// Client messages flow: the synchronisation of this configuration is complete.
+    /// Whether client messages are being sent, which they are once the current configuration is synchronised.
     pub fn gate_is_open(&self) -> bool {
         self.env.outbox.gate_is_open()
     }
@@ -212,7 +213,7 @@ impl Protocol {
         self.env.outbox.waiting_bytes()
     }
 
-    /// Leaves in order: the others exclude this node without waiting for a time-out.
+    /// Leaves the ring cleanly, so that the other nodes remove this node without waiting for a timeout.
     pub fn leave(&mut self, now: Time) {
         self.wake(now);
         let candidates = match &self.phase {
@@ -243,7 +244,7 @@ impl Protocol {
         self.finish(now);
     }
 
-    /// Gives the ring up as if its token were lost: its members form a new one.
+    /// Forces the members to form a new ring, as if the token had been lost.
     pub fn force_gather(&mut self, now: Time) {
         self.wake(now);
         if let Phase::Operational(operational) = &mut self.phase {
@@ -253,7 +254,7 @@ impl Protocol {
         self.finish(now);
     }
 
-    /// The counters begin anew.
+    /// Resets the counters.
     pub fn clear_statistics(&mut self) {
         self.env.statistics = RingStatistics::default();
     }
@@ -270,7 +271,7 @@ impl Protocol {
         self.env.deliveries.pop_front()
     }
 
-    /// The next thing to look into; drain until `None` after every call that takes `now`.
+    /// The next fault to report to the operator; drain until `None` after every call that takes `now`.
     #[must_use]
     pub fn poll_trouble(&mut self) -> Option<Trouble> {
         self.env.troubles.pop_front()
@@ -288,8 +289,8 @@ impl Protocol {
         }
     }
 
-    /// Changes what may change at run time. A node that is no longer a peer stays in the ring until
-    /// it leaves; it is not heard when it wants to join again. Values that cannot work are replaced as at the start.
+    /// Applies new settings at run time. A node removed from the peer list stays in the ring until it leaves, but
+    /// cannot rejoin. Invalid values are replaced as at startup.
     pub fn reconfigure(&mut self, change: Reconfiguration) {
         let change = change.fitted();
         let configuration = &mut self.env.configuration;
@@ -317,7 +318,7 @@ impl Protocol {
         self.env.admission.newer
     }
 
-    /// What the ring protocol has counted.
+    /// The counters of the ring protocol.
     pub fn statistics(&self) -> &RingStatistics {
         &self.env.statistics
     }
@@ -346,9 +347,9 @@ impl Protocol {
         }
     }
 
-    /// Until when the installed ring holds unless its token comes again; `None` outside of an installed
-    /// ring. What is concluded from its membership (a verdict on quorum) is not to be acted upon after
-    /// that: the others may have formed a ring without this node.
+    /// The time at which the token timeout expires unless the token arrives again; `None` without an installed ring. Do
+    /// not act on conclusions from the membership, such as quorum, after this time: the other nodes may have formed a
+    /// ring without this one.
     pub fn token_deadline(&self) -> Option<Time> {
         match &self.phase {
             Phase::Operational(operational) => Some(operational.token_deadline()),
@@ -356,7 +357,7 @@ impl Protocol {
         }
     }
 
-    /// Every member of the installed ring has its packets up to this one.
+    /// The sequence number up to which every member of the installed ring has all packets.
     pub fn safe_to(&self) -> Option<u64> {
         match &self.phase {
             Phase::Operational(operational) => Some(operational.rotation().safe_to),
@@ -364,8 +365,8 @@ impl Protocol {
         }
     }
 
-    /// What an observer needs to check the protocol's invariants: ring, aru, release point,
-    /// delivered, members of the installed ring.
+    /// A snapshot of the ordering state for checking the protocol's invariants: the ring, the aru, and the released and
+    /// delivered sequence numbers.
     pub fn ordering_state(&self) -> Option<OrderingState> {
         let Phase::Operational(operational) = &self.phase else { return None };
         Some(OrderingState {

@@ -1,4 +1,4 @@
-//! What the ring protocol hands to the layers around it.
+//! The outputs, deliveries and fault reports of the ring protocol.
 
 use crate::identity::{Incarnation, NodeId, RingId};
 use crate::time::Time;
@@ -8,17 +8,18 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How a packet travels to its receivers.
+/// The receiver's socket to which a packet is sent: the common socket or the dedicated token socket.
+#[doc(alias = "channel")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Road {
-    /// With everything else, in the order it was sent.
+    /// The common socket, in sequence with all other packets.
     Common,
-    /// To where the receiver reads tokens only, so that waiting data does not delay them. A token
-    /// is sent there when it is passed on; if it has to be sent again it takes the common road.
+    /// The receiver's dedicated token socket, so that queued data does not delay the token. Only the first transmission
+    /// of a token uses it; retransmissions use the common socket.
     Token,
 }
 
-/// What the protocol wants done, in order.
+/// An I/O action that the caller must perform for the protocol. Actions must be performed in sequence.
 #[derive(Debug, Clone)]
 pub enum Output {
     /// Make the ring sequence durable *before* any later output is acted upon.
@@ -32,12 +33,12 @@ pub enum Output {
         to: Arc<[NodeId]>,
         /// The encoded packet.
         bytes: Bytes,
-        /// Which of two roads it takes where there are two.
+        /// Whether to use the receiver's token socket, if it has one.
         road: Road,
     },
 }
 
-/// What is delivered to the layer above, in the total order.
+/// A packet or configuration change delivered to the layer above, in the total order.
 #[derive(Debug, Clone)]
 pub enum Delivery {
     /// The payload of an ordered packet.
@@ -46,73 +47,75 @@ pub enum Delivery {
         ring: RingId,
         /// Its number in the order of that ring, from 1.
         seq: u64,
-        /// Who sent it.
+        /// The node that sent the packet.
         originator: NodeId,
-        /// Under which condition it was delivered.
+        /// The delivery guarantee: agreed or safe.
         guarantee: Guarantee,
         /// Chunks of messages, see [`crate::packing`].
         payload: Bytes,
     },
-    /// One half of a membership change.
+    /// A transitional or regular configuration change.
     Configuration(Configuration),
 }
 
-/// The two halves of a membership change.
+/// The two steps of a membership change in extended virtual synchrony.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConfigurationKind {
-    /// The nodes that come along from the old ring; more of its messages may follow.
+    /// The transitional configuration: the nodes that continue from the old ring. More old-ring messages may follow.
     Transitional,
-    /// The members of the new ring.
+    /// The regular configuration: all members of the new ring.
     Regular,
 }
 
-/// One half of a membership change. The transitional half comes first; between it and the regular
-/// half only messages of the old ring are delivered.
+/// One step of a membership change. The transitional configuration is delivered first; between it and the regular
+/// configuration only old-ring messages are delivered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Configuration {
-    /// Which half of the change.
+    /// Whether this is the transitional or the regular configuration.
     pub kind: ConfigurationKind,
-    /// The new ring, in both halves.
+    /// The id of the new ring, in both the transitional and the regular configuration.
     pub ring: RingId,
     /// The ring before; together with `ring` it names the transitional configuration.
     pub old_ring: RingId,
     /// Members, ascending.
     pub members: Vec<NodeId>,
-    /// Nodes of the old ring that did not come along; only in the transitional half.
+    /// Nodes of the old ring that are not in the new one; set only in the transitional configuration.
     pub left: Vec<NodeId>,
-    /// Nodes that were not in the old ring; only in the regular half.
+    /// Nodes that were not in the old ring; set only in the regular configuration.
     pub joined: Vec<NodeId>,
 }
 
-/// Something that whoever runs the node should look into. Shown, it is the text that corosync logs.
+/// A fault that the operator should investigate. Its `Display` text is the message that corosync logs.
+#[doc(alias = "warning")]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Trouble {
-    /// No ring with others comes about.
+    /// The node is unable to form a ring with other nodes.
     CannotForm(Fault),
-    /// The process did not run when it should have; a driver notices.
+    /// The process stalled (was not scheduled in time). Detected by the driver.
     NotScheduled(ScheduleMiss),
 }
 
-/// Why no ring comes about.
+/// Why the node is unable to form a ring.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
-    /// One attempt after the other fails, see [`MANY_ATTEMPTS`].
+    /// Repeated attempts to form a ring have failed; see [`MANY_ATTEMPTS`].
     ContinuousGather,
-    /// Nothing can be sent on any link; a driver notices.
+    /// Sending fails on every link. Detected by the driver.
     SendFailures,
 }
 
-/// So many attempts to form a ring may fail in a row before that is told.
+/// The number of consecutive failed attempts to form a ring that is tolerated before a fault is reported.
 pub const MANY_ATTEMPTS: u32 = 3;
 
-/// A time in which the process did not run.
+/// A process stall: a period in which the process was not scheduled.
+#[doc(alias = "stall")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ScheduleMiss {
-    /// When it ran again, in milliseconds since 1970.
+    /// When the process resumed, in milliseconds since the Unix epoch.
     pub at_ms: u64,
-    /// How long it did not.
+    /// The duration of the stall.
     pub delay: Duration,
-    /// From when on that is told: four fifths of the token time-out.
+    /// The duration above which a stall is reported: 80 % of the token timeout.
     pub threshold: Duration,
 }
 
@@ -147,7 +150,7 @@ impl fmt::Display for Trouble {
     }
 }
 
-/// What a start of the node brings along.
+/// The values that a node needs at startup: its persisted ring sequence number and a new incarnation.
 #[derive(Debug, Clone, Copy)]
 pub struct Boot {
     /// The sequence persisted last; 0 when there is none.

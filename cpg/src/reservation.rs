@@ -1,16 +1,16 @@
-//! Ring numbers, reserved ahead so that no ring waits for a disk.
+//! Reserves ring sequence numbers in advance, so that forming a ring never waits for the disk.
 
 /// How many numbers are reserved at once. A ring takes four.
 const AHEAD: u64 = 1024;
 /// Widest gap between the numbers of two starts.
 const GAP: u64 = 4096;
 
-/// Decides what a driver stores so that its node never gives two rings the same number.
+/// Decides which ring sequence number the driver persists, so that a node never reuses one.
 ///
-/// The disk holds a number up to which the node may have used them. The node starts above it, wherever a crash has
-/// stopped it, and raises it long before it is reached. Other nodes may lead beyond it, since they start above
-/// theirs, and a disk may fail; the ring goes on then. Should the node crash before the disk has taken the later
-/// limit, a gap of random width keeps its next numbers apart from those it has used.
+/// The disk holds an upper limit for the numbers that the node may have used. After a restart or crash the node starts
+/// above that limit, and it raises the limit long before reaching it. The ring may still pass the limit, because other
+/// nodes start above their own limits or the disk fails; it then keeps running. If the node crashes before the new
+/// limit is durable, a random gap separates its next numbers from those already used.
 ///
 /// ```
 /// let mut numbers = cpg::Reservation::above(5000, 7);
@@ -25,7 +25,8 @@ pub struct Reservation {
 }
 
 impl Reservation {
-    /// For a node that starts with this number on its disk. Store the [limit](Self::limit) before the first ring.
+    /// Creates a reservation above the number that was read from disk. Persist the [limit](Self::limit) before forming
+    /// the first ring.
     pub fn above(stored: u64, random: u64) -> Reservation {
         let first = stored.saturating_add(random % GAP);
         Reservation { first, limit: first.saturating_add(AHEAD) }
@@ -36,12 +37,13 @@ impl Reservation {
         self.first
     }
 
-    /// The number that the disk should hold.
+    /// The upper limit of the reserved numbers, which should be persisted.
     pub fn limit(&self) -> u64 {
         self.limit
     }
 
-    /// The node uses this number. Gives a new limit when one is to be stored, which need not be waited for.
+    /// Records that the node uses this ring sequence number. Returns a new limit if one should be persisted; the caller
+    /// need not wait for the write.
     pub fn used(&mut self, number: u64) -> Option<u64> {
         (number > self.limit - AHEAD / 2).then(|| {
             self.limit = number.saturating_add(AHEAD);

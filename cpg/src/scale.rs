@@ -1,7 +1,7 @@
-//! Where a cluster is too large for every node to talk to every other all the time.
+//! The size threshold above which a cluster avoids all-to-all traffic.
 //!
-//! In a large cluster links are watched by neighbours, joins go through one node, and rings announce themselves to
-//! few. Only the choice of receivers differs, so nodes need not agree on whether their cluster is large.
+//! In a large cluster, links are monitored by neighbours, join messages go through one node, and rings are announced to
+//! only a few nodes. Only the choice of recipients differs, so nodes need not agree on whether the cluster is large.
 
 /// Most nodes of a small cluster.
 pub(crate) const SMALL: usize = 16;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// What the ring protocol counted since the start.
+/// Counters of the ring protocol since startup.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct RingStatistics {
@@ -14,7 +14,7 @@ pub struct RingStatistics {
     pub mcast_tx: u64,
     pub mcast_rx: u64,
     pub mcast_retx: u64,
-    /// Sequence numbers this node asked to have sent again.
+    /// The number of packets whose retransmission this node requested.
     pub mcast_requested: u64,
     pub memb_join_tx: u64,
     pub memb_join_rx: u64,
@@ -33,7 +33,7 @@ pub struct RingStatistics {
     pub recovery_token_lost: u64,
     pub consensus_timeouts: u64,
     pub continuous_gather: u64,
-    /// 1 while no ring has come about for several attempts.
+    /// 1 while repeated attempts to form a ring are failing, otherwise 0.
     pub firewall_enabled_or_nic_failure: u64,
     /// Packets of another ring, duplicates, and packets that did not decode.
     pub rx_msg_dropped: u64,
@@ -44,7 +44,7 @@ pub struct RingStatistics {
     pub recovery_originated: u64,
     /// Joins or probes refused because the configurations differ.
     pub configuration_mismatch: u64,
-    /// Pauses of this process noticed.
+    /// The number of process pauses detected.
     pub pauses: u64,
     /// Smoothed time between two visits of the token.
     pub mtt_rx_token: Duration,
@@ -53,7 +53,7 @@ pub struct RingStatistics {
 }
 
 impl RingStatistics {
-    /// All counters by name, as they stand under `stats.srp.` in the statistics map.
+    /// All counters with their names under `stats.srp.` in the statistics map.
     pub fn entries(&self) -> Vec<(&'static str, u64)> {
         vec![
             ("orf_token_tx", self.orf_token_tx),

@@ -1,5 +1,5 @@
-//! Values of a configuration with which nothing would move. They are told by name, with what would be accepted, and
-//! replaced by the nearest that works where a caller cannot be given an error.
+//! Validates settings that would stop a node from working. Errors name the setting and its valid range. Where no error
+//! can be returned, the nearest valid value is used.
 
 use crate::endpoint::EndpointConfiguration;
 use crate::link::{LinkConfiguration, Probing};
@@ -8,15 +8,15 @@ use crate::window::LARGEST_ROTATION;
 use std::fmt::Debug;
 use std::time::Duration;
 
-/// A value with which a node would hang, panic or never send.
+/// An invalid setting that would make a node hang, panic or never send.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{name} is {value}; it may be {accepted}")]
 pub struct UnusableValue {
-    /// Which one, for example `ring.payload`.
+    /// The name of the setting, for example `ring.payload`.
     pub name: String,
     /// The value that was given, as text.
     pub value: String,
-    /// What would be accepted.
+    /// A description of the valid values.
     pub accepted: String,
 }
 
@@ -104,7 +104,8 @@ impl EndpointConfiguration {
 }
 
 impl RingConfiguration {
-    /// Whether a node can work with these values; [`crate::node::Node::new`] uses the nearest that do.
+    /// Checks that all ring settings are in range. [`crate::node::Node::new`] replaces invalid ones with the nearest
+    /// valid value.
     pub fn validate(&self) -> Result<(), UnusableValue> {
         self.clone().fit().first()
     }
@@ -137,7 +138,8 @@ impl Reconfiguration {
 }
 
 impl LinkConfiguration {
-    /// Whether links can work with these values; [`crate::link::Links::new`] uses the nearest that do.
+    /// Checks that all link settings are in range. [`crate::link::Links::new`] replaces invalid ones with the nearest
+    /// valid value.
     pub fn validate(&self) -> Result<(), UnusableValue> {
         self.clone().fit().first()
     }

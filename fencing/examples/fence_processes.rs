@@ -1,7 +1,7 @@
-//! The smallest honest fencer: alone, with the agent of this crate that ends processes.
+//! A minimal standalone fencer that uses this crate's process-killing fence agent.
 //!
-//! `cargo run -p fencing --example fence_processes -- DIRECTORY NODE [off|on|reboot]` fences the
-//! node whose processes have their ids in `DIRECTORY/NODE/*.pid`, and exits like a tool would.
+//! `cargo run -p fencing --example fence_processes -- DIRECTORY NODE [off|on|reboot]` fences the node whose process ids
+//! are in `DIRECTORY/NODE/*.pid`, and exits with the status of a CLI tool.
 
 use std::process::ExitCode;
 use std::time::Duration;

@@ -24,28 +24,27 @@ impl From<cluster_types::Now> for Moment {
 pub struct Seconds(pub u32);
 
 impl Seconds {
-    /// None at all.
+    /// Zero seconds.
     pub const ZERO: Self = Self(0);
 
-    /// 1.2 times this, truncated to whole seconds: the allowance for everything that comes on top
-    /// of the agents' own time.
+    /// This time plus 20 %, truncated to whole seconds, to allow for overhead beyond the agents' own run time.
     pub fn with_allowance(self) -> Self {
         let value = u64::from(self.0) * 12 / 10;
         Self(u32::try_from(value).unwrap_or(u32::MAX))
     }
 
-    /// Milliseconds to seconds as the device options want it: at least 1, halves rounded up.
+    /// Converts milliseconds to seconds for device options: rounded half up, and at least 1.
     pub fn from_millis_at_least_one(millis: u64) -> Self {
         let rounded = (millis.saturating_add(500)) / 1000;
         Self(u32::try_from(rounded.max(1)).unwrap_or(u32::MAX))
     }
 
-    /// The same length of time for the standard library's functions.
+    /// The same time as a `Duration`.
     pub fn duration(self) -> Duration {
         Duration::from_secs(u64::from(self.0))
     }
 
-    /// Sum that stays at the largest value instead of wrapping.
+    /// Saturating addition.
     pub fn plus(self, other: Self) -> Self {
         Self(self.0.saturating_add(other.0))
     }

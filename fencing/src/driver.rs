@@ -14,7 +14,7 @@ use crate::fencer::{Fencer, Input, Notification, Output, Response};
 use crate::name::NodeName;
 use crate::process::{Finished, ProcessDriver};
 
-/// What the program around the driver does for it.
+/// The callbacks that the application provides to the driver.
 pub trait Host {
     /// Sends a message to one fencer or, in total order, to all including this one.
     fn send(&mut self, to: Option<&NodeName>, message: Vec<u8>);
@@ -22,10 +22,10 @@ pub trait Host {
     /// Sends the answer to a client's request.
     fn reply(&mut self, call: CallId, response: Response);
 
-    /// Sends news to all clients that have subscribed.
+    /// Sends a notification to all subscribed clients.
     fn notify(&mut self, notification: Notification);
 
-    /// Takes this host down at once, by the watchdog or the kernel.
+    /// Self-fences this host immediately, through the watchdog or the kernel.
     fn self_fence(&mut self, action: Action);
 }
 
@@ -46,7 +46,7 @@ impl Driver {
         Self { fencer, processes, started: Instant::now() }
     }
 
-    /// The fencer, to be looked at.
+    /// Read-only access to the fencer state machine.
     pub fn fencer(&self) -> &Fencer {
         &self.fencer
     }
@@ -57,14 +57,14 @@ impl Driver {
         Moment { elapsed: self.started.elapsed(), wall }
     }
 
-    /// Hands one input to the fencer, and does what the fencer wants done.
+    /// Passes one input to the fencer, and performs the resulting outputs.
     pub fn handle(&mut self, registry: &Registry, host: &mut impl Host, input: Input) {
         let now = self.now();
         self.fencer.handle(now, input);
         self.drain(registry, host);
     }
 
-    /// Takes a message of another fencer, or one of its own broadcasts.
+    /// Processes a message from another fencer, or one of this fencer's own broadcasts.
     pub fn handle_message(
         &mut self,
         registry: &Registry,
@@ -77,13 +77,13 @@ impl Driver {
         self.drain(registry, host);
     }
 
-    /// Takes an event of an agent.
+    /// Processes a readiness event of an agent process.
     pub fn handle_event(&mut self, registry: &Registry, host: &mut impl Host, event: &Event) {
         self.processes.handle_event(registry, event);
         self.drain(registry, host);
     }
 
-    /// Lets due timers act.
+    /// Fires expired timers.
     pub fn tick(&mut self, registry: &Registry, host: &mut impl Host) {
         let now = self.now();
         self.processes.handle_time(registry, now.elapsed);
@@ -91,7 +91,7 @@ impl Driver {
         self.drain(registry, host);
     }
 
-    /// How long to wait for events at most; none for as long as it takes.
+    /// The longest time to wait for events; `None` means no limit.
     pub fn poll_timeout(&self) -> Option<Duration> {
         let wakes = [self.fencer.poll_timeout(), self.processes.poll_timeout()];
         let wake = wakes.into_iter().flatten().min()?;
@@ -150,17 +150,17 @@ impl<H: Host> Embedded<H> {
         Ok(Self { driver: Driver::new(fencer, processes), poll, events, host })
     }
 
-    /// See [`Driver::handle`].
+    /// Passes one input to the fencer; see [`Driver::handle`].
     pub fn handle(&mut self, input: Input) {
         self.driver.handle(self.poll.registry(), &mut self.host, input);
     }
 
-    /// See [`Driver::handle_message`].
+    /// Processes a message from a fencer; see [`Driver::handle_message`].
     pub fn handle_message(&mut self, from: NodeName, bytes: &[u8]) {
         self.driver.handle_message(self.poll.registry(), &mut self.host, from, bytes);
     }
 
-    /// For how long to wait at most for the descriptor before the next [`Embedded::turn`].
+    /// The longest time to wait on the file descriptor before the next [`Embedded::turn`].
     pub fn timeout(&self) -> Option<Duration> {
         // An edge-triggered loop is not told again of what did not fit into the last turn.
         let was_full = self.events.iter().count() == self.events.capacity();
@@ -181,12 +181,12 @@ impl<H: Host> Embedded<H> {
         Ok(())
     }
 
-    /// The host, to take what it has collected.
+    /// Mutable access to the host callbacks, for example to take the outputs that they collected.
     pub fn host_mut(&mut self) -> &mut H {
         &mut self.host
     }
 
-    /// The fencer, to be looked at.
+    /// Read-only access to the fencer state machine.
     pub fn fencer(&self) -> &Fencer {
         self.driver.fencer()
     }
@@ -257,10 +257,10 @@ impl Standalone {
         Embedded::new(fencer, processes, Alone::default()).map(Self)
     }
 
-    /// The first token for agents.
+    /// The first `mio` token available for agent processes.
     pub const FIRST_TOKEN: usize = 16;
 
-    /// Hands one input to the fencer, and does what the fencer wants done.
+    /// Passes one input to the fencer, and performs the resulting outputs.
     pub fn handle(&mut self, input: Input) {
         self.0.handle(input);
         self.hear_itself();
@@ -275,34 +275,34 @@ impl Standalone {
         }
     }
 
-    /// For how long to wait at most for the descriptor before the next [`Standalone::turn`].
+    /// The longest time to wait on the file descriptor before the next [`Standalone::turn`].
     pub fn timeout(&self) -> Option<Duration> {
         self.0.timeout()
     }
 
-    /// Waits for whatever comes next, at most so long.
+    /// Waits at most `longest` for events, and processes them.
     pub fn turn(&mut self, longest: Duration) -> io::Result<()> {
         self.0.turn(Some(longest))?;
         self.hear_itself();
         Ok(())
     }
 
-    /// Answers since the last call.
+    /// Takes the replies produced since the last call.
     pub fn take_replies(&mut self) -> Vec<(CallId, Response)> {
         std::mem::take(&mut self.0.host.replies)
     }
 
-    /// News since the last call.
+    /// Takes the notifications produced since the last call.
     pub fn take_news(&mut self) -> Vec<Notification> {
         std::mem::take(&mut self.0.host.news)
     }
 
-    /// Whether the fencer wants this host taken down.
+    /// The self-fencing action that the fencer has requested for this host, if any.
     pub fn wants_self_fence(&self) -> Option<Action> {
         self.0.host.self_fence
     }
 
-    /// The fencer, to be looked at.
+    /// Read-only access to the fencer state machine.
     pub fn fencer(&self) -> &Fencer {
         self.0.fencer()
     }

@@ -1,7 +1,8 @@
-//! Known faults that tests plant, one at a time, to prove that the simulation finds them. Without
-//! the feature `planted-faults` every one of them is compiled out.
+//! Deliberate bugs for mutation testing, which show that the simulation would detect them. Without the `planted-faults`
+//! feature they are compiled out.
 
-/// A fault that can be planted.
+/// A deliberate bug for mutation testing.
+#[doc(alias = "Mutation")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
     /// A fence request that nobody answered in time counts as success.
@@ -10,13 +11,13 @@ pub enum Fault {
     OneDeviceIsEnough,
     /// A reply counts whichever request it answers.
     AnyReplyCounts,
-    /// What an earlier process left behind counts as done.
+    /// Operations left pending by an earlier fencer process count as successful.
     LeftoversAreDone,
-    /// Watchdog fencing is believed after half the time.
+    /// Watchdog self-fencing is assumed complete after half the timeout.
     WatchdogHalfTime,
-    /// A doubled request runs the agent again.
+    /// A duplicate request runs the agent again.
     DoubledRequestsRun,
-    /// The executor tells all about every success on behalf of an owner that fences itself.
+    /// For a self-fencing owner, the executing node broadcasts every successful action as the operation's result.
     AnySuccessCompletes,
 }
 
@@ -30,7 +31,7 @@ mod planting {
     }
 
     impl Fault {
-        /// Every fault, for tests that plant them all.
+        /// Every fault, for tests that try them all.
         pub const ALL: [Self; 7] = [
             Self::TimeoutsAreSuccess,
             Self::OneDeviceIsEnough,
@@ -41,7 +42,7 @@ mod planting {
             Self::AnySuccessCompletes,
         ];
 
-        /// Plants a fault in this thread, or removes it.
+        /// Enables a fault for this thread, or disables it with `None`.
         pub fn plant(fault: Option<Self>) {
             PLANTED.set(fault);
         }

@@ -3,7 +3,7 @@
 /// Why a text is not an interval.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum IntervalError {
-    /// No digits where a number is wanted.
+    /// The text does not start with a number.
     #[error("`{text}` does not begin with a number")]
     NoNumber {
         /// The text as it was given.
@@ -17,7 +17,7 @@ pub enum IntervalError {
         /// The part taken for the unit.
         unit: String,
     },
-    /// Intervals are not negative.
+    /// The interval is negative.
     #[error("`{text}` is negative; an interval is at least 0")]
     Negative {
         /// The text as it was given.
@@ -107,7 +107,7 @@ fn parse_iso(text: &str, mut rest: &str) -> Result<u64, IntervalError> {
     Ok(seconds.min(MAX_INTERVAL_MS / 1000) * 1000)
 }
 
-/// Writes a time limit as result texts show it: `1m30s`, `1.500s`, `20ms`, `0s`.
+/// Formats a timeout for exit reasons: `1m30s`, `1.500s`, `20ms`, `0s`.
 pub fn readable(millis: u64) -> String {
     let (days, rest) = (millis / 86_400_000, millis % 86_400_000);
     let (hours, rest) = (rest / 3_600_000, rest % 3_600_000);

@@ -1,22 +1,19 @@
-//! Fence devices, topology, and the cluster-wide fencing operation.
+//! Fence devices, fencing topology, and the cluster-wide fencing operation.
 //!
-//! A cluster that does not know whether a node is dead makes sure: it *fences* the node. This crate
-//! is the fencer of one node as a library. It knows which of its devices can cut which node off,
-//! runs their agents, and with its peers conducts each fencing as one operation with one owner,
-//! whose end all of them record alike.
+//! A cluster that cannot tell whether a node is dead makes sure by *fencing* it. This crate is the fencer of one node
+//! as a library. It determines which of its devices can fence which node, and runs their agents. Each fencing operation
+//! is coordinated by one fencer, its *owner*, and all fencers record the same result.
 //!
-//! **A node is reported fenced only when an agent says so, or the time of its watchdog is over, or
-//! a human takes the blame.** A timeout, a lost message, an agent killed by a signal, a peer that
-//! is gone, an owner that starts anew: every ambiguous end counts as *not fenced*. Simulation under
-//! all of these, and an exhaustive search for three nodes within a bound, hold the crate to it.
+//! **A node is reported as fenced only when an agent reports success, its watchdog timeout has expired, or an
+//! administrator confirms it manually.** Every ambiguous outcome counts as *not fenced*: a timeout, a lost message, an
+//! agent killed by a signal, a lost peer, or a restarted owner. This is checked by simulation with all of these faults,
+//! and by a bounded exhaustive search for three nodes.
 //!
 //! # How to use it
 //!
-//! [`Fencer`] is a state machine without I/O. Hand it [`Input`]s
-//! with the time; after each, drain its [`Output`]s until there is none, then wait
-//! until [`poll_timeout`](Fencer::poll_timeout) or the next input. Spurious calls are
-//! harmless. Broadcasts must come back to their sender in one order for all, as
-//! a process group provides.
+//! [`Fencer`] is a state machine without I/O. Pass it [`Input`]s with the current time. After each, drain its
+//! [`Output`]s, then wait until [`poll_timeout`](Fencer::poll_timeout) or the next input. Spurious calls are harmless.
+//! Broadcasts must be delivered to all fencers, including the sender, in one total order, as a process group provides.
 //!
 //! ```
 //! use fencing::agent::{Action, Metadata};
@@ -76,26 +73,29 @@
 //! # }
 //! ```
 //!
-//! [`Driver`] runs a fencer on real time with real agents inside a program's own
-//! `mio` loop; [`Standalone`] is one with a loop of its own.
+//! [`Driver`] runs a fencer with a real clock and real agents inside an application's `mio` loop; [`Standalone`] has
+//! its own loop.
 //!
 //! # Secrets
 //!
-//! Parameters of devices go to agents on standard input and nowhere else: they are
-//! [`Secret`](secret::Secret)s, which do not show, and no [`Message`](message::Message) can carry
-//! one. What agents print is stripped of passwords before anyone else sees it.
+//! Device parameters are passed to agents on standard input and nowhere else. They are [`Secret`](secret::Secret)s,
+//! which are hidden in all output, and no [`Message`](message::Message) can carry one. Passwords are removed from agent
+//! output before it is passed on.
 //!
-//! # Where this differs from the reference
+//! # Differences from Pacemaker
 //!
-//! Replies carry the number of the request they answer, so a late or doubled one is never taken for
-//! the answer to another. A request for a real device at a peer is judged by its result even if the
-//! target has a watchdog; only when no peer can do it is the watchdog's time waited for. That time is
-//! counted from when the target left, and says nothing if the target came back meanwhile, or if this
-//! node holds no quorum that it alone can hold ([`Fencer::set_quorum`]). A peer or
-//! an owner that leaves is noticed at once instead of by a timer. Devices are tried in ascending
-//! order of their ids. Exit status 2 of `status` is an answer and is not retried. Differential
-//! histories are merged. A target's success that an executor tells on behalf of an owner that
-//! fences itself is told only if it completes the operation.
+//! - Replies carry the number of their request, so a late or duplicate reply is never mistaken for the reply to
+//!   another.
+//! - A request for a real device on a peer is judged by its result, even if the target has a watchdog. The watchdog
+//!   timeout is used only when no peer can fence the target.
+//! - The watchdog timeout counts from when the target left. It is not relied on if the target rejoined meanwhile, or if
+//!   this node lacks exclusive quorum ([`Fencer::set_quorum`]).
+//! - The loss of a peer or an owner is detected immediately instead of by a timer.
+//! - Devices are tried in ascending order of their ids.
+//! - Exit status 2 of `status` is a valid answer and is not retried.
+//! - Differential histories are merged.
+//! - An executing node broadcasts success on behalf of a self-fencing owner only if that success completes the
+//!   operation.
 
 #![deny(unsafe_code)]
 #![warn(missing_docs)]

@@ -8,19 +8,19 @@ use std::sync::Arc;
 /// Longest accepted name, in bytes.
 pub const MAX_NAME: usize = 255;
 
-/// Why a text is not a name.
+/// Why a node, device or agent name is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NameError {
     /// A name must have at least one character.
     #[error("a {kind} must not be empty")]
     Empty {
-        /// What was being named.
+        /// The kind of name, for the error message.
         kind: &'static str,
     },
     /// A name is at most [`MAX_NAME`] bytes long.
     #[error("a {kind} has {length} bytes; at most {MAX_NAME} are accepted")]
     TooLong {
-        /// What was being named.
+        /// The kind of name, for the error message.
         kind: &'static str,
         /// Its length in bytes.
         length: usize,
@@ -28,7 +28,7 @@ pub enum NameError {
     /// A name goes to agents as one line of text, so it must not hold control characters.
     #[error("a {kind} holds a control character at byte {at}; printable text is accepted")]
     Control {
-        /// What was being named.
+        /// The kind of name, for the error message.
         kind: &'static str,
         /// Byte offset of the character.
         at: usize,
@@ -217,7 +217,7 @@ impl AgentName {
         Self("fence_watchdog".into())
     }
 
-    /// The watchdog agent of the implicit device, which no file stands for.
+    /// The agent name of the implicit watchdog device, which has no executable.
     pub fn watchdog_internal() -> Self {
         Self("#watchdog".into())
     }

@@ -22,45 +22,46 @@ pub mod exit {
     pub const NOT_INSTALLED: i32 = 5;
     /// The request was not understood.
     pub const PROTOCOL: i32 = 76;
-    /// The record is the left-over of a fencer that is gone.
+    /// The operation was left pending by a fencer that has exited.
     pub const EXPIRED: i32 = 110;
-    /// Time ran out.
+    /// The operation timed out.
     pub const TIMEOUT: i32 = 124;
     /// No exit status is known.
     pub const INDETERMINATE: i32 = 193;
 }
 
-/// Whether something could be executed at all, with its number on the classic wire.
+/// The execution status of an action: whether it could be run to completion. The values are those of Pacemaker's
+/// protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(i8)]
 pub enum ExecutionStatus {
     /// No result was set yet.
     Unknown = -2,
-    /// It has not ended yet.
+    /// The action is still running.
     Pending = -1,
-    /// It ran; the exit status is valid.
+    /// The action ran to completion; the exit status is valid.
     Done = 0,
-    /// Withdrawn before it ended.
+    /// The action was cancelled.
     Cancelled = 1,
-    /// It did not end in time.
+    /// The action timed out.
     Timeout = 2,
     /// Not supported by the agent.
     NotSupported = 3,
-    /// It could not be run or ended abnormally.
+    /// The action could not be run, or terminated abnormally.
     Error = 4,
-    /// As before; do not retry on this node.
+    /// An execution error that must not be retried on this node.
     HardError = 5,
-    /// As before; do not retry anywhere.
+    /// An execution error that must not be retried on any node.
     FatalError = 6,
     /// The agent is not installed.
     NotInstalled = 7,
-    /// No connection to whoever should execute it.
+    /// There is no connection to the fencer that should execute the action.
     NotConnected = 8,
-    /// It cannot be attempted now or in this form.
+    /// The action cannot be attempted now or in this form.
     Invalid = 9,
-    /// No device can do it.
+    /// No fence device can perform the action.
     NoFenceDevice = 10,
-    /// Its secrets could not be read.
+    /// The device's secrets could not be read.
     NoSecrets = 11,
 }
 
@@ -123,11 +124,11 @@ impl fmt::Display for ExecutionStatus {
 pub struct Outcome {
     /// Exit status of the agent, or one of [`exit`].
     pub exit: i32,
-    /// Whether it ran.
+    /// The execution status: whether the action could be run to completion.
     pub status: ExecutionStatus,
     /// One line that explains the result.
     pub reason: Option<String>,
-    /// What the agent printed on standard output, secrets stripped, at most [`MAX_OUTPUT`].
+    /// The agent's standard output, with secrets removed; at most [`MAX_OUTPUT`] bytes.
     pub output: String,
 }
 
@@ -148,17 +149,17 @@ impl Outcome {
         Self { exit, status, reason: Some(reason), output: String::new() }
     }
 
-    /// Not in time.
+    /// A timeout result with this reason.
     pub fn timeout(reason: impl Into<String>) -> Self {
         Self::failed(ExecutionStatus::Timeout, exit::ERROR, reason)
     }
 
-    /// No device can do it.
+    /// A result for an action that no fence device can perform.
     pub fn no_fence_device(reason: impl Into<String>) -> Self {
         Self::failed(ExecutionStatus::NoFenceDevice, exit::ERROR, reason)
     }
 
-    /// The request is refused.
+    /// A result for a request that is rejected as invalid.
     pub fn invalid(exit: i32, reason: impl Into<String>) -> Self {
         Self::failed(ExecutionStatus::Invalid, exit, reason)
     }
@@ -233,7 +234,7 @@ pub fn exit_text(exit: i32) -> &'static str {
     }
 }
 
-/// Errors that tools know. Each has its own text and exit code.
+/// A fencing error as the CLI tools report it. Each has its own message and exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FencingError {
     /// Not finished yet.
@@ -242,19 +243,19 @@ pub enum FencingError {
     /// The request was withdrawn before its end.
     #[error("Operation canceled")]
     Cancelled,
-    /// Not in time.
+    /// The operation timed out.
     #[error("Timer expired")]
     TimerExpired,
     /// The agent is missing.
     #[error("No such file or directory")]
     NoSuchFile,
-    /// The agent cannot do it.
+    /// The agent does not support the action.
     #[error("Operation not supported")]
     NotSupported,
-    /// There is no connection to whoever should do it.
+    /// There is no connection to the fencer that should execute the action.
     #[error("Transport endpoint is not connected")]
     NotConnected,
-    /// No device can do it.
+    /// No fence device can perform the action.
     #[error("No such device")]
     NoSuchDevice,
     /// Not allowed, or the secrets could not be read.
@@ -266,7 +267,7 @@ pub enum FencingError {
     /// The request was not understood.
     #[error("Protocol error")]
     Protocol,
-    /// The operation was left behind by a fencer that is gone.
+    /// The operation was left pending by a fencer that has exited.
     #[error("No route to host")]
     HostUnreachable,
     /// The agent failed, and why is not known here.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// What stands in the place of a hidden value.
+/// The text displayed in place of a secret value.
 pub const HIDDEN: &str = "<hidden>";
 
 /// Parts of parameter names that mark a value as one to strip from whatever an agent prints.
@@ -14,7 +14,7 @@ const SENSITIVE: [&str; 7] =
 /// was not meant, and gives nothing away.
 const SHORTEST_REDACTED: usize = 3;
 
-/// A text that shows as [`HIDDEN`] and is read on purpose only.
+/// A secret string that is displayed as [`HIDDEN`] and must be exposed explicitly.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);
 
@@ -78,13 +78,13 @@ impl Parameters {
         self.0.len()
     }
 
-    /// Whether there are none.
+    /// Whether there are no parameters.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Whether both sets ask the same of a device: names the cluster adds for itself are left out,
-    /// and values compare without regard to ASCII case.
+    /// Whether both parameter sets configure a device identically. Parameters that the cluster adds are ignored, and
+    /// values are compared without regard to ASCII case.
     pub fn same_device_settings(&self, other: &Self) -> bool {
         let counts = |name: &str| !name.starts_with("CRM_meta_") && name != "crm_feature_set";
         let own = self.iter().filter(|(name, _)| counts(name));
@@ -93,7 +93,7 @@ impl Parameters {
             .eq(theirs.map(|(name, value)| (name, value.expose().to_ascii_lowercase())))
     }
 
-    /// What must be stripped from the output of an agent that was given these parameters.
+    /// Creates a redactor that removes these parameters' secrets from an agent's output.
     pub fn redactor(&self) -> Redactor {
         let mut values: Vec<String> = self
             .iter()
@@ -106,7 +106,7 @@ impl Parameters {
     }
 }
 
-/// Whether a parameter of this name holds something to keep from the eyes of others.
+/// Whether a parameter of this name holds a secret.
 pub fn is_sensitive(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     SENSITIVE.iter().any(|part| name.contains(part))

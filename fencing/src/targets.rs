@@ -1,4 +1,4 @@
-//! Target lists, host maps and per-target delays: the small languages of device options.
+//! Parsers for the device options that hold target lists, host maps and per-target delays.
 
 use std::collections::BTreeMap;
 
@@ -8,8 +8,8 @@ use crate::name::NodeName;
 /// Most targets kept from one list.
 pub const MAX_TARGETS: usize = 16_384;
 
-/// Reads a target list, from `pcmk_host_list` or from the output of an agent's `list`. Entries that
-/// are no names are left out and returned as the second list.
+/// Parses a target list, from `pcmk_host_list` or from the output of an agent's `list`. Invalid entries are skipped and
+/// returned as the second list.
 pub fn parse_list(text: &str) -> (Vec<String>, Vec<String>) {
     let (mut targets, mut refused) = (Vec::new(), Vec::new());
     for line in text.split('\n').flat_map(|line| line.split("\\n")) {

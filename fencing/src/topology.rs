@@ -201,8 +201,8 @@ fn slot(index: u32) -> Option<usize> {
     (1..=u32::from(MAX_LEVEL)).contains(&index).then(|| index as usize - 1)
 }
 
-/// Reads the `fencing-level` children of a `fencing-topology` element; a level whose parts are no
-/// names is returned as an error line.
+/// Parses the `fencing-level` children of a `fencing-topology` element. A level with an invalid name is returned as an
+/// error message.
 pub fn read_levels(section: roxmltree::Node<'_, '_>) -> (Vec<LevelDefinition>, Vec<String>) {
     let (mut levels, mut refused) = (Vec::new(), Vec::new());
     for node in section.children().filter(|node| node.has_tag_name("fencing-level")) {

@@ -17,12 +17,12 @@ use crate::outcome::{ExecStatus, OcfExit, Outcome};
 /// What stands for the unknown transition of a result without a key.
 const NO_UUID: &str = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
 
-/// Who writes, and with what knowledge.
+/// The context needed to write a resource history entry: node, origin, feature set and agent metadata.
 #[derive(Debug, Clone, Copy)]
 pub struct HistoryContext<'a> {
     /// The name of the node that writes.
     pub node: &'a str,
-    /// What wrote it, for `crm-debug-origin`.
+    /// The value for `crm-debug-origin`.
     pub origin: &'a str,
     /// The feature set to record if the request did not carry one.
     pub feature_set: &'a str,
@@ -80,14 +80,14 @@ impl fmt::Display for HistoryEntry {
     }
 }
 
-/// An action leaves a record; other results are only acknowledged.
+/// Whether results of this action are recorded in the CIB. Other results are only acknowledged.
 #[must_use]
 pub fn is_recordable(action: &str) -> bool {
     !matches!(action, "cancel" | "delete" | "notify" | "meta-data")
 }
 
-/// The result as the controller takes it. An error whose exit code tells the state of the resource
-/// counts as done; the scheduler decides what follows.
+/// Converts a result to the form that the controller records. An error whose exit code indicates the resource's state
+/// counts as completed; the scheduler decides on recovery.
 #[must_use]
 pub fn for_controller(mut outcome: Outcome) -> Outcome {
     let tells_state = matches!(
@@ -100,7 +100,7 @@ pub fn for_controller(mut outcome: Outcome) -> Outcome {
     outcome
 }
 
-/// A result counts as a failure, given the exit code that was expected.
+/// Whether a result counts as a failure, given the expected exit code.
 #[must_use]
 pub fn is_failure(exit: OcfExit, status: ExecStatus, expected: i32) -> bool {
     match status {
@@ -119,7 +119,7 @@ pub fn is_failure(exit: OcfExit, status: ExecStatus, expected: i32) -> bool {
     }
 }
 
-/// The exit code that a transition key expects, 0 if it is no key.
+/// The expected exit code in a transition key; 0 if the key is invalid.
 #[must_use]
 pub fn expected_exit(transition_key: &str) -> i32 {
     let mut parts = transition_key.split(':');
@@ -153,8 +153,7 @@ pub fn entries(result: &OperationResult, context: &HistoryContext<'_>) -> Vec<Hi
     .entries(context)
 }
 
-/// Whether the history is to say that an operation is about to run: unless the request declines it by
-/// `CRM_meta_record_pending`.
+/// Whether the operation is recorded as pending in the history. It is, unless `CRM_meta_record_pending` disables that.
 #[must_use]
 pub fn is_pending_recorded(request: &Request) -> bool {
     !request.parameters.get("CRM_meta_record_pending").is_some_and(|value| {
@@ -162,8 +161,8 @@ pub fn is_pending_recorded(request: &Request) -> bool {
     })
 }
 
-/// The entry that says an operation is about to run; none for actions without a record. Whether it belongs into
-/// the history says [`is_pending_recorded`].
+/// The history entry that marks an operation as pending; `None` for actions that are not recorded. Use
+/// [`is_pending_recorded`] to decide whether to write it.
 #[must_use]
 pub fn pending_entry(
     request: &Request,

@@ -12,13 +12,13 @@ use crate::executor::Task;
 /// Its debug output shows no values of variables, which may be secret.
 #[derive(Clone, PartialEq, Eq)]
 pub struct CommandLine {
-    /// What to execute.
+    /// The path of the executable.
     pub path: PathBuf,
     /// Arguments after the path.
     pub arguments: Vec<String>,
-    /// Variables to set over the inherited ones, in order; without a value: to unset.
+    /// Environment variables to set over the inherited ones, in sequence. `None` unsets a variable.
     pub environment: Vec<(String, Option<OsString>)>,
-    /// What it reads from its standard input, at most 4096 bytes.
+    /// The data for the process's standard input, at most 4096 bytes.
     pub input: Vec<u8>,
 }
 
@@ -34,8 +34,8 @@ impl fmt::Debug for CommandLine {
 }
 
 impl CommandLine {
-    /// The command line of a task whose agent is at `path`, run under `standard`: the task's own,
-    /// or what `service` stands for.
+    /// Builds the command line for a task whose agent is at `path`. `standard` is the task's own standard, or the one
+    /// to which `service` resolved.
     #[must_use]
     pub fn of_task(task: &Task, standard: &Standard, path: &Path, ocf_root: &Path) -> Self {
         let mut environment = vec![("NOTIFY_SOCKET".to_string(), None)];
@@ -84,9 +84,9 @@ impl CommandLine {
     }
 }
 
-/// The variables by which agents learn where to log, from the cluster's options `logfacility` and
-/// `logfile`, with those options as the daemons themselves know them. A debug log is told only when
-/// debugging is on for the executor.
+/// The environment variables that direct agents' logging, derived from the cluster's `logfacility` and `logfile`
+/// options. They include those options as the daemons use them. A debug log is set only when debugging is enabled for
+/// the executor.
 #[must_use]
 pub fn log_environment(
     facility: Option<&str>,

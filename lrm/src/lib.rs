@@ -1,17 +1,15 @@
-//! Runs resource agents of every standard, one queue per resource, with recurring monitors: the
-//! local executor of a high-availability cluster, as a library.
+//! The local executor of a high-availability cluster, as a library: runs resource agents of every standard, with one
+//! queue per resource and recurring monitors.
 //!
-//! A *resource* is registered under an id with the agent that implements it. *Operations* are then
-//! requested on it: `start`, `stop`, `monitor` every ten seconds. One operation of a resource runs
-//! at a time, those of different resources run side by side. Each result is reported as an event,
-//! with an OCF exit code, an execution status and a reason.
+//! A *resource* is registered under an id with the agent that implements it. *Operations* are then requested on it:
+//! `start`, `stop`, `monitor` every ten seconds. Each resource runs one operation at a time, and different resources
+//! run in parallel. Each result is reported as an event, with an OCF exit code, an execution status and a reason.
 //!
-//! The [`executor`] is a state machine without I/O; its docs hold the drain contract. The [`driver`]
-//! runs it on real processes, D-Bus and clocks in one `mio` loop; on a busy machine results come at
-//! once from a thread that goes before others ([`driver::run_first`]). What an agent is handed is in
-//! [`invocation`], what its end means in [`outcome`], and what the cluster records of it in
-//! [`history`]. Programs that know Pacemaker's executor talk to this one in [`protocol`];
-//! [`service`] answers them.
+//! The [`executor`] is a state machine without I/O; its documentation describes how to drive it. The [`driver`] runs it
+//! with real processes, D-Bus and clocks in one `mio` loop, and [`driver::run_first`] raises that thread's scheduling
+//! priority so that results arrive promptly under load. [`invocation`] builds an agent's command line and environment,
+//! [`outcome`] interprets its exit status, and [`history`] builds the CIB history entries. [`protocol`] implements
+//! Pacemaker's executor protocol, and [`service`] serves its clients.
 //!
 //! ```
 //! # #[cfg(feature = "driver")]

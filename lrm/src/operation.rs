@@ -1,4 +1,4 @@
-//! What a client asks for: resources to register and operations to run on them.
+//! The types of client requests: resources to register and operations to run on them.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,7 +10,7 @@ use thiserror::Error;
 
 use crate::agent::AgentSpec;
 
-/// A part of a request that cannot be what it was given as.
+/// An invalid resource id, action name or parameter in a request.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum RequestError {
     /// An id or action name is empty.
@@ -87,7 +87,7 @@ impl Action {
         self.0.eq_ignore_ascii_case(name)
     }
 
-    /// Asks whether the resource runs.
+    /// Whether the action checks the resource's status.
     #[must_use]
     pub fn asks_status(&self) -> bool {
         self.is("monitor") || self.is("status")
@@ -131,7 +131,7 @@ impl Interval {
     /// For an operation that runs once.
     pub const ONCE: Self = Self(0);
 
-    /// Every so many milliseconds, counted from the end of a run.
+    /// An interval in milliseconds, counted from the end of a run.
     #[must_use]
     pub fn from_millis(ms: u32) -> Self {
         Self(ms)
@@ -149,7 +149,7 @@ impl Interval {
         self.0 > 0
     }
 
-    /// The same time for the standard library's functions.
+    /// The interval as a `Duration`.
     #[must_use]
     pub fn duration(self) -> Duration {
         Duration::from_millis(self.0.into())
@@ -175,7 +175,7 @@ impl fmt::Display for OpKey {
 
 /// The parameters of an operation, by name. The first value given for a name wins.
 ///
-/// Debug output shows no value whose name promises a secret.
+/// Debug output hides the values of parameters whose names suggest a secret.
 #[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(try_from = "BTreeMap<String, String>", into = "BTreeMap<String, String>")]
 pub struct Parameters(BTreeMap<String, String>);
@@ -187,10 +187,10 @@ impl Parameters {
         Self::default()
     }
 
-    /// Adds one, unless the name has a value already.
+    /// Adds a parameter, unless it is already set.
     ///
     /// # Errors
-    /// When name and value cannot stand in an environment.
+    /// Fails if the name or value is not valid for an environment variable.
     pub fn insert(&mut self, name: &str, value: &str) -> Result<(), RequestError> {
         if name.is_empty() || name.contains('=') {
             return Err(RequestError::ParameterName(name.into()));
@@ -223,7 +223,7 @@ impl Parameters {
         self.0.get(name).map(String::as_str)
     }
 
-    /// All, sorted by name.
+    /// Iterates over all parameters, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
@@ -266,15 +266,15 @@ impl From<Parameters> for BTreeMap<String, String> {
 /// A resource to register.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resource {
-    /// Its id, by which operations name it.
+    /// The resource id, by which operations refer to it.
     pub id: ResourceId,
-    /// The agent that implements it; whether it exists is not asked.
+    /// The agent that implements the resource. Its existence is not checked.
     pub agent: Arc<AgentSpec>,
     /// Cancel a recurring operation of this resource when the client that asked for it leaves.
     pub drop_recurring: bool,
 }
 
-/// Who asks. The caller numbers its clients.
+/// The id of an executor client, assigned by the caller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ClientId(pub u64);
 
@@ -285,17 +285,17 @@ pub struct CallId(pub u32);
 /// An operation to run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Request {
-    /// On which resource; it must be registered.
+    /// The resource to act on, which must be registered.
     pub resource: ResourceId,
     /// The action that the agent is asked for.
     pub action: Action,
-    /// How often; [`Interval::ONCE`] for a single run.
+    /// The recurrence interval; [`Interval::ONCE`] for a single run.
     pub interval: Interval,
     /// How long one run may take, counted from the start of its process; zero is no limit.
     pub timeout: Duration,
     /// How long to wait before the first run.
     pub start_delay: Duration,
-    /// Everything for the agent, meta-attributes included.
+    /// The parameters for the agent, including meta-attributes.
     pub parameters: Arc<Parameters>,
     /// An opaque text that comes back with the result.
     pub user_data: Arc<str>,
@@ -336,7 +336,7 @@ impl Request {
         self
     }
 
-    /// The name of the operation, by which it is found again.
+    /// The operation key (resource, action and interval) that identifies the operation.
     #[must_use]
     pub fn key(&self) -> OpKey {
         OpKey {

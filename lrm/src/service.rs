@@ -1,8 +1,8 @@
-//! Serves programs that speak the executor's protocol: who is connected, what they ask of an
-//! [`Executor`], what they are told. It does no I/O.
+//! The server side of the executor protocol, without I/O: tracks clients, passes their requests to an [`Executor`], and
+//! produces replies and notifications.
 //!
-//! The caller numbers its clients, hands over what they send and every event of the executor, and
-//! takes answers with [`Service::poll_output`] until there are none after each call.
+//! The caller assigns client ids, passes in client messages and every executor event, and drains
+//! [`Service::poll_output`] after each call.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -23,28 +23,29 @@ const NO_DEVICE: i32 = -19;
 /// `EINPROGRESS`: an operation of the resource still runs.
 const IN_PROGRESS: i32 = -115;
 
-/// Where a client connects from, and as whom.
+/// A client's access level, determined by its origin and user.
+#[doc(alias = "privilege")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Standing {
-    /// From this machine, as root or the cluster's user.
+    /// A local client running as root or the cluster user.
     Local,
-    /// From this machine, as somebody else: it may introduce itself, and nothing more.
+    /// An unprivileged local client, which may only send `Hello`.
     Guest,
-    /// From another machine, with the cluster's key.
+    /// A remote client that authenticated with the cluster's key.
     Remote,
 }
 
-/// What is to be done.
+/// An action that the caller must perform for the [`Service`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ServiceOutput {
-    /// Send a message to a client. A reply has the number of its command; to a client of this
-    /// machine that is the number of the frame, and nothing else has one.
+    /// Send a message to a client. A reply carries the number of its command. For a local client that is the number of
+    /// the IPC frame, and other messages have no number.
     Send(ClientId, Numbered<ServerMessage>),
-    /// A client can connect programs of this machine with the cluster from now on.
+    /// This client is now an IPC provider: it can proxy local clients to the cluster.
     Provider(ClientId),
-    /// A message for a program of this machine, from such a client.
+    /// A proxy message from an IPC provider, for a local client.
     Proxy(ClientId, ProxyMessage),
-    /// See that the cluster's `fencing-watchdog-timeout`, if it has one, fits this machine's watchdog.
+    /// Check that the cluster's `fencing-watchdog-timeout`, if set, is compatible with this host's watchdog.
     CheckWatchdog(Option<String>),
 }
 
@@ -55,7 +56,7 @@ struct Client {
     name: Option<String>,
 }
 
-/// See the [module](self).
+/// The server side of the executor protocol; see the [module documentation](self).
 #[derive(Debug, Default)]
 pub struct Service {
     clients: BTreeMap<ClientId, Client>,
@@ -65,13 +66,13 @@ pub struct Service {
 }
 
 impl Service {
-    /// Nobody is connected. `began` is when the executor began, for its age.
+    /// Creates a service without clients. `began` is the executor's start time, used to report its uptime.
     #[must_use]
     pub fn new(began: Now) -> Self {
         Self { began: began.monotonic, ..Self::default() }
     }
 
-    /// The same, for a node that is to start in this state (`standby`, `online`).
+    /// Sets the state in which the node is to start (`standby`, `online`).
     #[must_use]
     pub fn with_start_state(self, state: Option<String>) -> Self {
         Self { start_state: state, ..self }
@@ -94,7 +95,7 @@ impl Service {
         }
     }
 
-    /// All clients have gone.
+    /// Reports that all clients have disconnected.
     pub fn clear(&mut self, executor: &mut Executor, now: Now) {
         while let Some(client) = self.clients.keys().next().copied() {
             self.closed(executor, now, client);
@@ -109,13 +110,12 @@ impl Service {
         named.unwrap_or("a client without a name")
     }
 
-    /// What is to be done next.
+    /// The next action for the caller to perform, or `None`.
     pub fn poll_output(&mut self) -> Option<ServiceOutput> {
         self.outputs.pop_front()
     }
 
-    /// Takes the text of a message. `frame` is the number of a local one's frame, if the client waits
-    /// for a reply.
+    /// Processes a message from a client. `frame` is the IPC frame number of a local client that waits for a reply.
     pub fn received(
         &mut self,
         executor: &mut Executor,
@@ -168,7 +168,7 @@ impl Service {
         }
     }
 
-    /// Tells clients of an event of the executor.
+    /// Notifies clients of an executor event.
     pub fn event(&mut self, event: &Event) {
         let notification = match &event.kind {
             EventKind::Registered { resource, call } => {
@@ -188,8 +188,7 @@ impl Service {
         }
     }
 
-    /// A message of a program of this machine, or about it, for a client that connects it with the
-    /// cluster.
+    /// Forwards a proxy message from or about a local client to its IPC provider.
     pub fn forward(&mut self, provider: ClientId, message: ProxyMessage) {
         self.send(provider, ServerMessage::Proxy(message));
     }

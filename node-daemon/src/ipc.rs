@@ -1,5 +1,5 @@
-//! Local IPC: how command lines, agents and other programs of a node talk to it. How messages travel is in the crate
-//! [`cluster_ipc`], what they mean in [`cluster_subsystems::clients`].
+//! Local IPC between a node and its CLI tools, agents and other clients. The transport is in the crate [`cluster_ipc`],
+//! the protocols in [`cluster_subsystems::clients`].
 
 pub use cluster_ipc::server::groups_of;
 pub use cluster_ipc::{client, endpoint, frame, handshake, parts};

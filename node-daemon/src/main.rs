@@ -1,7 +1,7 @@
-//! Understudy's daemon and command lines.
+//! Understudy's daemon and CLI tools.
 //!
-//! One program: called under its own name it takes subcommands, called through a link named like a
-//! classic tool (`crm_simulate`) it is that tool.
+//! This is a multi-call binary: under its own name it takes subcommands, and through a link named after a Pacemaker or
+//! corosync tool (`crm_simulate`) it acts as that tool.
 
 use std::ffi::OsString;
 use std::path::Path;

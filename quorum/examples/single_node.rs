@@ -1,5 +1,5 @@
-//! The smallest honest daemon: one node that counts its votes, keeps its memory on disk, delivers
-//! its own multicasts (a ring of one needs no network) and prints its status.
+//! A minimal daemon: one node that computes quorum, persists its state, delivers its own multicasts (a single-node ring
+//! needs no network) and prints its status.
 //!
 //! ```text
 //! cargo run -p quorum --example single_node -- /tmp/state expected_votes=1 wait_for_all=1

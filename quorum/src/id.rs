@@ -3,7 +3,7 @@
 use std::fmt;
 use std::num::NonZeroU32;
 
-/// Number of a cluster node, 1 to 2³²−1. Zero is the quorum device's and never a node's.
+/// A cluster node id, 1 to 2³²−1. Zero is reserved for the quorum device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct NodeId(NonZeroU32);

@@ -1,11 +1,10 @@
 #![forbid(unsafe_code)]
-//! Who may act: votes, partitions, tie-breakers, and the election of the designated controller.
+//! Quorum and leader election: votes, partitions, tie-breakers, and the election of the designated controller (DC).
 //!
-//! A cluster that falls apart must not act in two places. [`Votes`] turns the views
-//! and ordered messages of a group messaging layer into one verdict per ring, *quorate* or not,
-//! that all members of the ring share. [`Election`](election::Election) then finds the one member
-//! that leads. Both are state machines without I/O: time comes in as an argument, what they want
-//! done comes out as values, and the same code runs in a daemon and in a simulation.
+//! To prevent split brain, at most one partition of a cluster may act. [`Votes`] turns the views and ordered messages
+//! of a group messaging layer into one quorum state per ring, *quorate* or not, on which all members of the ring agree.
+//! [`Election`](election::Election) then elects one member as the leader. Both are state machines without I/O: time is
+//! an argument and actions are returned as values, so the same code runs in a daemon and in a simulation.
 //!
 //! ```
 //! use std::time::Duration;
@@ -53,27 +52,26 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! # What differs from corosync's votequorum
-//! The verdicts are those operators know (every option, the worked scenarios are the crate's story
-//! tests), but they are reached so that members cannot disagree:
+//! # Differences from corosync's votequorum
+//! The results are those that operators know from votequorum (the crate's scenario tests cover every option), but they
+//! are computed so that members cannot disagree:
 //!
-//! * A ring's verdict is computed by every member from the same reports, not from each one's own
-//!   history. Members that arrive from another ring keep its verdict only if they have quorum
-//!   among themselves.
-//! * What a partition remembers of the last quorum travels with its members and is known to all
-//!   before anybody acts on it, so two halves cannot both take the tie-breaker for theirs, and a
-//!   member cut off from a re-based remnant cannot help to outvote it.
-//! * `last_man_standing` re-bases at one point of the message order, on all members at once.
-//! * `wait_for_all` is over when the votes reach the *highest* expected votes of any member.
-//! * `allow_downscale` really lowers quorum with orderly departures, not below the configured
-//!   expected votes, and only in a quorate partition; tracking never lowers what is configured.
-//! * With a node list and explicit `device.votes`, the device's votes are expected from the start
-//!   and not only once they have been seen.
-//! * Refused requests are checked again where they are ordered, and answered only then.
+//! - Every member computes a ring's quorum state from the same reports, not from its own history. Members that arrive
+//!   from another ring keep its quorate state only if they have quorum among themselves.
+//! - Members carry the history of the last quorate membership with them, and all know it before any acts on it. Two
+//!   halves therefore cannot both win the tie-breaker, and a member cut off from a partition that lowered its expected
+//!   votes cannot help to outvote that partition.
+//! - `last_man_standing` lowers the expected votes on all members at the same point in the message order.
+//! - `wait_for_all` ends when the votes reach the *highest* expected votes of any member.
+//! - `allow_downscale` does lower quorum when nodes leave cleanly, but not below the configured expected votes, and
+//!   only in a quorate partition. Tracking never lowers the configured value.
+//! - With a nodelist and explicit `device.votes`, the device's votes are expected from the start, not only once they
+//!   have been seen.
+//! - Requests are validated again when they are delivered in the total order, and answered only then.
 //!
-//! A verdict is about a ring and ends with it: whoever acts on it asks messaging how long the ring holds
-//! (`cpg`'s `Protocol::token_deadline`) and begins nothing after that. A node that is paused while it
-//! acts still goes on until it looks again: act on resources of others only after fencing them.
+//! A quorum state is valid only as long as its ring. Before acting on it, check the ring's deadline (`cpg`'s
+//! `Protocol::token_deadline`), and start nothing after that time. A node that stalls in the middle of an action still
+//! continues until its next check, so take over another node's resources only after fencing it.
 
 pub mod id;
 pub mod memory;

@@ -1,36 +1,36 @@
-//! Memory of quorum: which view had it last, for the tie-breaker and for continuity.
+//! The history of quorate memberships, used for the tie-breaker and to carry quorum across membership changes.
 
 use crate::id::{NodeId, RingId};
 
-/// Most views with quorum that are not confirmed yet.
+/// The maximum number of unconfirmed quorate memberships that a node remembers.
 pub const MAX_ATTEMPTS: usize = 16;
 
 /// The last view that had quorum by votes, as far as a node knows.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LastQuorate {
-    /// Its ring; `None` for a node alone before its first ring.
+    /// The ring id; `None` for a single node before its first ring.
     pub ring: Option<RingId>,
-    /// Its members with their votes, by ascending id.
+    /// The members with their votes, by ascending id.
     pub members: Vec<(NodeId, u32)>,
 }
 
-/// What a node remembers of partitions that had quorum, for the tie-breaker and for continuity.
+/// A node's history of quorate memberships, used for the tie-breaker and to carry quorum across membership changes.
 ///
-/// A view that will have quorum is first an *attempt*: every member remembers it before any of
-/// them gives its verdict. A member that gives the verdict knows it *confirmed* and forgets all
-/// before; one that is cut off in between cannot know, and must satisfy the view confirmed before
-/// as well as every attempt since (after Lotem, Keidar and Dolev, *Dynamic voting for consistent
-/// primary components*, PODC 1997).
+/// A membership that will be quorate is first an *attempt*: every member records it before any member announces quorum.
+/// A member that announces quorum marks it *confirmed* and discards older entries. A member that is cut off in between
+/// cannot know the outcome, so it must satisfy the last confirmed membership and every later attempt (after Lotem,
+/// Keidar and Dolev, *Dynamic voting for consistent primary components*, PODC 1997).
+#[doc(alias = "quorum history")]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Memory {
     /// The last view known to have had quorum.
     pub confirmed: Option<LastQuorate>,
-    /// Later views that may have had it, by ascending ring.
+    /// Later memberships that may have been quorate, by ascending ring id.
     pub attempts: Vec<LastQuorate>,
 }
 
 impl Memory {
-    /// All views to be satisfied.
+    /// The confirmed membership and all later attempts. A new partition is checked against each of them.
     pub fn views(&self) -> impl Iterator<Item = &LastQuorate> {
         self.confirmed.iter().chain(&self.attempts)
     }
@@ -47,7 +47,7 @@ impl Memory {
         self.attempts.len() >= MAX_ATTEMPTS
     }
 
-    /// What several nodes remember together.
+    /// Merges the quorum histories of several nodes.
     #[must_use]
     pub fn merged<'a>(memories: impl Iterator<Item = &'a Memory> + Clone) -> Memory {
         let confirmed = memories.clone().filter_map(|m| m.confirmed.as_ref());

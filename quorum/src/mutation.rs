@@ -1,38 +1,39 @@
-//! Planted mistakes, compiled only with the feature `mutations`, which prove that the simulation
-//! and the explorer would notice. Without the feature every switch is the constant `false`.
+//! Deliberate bugs for mutation testing, which show that the simulation and the state explorer would detect them.
+//! Without the `mutations` feature every switch is the constant `false`.
 
-/// One mistake that can be planted.
+/// A deliberate bug for mutation testing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutation {
     /// The lowest member's votes are counted twice.
     CountAVoteTwice,
-    /// "At least half" in place of "more than half".
+    /// Quorum requires at least half of the votes instead of more than half.
     HalfIsEnough,
-    /// The tie-breaker favours whoever asks.
+    /// The tie-breaker always favours the local partition.
     EitherHalfBreaksTheTie,
-    /// Arriving members keep the verdict of their old ring, however few of it they are.
+    /// Members keep the quorum state of their old ring, however few of its members remain.
     TrustOldVerdicts,
-    /// A waiting node accepts a majority in place of everybody.
+    /// `wait_for_all` is satisfied by a majority instead of all nodes.
     StopWaitingAtMajority,
-    /// The new ring's verdict is given before all members have reported.
+    /// The new ring's quorum state is announced before all members have reported.
     ActivateEarly,
     /// An answer of the device about another ring counts.
     AcceptStaleDeviceAnswer,
-    /// Rebasing happens where the timer fires instead of where the message is ordered.
+    /// `last_man_standing` lowers the expected votes when the local timer fires, instead of when the ordered message is
+    /// delivered.
     RebaseOutOfOrder,
-    /// A refused request has been applied already.
+    /// A request is applied before it is validated.
     ApplyBeforeCheck,
     /// The arbiter gives the votes to the winner before the loser has confirmed.
     GrantUnconfirmed,
-    /// The lease lasts from when an answer of the arbiter came, however late, not from when it was asked.
+    /// The lease is counted from the arrival of the arbiter's reply, instead of from the request.
     LateAnswerExtendsLease,
     /// Half of the voters suffice to win an election.
     WinWithHalf,
-    /// Of two versions the newer wins at the one, the older at the other.
+    /// Nodes disagree on whether the newer or the older version wins an election.
     NewerVersionWinsToo,
 }
 
-/// Every mistake there is.
+/// Every mutation, for tests that try them all.
 pub const ALL: [Mutation; 13] = [
     Mutation::CountAVoteTwice,
     Mutation::HalfIsEnough,
@@ -54,7 +55,7 @@ thread_local! {
     static PLANTED: std::cell::Cell<Option<Mutation>> = const { std::cell::Cell::new(None) };
 }
 
-/// Plants one mistake (or none) for the machines that run on this thread.
+/// Enables one mutation, or none, for the state machines that run on this thread.
 #[cfg(feature = "mutations")]
 pub fn plant(mutation: Option<Mutation>) {
     PLANTED.set(mutation);

@@ -1,78 +1,78 @@
-//! What the votes layer has to tell the log: typed, with the wording of the reference.
+//! Typed log messages of the quorum service, in corosync's wording.
 
 use std::fmt;
 
 use crate::id::NodeId;
 use crate::options::ConfigurationError;
 
-/// How much a notice matters.
+/// The log level of a notice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
     /// The configuration asks for something impossible.
     Critical,
-    /// Something is not as it should be.
+    /// An abnormal condition.
     Warning,
-    /// A normal event of consequence.
+    /// A normal but significant event.
     Notice,
-    /// An event of less consequence.
+    /// An informational event.
     Info,
 }
 
 /// One message for the log. Its `Display` text may hold several lines.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Notice {
-    /// A key of the section that means nothing here.
+    /// The `quorum` section has an unknown key, which is ignored.
     UnknownKey {
         /// The key as it is written.
         key: String,
         /// Its line in the file, from 1.
         line: u32,
     },
-    /// A combination that cannot work, found on reload.
+    /// A reload found an invalid combination of options.
     Configuration(ConfigurationError),
-    /// After such an error nothing changes.
+    /// After an invalid reload, the running settings are kept.
     KeepRunningData,
-    /// The registered device wins over `two_node`.
+    /// `two_node` is disabled because a quorum device is registered.
     DeviceDisablesTwoNode,
-    /// `two_node` wins over a device that never registered.
+    /// `two_node` is allowed because the configured quorum device has not registered.
     TwoNodeDisablesDevice,
-    /// The device cannot be used with what was reloaded.
+    /// The quorum device is disabled because it conflicts with the reloaded configuration.
     DeviceDisabled,
-    /// `two_node` gave way to the tie-breaker.
+    /// `two_node` is disabled because `auto_tie_breaker` is also set.
     TwoNodeWithTieBreaker,
-    /// The tie-breaker is off in a cluster that cannot split evenly.
+    /// `auto_tie_breaker` is disabled because the cluster has an odd number of nodes and `wait_for_all` is not set.
     OddTieBreaker,
-    /// The rule of the tie-breaker is not readable.
+    /// `auto_tie_breaker_node` is invalid, so the tie-breaker is disabled.
     TieBreakerNodeInvalid,
-    /// A rule without a tie-breaker.
+    /// `auto_tie_breaker_node` is set, but `auto_tie_breaker` is off.
     TieBreakerNodeWithoutTieBreaker,
     /// Last man standing needs one vote per node.
     LastManNeedsSingleVotes,
-    /// Quorum is withheld until all are present.
+    /// `wait_for_all` withholds quorum until all nodes are present.
     WaitingForAll {
         /// The votes that are present.
         votes: u32,
         /// The votes of the complete cluster.
         expected: u32,
     },
-    /// An administrator ended the waiting.
+    /// An administrator cancelled `wait_for_all`.
     WaitingCancelled {
-        /// Where the request came from.
+        /// The node on which the request was made.
         by: NodeId,
     },
     /// Quorum gained.
     Primary,
     /// Quorum lost.
     NonPrimary,
-    /// Members at a verdict.
+    /// The members at the time the quorum state is announced.
     Members(Vec<NodeId>),
     /// Members at the start of a synchronisation.
     SyncMembers(Vec<NodeId>),
-    /// Of them, who is new.
+    /// The nodes that joined, at the start of a synchronisation.
     SyncJoined(Vec<NodeId>),
     /// Members of the previous ring that are gone, or restarted since.
     SyncLeft(Vec<NodeId>),
-    /// No poll within the time.
+    /// The quorum device did not poll within its timeout.
     DeviceLost {
         /// Name of the device.
         name: String,
@@ -84,7 +84,7 @@ pub enum Notice {
         /// Longest wait in milliseconds.
         millis: u128,
     },
-    /// A member runs with other settings, so verdicts may differ.
+    /// A member runs with different quorum settings, so the nodes may disagree on quorum.
     SettingsDiffer {
         /// The member whose settings differ from the local ones.
         node: NodeId,
@@ -92,11 +92,11 @@ pub enum Notice {
     /// More messages arrived during one synchronisation than are kept; the rest is dropped, on all
     /// members alike.
     SynchronisationOverrun,
-    /// A message that is not of this layer or of another version; it was dropped.
+    /// A message was dropped because it is malformed or of another protocol version.
     Unreadable {
         /// The member that sent it.
         from: NodeId,
-        /// Where the message stops making sense.
+        /// The decoding error.
         reason: crate::wire::WireError,
     },
 }

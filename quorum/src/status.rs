@@ -1,4 +1,4 @@
-//! The state of the votes as data, and as text in the form of `corosync-quorumtool`.
+//! The quorum status, as data and as text in the format of `corosync-quorumtool`.
 
 use std::fmt;
 
@@ -6,7 +6,7 @@ use crate::id::{NodeId, RingId};
 use crate::votes::{NodeState, Votes};
 use crate::wire::DeviceFlags;
 
-/// The state of the votes as seen by one node.
+/// The quorum status as seen by one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Status {
@@ -38,7 +38,7 @@ pub struct NodeStatus {
     pub id: NodeId,
     /// Whether it is a member.
     pub state: NodeState,
-    /// The votes it brings when it is present; 0 for an observer.
+    /// The node's votes; 0 for an observer.
     pub votes: u32,
     /// State of its quorum device.
     pub device: DeviceFlags,

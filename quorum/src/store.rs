@@ -9,10 +9,10 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
-/// What has to survive a restart of the node.
+/// The quorum state that is persisted across restarts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Persistent {
-    /// Highest number of expected votes so far; 0 if there is none.
+    /// The highest number of expected votes so far; 0 if there is none.
     pub tracking: u32,
 }
 
@@ -38,7 +38,7 @@ pub enum StoreError {
     Io {
         /// The path of the file.
         path: PathBuf,
-        /// The error of the system.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// The file is damaged or has another format.
@@ -46,7 +46,7 @@ pub enum StoreError {
     Format {
         /// The path of the file.
         path: PathBuf,
-        /// What is wrong with its bytes.
+        /// The format error.
         source: FormatError,
     },
 }
@@ -92,30 +92,30 @@ impl Persistent {
 
 /// The operations on a directory that the store needs. A crash may happen before each of them.
 pub trait Directory {
-    /// Content of a file, `None` if there is none. At most `limit` bytes are read.
+    /// Reads at most `limit` bytes of a file; `None` if it does not exist.
     ///
     /// # Errors
-    /// As the system says.
+    /// Returns the underlying I/O error.
     fn read(&self, name: &str, limit: u64) -> io::Result<Option<Vec<u8>>>;
-    /// Creates or truncates a file and writes it; nothing is durable yet.
+    /// Creates or truncates a file and writes it, without syncing.
     ///
     /// # Errors
-    /// As the system says.
+    /// Returns the underlying I/O error.
     fn write(&mut self, name: &str, bytes: &[u8]) -> io::Result<()>;
-    /// Makes a file's content durable.
+    /// Makes a file's content durable (`fsync`).
     ///
     /// # Errors
-    /// As the system says.
+    /// Returns the underlying I/O error.
     fn sync_file(&mut self, name: &str) -> io::Result<()>;
-    /// Gives a file the name of another, replacing it in one step.
+    /// Renames a file, atomically replacing the destination.
     ///
     /// # Errors
-    /// As the system says.
+    /// Returns the underlying I/O error.
     fn rename(&mut self, from: &str, to: &str) -> io::Result<()>;
-    /// Makes the names of files durable.
+    /// Makes the directory entries durable (`fsync` on the directory).
     ///
     /// # Errors
-    /// As the system says.
+    /// Returns the underlying I/O error.
     fn sync(&mut self) -> io::Result<()>;
 }
 

@@ -1,8 +1,8 @@
-//! Messages of the votes layer: what members tell each other through ordered group messaging.
+//! The messages that the quorum services of the members exchange through ordered group messaging.
 //!
-//! Layout, all integers little endian: magic `q`, version 1, kind (one byte each), then the fields.
-//! Strings and blobs carry a 16-bit length, lists a 16-bit count. Every bound is checked before
-//! anything is allocated, and nothing may follow the last field.
+//! Layout, all integers little endian: magic `q`, version 1, kind (one byte each), then the fields. Strings and blobs
+//! carry a 16-bit length, lists a 16-bit count. Every bound is checked before anything is allocated, and nothing may
+//! follow the last field.
 
 use crate::id::{NodeId, RingId};
 use crate::memory::{LastQuorate, MAX_ATTEMPTS, Memory};
@@ -17,17 +17,17 @@ pub const MAX_EXTRA_INFO: usize = 4096;
 const MAGIC: u8 = b'q';
 const VERSION: u8 = 1;
 
-/// What a node knows of its quorum device.
+/// The state of a node's quorum device.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct DeviceFlags {
     /// A device daemon has registered.
     pub registered: bool,
-    /// It polls in time.
+    /// The device polls within its timeout.
     pub alive: bool,
-    /// It casts its votes for this node's partition.
+    /// The device casts its votes for this node's partition.
     pub casts: bool,
-    /// It decides even against a majority.
+    /// `master_wins` is set: the device's vote decides even against a majority.
     pub master_wins: bool,
 }
 
@@ -50,14 +50,14 @@ impl DeviceFlags {
     }
 }
 
-/// What a member brings into a new ring.
+/// The quorum state that a member reports when a new ring forms.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Report {
     /// The ring being formed.
     pub ring: RingId,
-    /// The last ring whose verdict the member gave; `None` right after its start.
+    /// The last ring for which the member announced a quorum state; `None` right after its start.
     pub origin: Option<RingId>,
-    /// The votes that the member brings.
+    /// The member's votes.
     pub votes: u32,
     /// The votes of the complete cluster, as the member counts them.
     pub expected: u32,
@@ -67,15 +67,15 @@ pub struct Report {
     pub tracking: u32,
     /// The member had quorum in the ring it comes from.
     pub quorate: bool,
-    /// It is about to exit in order.
+    /// The member is about to exit cleanly.
     pub leaving: bool,
-    /// What the member knows of its quorum device.
+    /// The state of the member's quorum device.
     pub device: DeviceFlags,
     /// Fingerprint of its settings.
     pub digest: u32,
     /// Name of the device known to it, empty if none.
     pub device_name: String,
-    /// Its memory of quorum.
+    /// The member's history of quorate memberships.
     pub memory: Memory,
 }
 
@@ -84,42 +84,42 @@ pub struct Report {
 pub enum Message {
     /// A member's state, once per synchronisation.
     Report(Box<Report>),
-    /// The sender has nothing more to say before the verdict of this ring.
+    /// The sender is ready to activate the quorum state of this ring.
     Ready {
         /// The ring that is being formed.
         ring: RingId,
     },
     /// Set the votes of the complete cluster.
     SetExpected {
-        /// The number by which the sender recognises it.
+        /// An id by which the sender recognises its own request.
         ticket: u64,
         /// The new votes of the complete cluster.
         expected: u32,
-        /// From the configuration file: not refused.
+        /// The value comes from the configuration file, and is never rejected.
         forced: bool,
     },
     /// Set the votes of a node.
     SetVotes {
-        /// The number by which the sender recognises it.
+        /// An id by which the sender recognises its own request.
         ticket: u64,
         /// The node whose votes change.
         node: NodeId,
         /// The votes that it has from now on.
         votes: u32,
-        /// From the configuration file: not refused.
+        /// The value comes from the configuration file, and is never rejected.
         forced: bool,
     },
-    /// End the waiting for all.
+    /// Cancel `wait_for_all`.
     CancelWaiting {
-        /// The number by which the sender recognises it.
+        /// An id by which the sender recognises its own request.
         ticket: u64,
     },
-    /// A quorate partition takes its members for the whole.
+    /// `last_man_standing`: a quorate partition lowers the expected votes to those of its members.
     Rebase {
-        /// The ring whose window has passed.
+        /// The ring whose `last_man_standing_window` has expired.
         ring: RingId,
     },
-    /// The sender exits in order.
+    /// The sender is exiting cleanly.
     Leaving,
     /// The sender's device flags changed.
     Device(DeviceFlags),
@@ -127,7 +127,7 @@ pub enum Message {
     ExtraInfo(Vec<u8>),
     /// Register a device under this name.
     RegisterDevice {
-        /// The number by which the sender recognises it.
+        /// An id by which the sender recognises its own request.
         ticket: u64,
         /// The name, 1 to 254 bytes.
         name: String,
@@ -136,7 +136,7 @@ pub enum Message {
     UnregisterDevice,
     /// Rename the device on all nodes.
     RenameDevice {
-        /// The number by which the sender recognises it.
+        /// An id by which the sender recognises its own request.
         ticket: u64,
         /// The name under which it is registered.
         old: String,
@@ -145,7 +145,7 @@ pub enum Message {
     },
 }
 
-/// Why bytes are not a message.
+/// Why a quorum message could not be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum WireError {
     /// The bytes end inside a field.
@@ -154,7 +154,7 @@ pub enum WireError {
     /// Bytes follow the last field.
     #[error("{0} bytes too many")]
     Trailing(usize),
-    /// Not a message of the votes layer.
+    /// The first byte is not the magic byte of quorum messages.
     #[error("first byte {0:#04x} instead of 'q'")]
     Magic(u8),
     /// Sent by another version.

@@ -8,7 +8,7 @@ use super::map::{ConfigurationMap, Entry};
 const LONGEST_LINE: usize = 510;
 const LONGEST_KEY: usize = 255;
 
-/// A line that cannot be read.
+/// A syntax error in corosync.conf, with its file name and line number.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("parser error: {file}:{line}: {problem}")]
 pub struct ParseError {
@@ -16,11 +16,11 @@ pub struct ParseError {
     pub file: String,
     /// The line, from 1.
     pub line: usize,
-    /// What is wrong with it.
+    /// The kind of syntax error.
     pub problem: Problem,
 }
 
-/// What is wrong with a line.
+/// The kind of syntax error found in a line of corosync.conf.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum Problem {

@@ -15,7 +15,7 @@ pub enum Value {
 }
 
 impl Value {
-    /// The type as the configuration map prints it.
+    /// The name of the value's type, as `corosync-cmapctl` prints it.
     pub const fn type_name(&self) -> &'static str {
         match self {
             Value::U8(_) => "u8",
@@ -27,7 +27,7 @@ impl Value {
         }
     }
 
-    /// The number, if it is one that is not negative.
+    /// Returns the value as an unsigned integer, or `None` if it is text or negative.
     pub fn number(&self) -> Option<u64> {
         match self {
             Value::U8(value) => Some((*value).into()),
@@ -53,7 +53,7 @@ impl fmt::Display for Value {
     }
 }
 
-/// A value that its key does not take.
+/// A configuration value that is not valid for its key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum ValueError {

@@ -1,4 +1,4 @@
-//! The logging section: where messages go, from which priority on, and what a line shows.
+//! The `logging` section of corosync.conf: log destinations, minimum priorities and line format.
 
 use super::ConfigurationMap;
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ pub enum LoggingError {
 }
 
 impl LoggingError {
-    /// The key to blame, without its section.
+    /// The name of the invalid key, without its section.
     pub fn key(&self) -> &str {
         match self {
             LoggingError::Value(key) => key,
@@ -29,7 +29,7 @@ impl LoggingError {
     }
 }
 
-/// How much is logged for debugging.
+/// The level of debug logging (`logging.debug`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[allow(missing_docs)]
 pub enum Debug {
@@ -39,7 +39,7 @@ pub enum Debug {
     Trace,
 }
 
-/// How much a message has to matter: this much or more.
+/// A syslog priority, used as the minimum severity of the messages to log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[allow(missing_docs)]
 pub enum Priority {
@@ -53,7 +53,7 @@ pub enum Priority {
     Debug,
 }
 
-/// A facility of the system's log.
+/// A syslog facility.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Facility {
     name: &'static str,
@@ -61,21 +61,21 @@ pub struct Facility {
 }
 
 impl Facility {
-    /// The one for messages of daemons.
+    /// The `daemon` syslog facility.
     pub const DAEMON: Facility = Facility { name: "daemon", number: 3 };
 
-    /// The facility of that name.
+    /// Looks up a syslog facility by name; `None` if the name is unknown.
     pub fn from_name(name: &str) -> Option<Facility> {
         let found = FACILITIES.iter().find(|(known, _)| *known == name);
         found.map(|(name, number)| Facility { name, number: *number })
     }
 
-    /// Its name in the configuration, such as `daemon`.
+    /// The facility's name in the configuration, such as `daemon`.
     pub fn name(&self) -> &'static str {
         self.name
     }
 
-    /// Its number, as RFC 3164 has it.
+    /// The facility's numeric code, as defined in RFC 3164.
     pub fn number(&self) -> u8 {
         self.number
     }
@@ -93,7 +93,7 @@ pub enum Timestamp {
     Milliseconds,
 }
 
-/// Where messages go.
+/// Log destinations and their settings.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[allow(missing_docs)]
 pub struct LogTarget {
@@ -107,7 +107,7 @@ pub struct LogTarget {
     pub debug: Option<Debug>,
 }
 
-/// One subsystem's settings; what it leaves open follows the global ones.
+/// The logging settings of one subsystem. Unset options inherit the global settings.
 pub type Subsystem = LogTarget;
 
 /// The logging section with all its values checked.
@@ -119,7 +119,7 @@ pub struct Logging {
     pub function_name: bool,
     pub blackbox: bool,
     pub global: LogTarget,
-    /// By name: MAIN, TOTEM, KNET, ...
+    /// Logging settings per subsystem, keyed by its name (MAIN, TOTEM, KNET, ...).
     pub subsystems: BTreeMap<String, Subsystem>,
 }
 
@@ -197,10 +197,10 @@ fn target(map: &ConfigurationMap, prefix: &str) -> Result<LogTarget, LoggingErro
 }
 
 impl Logging {
-    /// Reads the section.
+    /// Reads and validates the `logging` section.
     ///
     /// # Errors
-    /// When a value is none that its key accepts.
+    /// Fails if a value is not valid for its key.
     pub fn read(map: &ConfigurationMap) -> Result<Logging, LoggingError> {
         let on_off = [("on", true), ("off", false)];
         let flag = |key: &str| choice(map, "logging.", key, &on_off).map(Option::unwrap_or_default);

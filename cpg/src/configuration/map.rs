@@ -4,7 +4,7 @@ use super::Value;
 use super::keys::{ValueError, typed};
 use std::collections::BTreeMap;
 
-/// A value and the line it stands on.
+/// A configuration value and the line on which it is defined.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
     /// The value, in the type of its key.
@@ -70,12 +70,12 @@ impl ConfigurationMap {
         self.get(key)?.number()
     }
 
-    /// The line a key stands on.
+    /// The number of the line on which a key is defined.
     pub fn line(&self, key: &str) -> Option<usize> {
         self.entries.get(key).map(|entry| entry.line)
     }
 
-    /// This map with the values that these keys have, or lack, in another.
+    /// Returns this map with the given keys copied from `other`. Keys that `other` lacks are removed.
     #[must_use]
     pub fn with_values_of(mut self, other: &ConfigurationMap, keys: &[&str]) -> ConfigurationMap {
         for key in keys {
@@ -87,10 +87,10 @@ impl ConfigurationMap {
         self
     }
 
-    /// This map with another value for one key, or without the key.
+    /// Returns this map with one key set to a new value, or removed if `text` is `None`.
     ///
     /// # Errors
-    /// When the key does not take the value.
+    /// Fails if the value is not valid for the key.
     pub fn with(mut self, key: &str, text: Option<&str>) -> Result<ConfigurationMap, ValueError> {
         let Some(text) = text else {
             self.entries.remove(key);
@@ -105,7 +105,7 @@ impl ConfigurationMap {
         Ok(self)
     }
 
-    /// Where a key stands, for messages: `file:line`.
+    /// The location of a key as `file:line`, for error messages.
     pub fn place(&self, key: &str) -> String {
         match self.entries.get(key).filter(|entry| entry.line > 0) {
             Some(entry) => format!("{}:{}", self.file, entry.line),
@@ -118,7 +118,7 @@ impl ConfigurationMap {
         self.under(prefix).next().is_some()
     }
 
-    /// Keys that start with `prefix`, without it.
+    /// Iterates over the keys that start with `prefix`, with the prefix stripped.
     pub fn under<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a Value)> {
         self.entries
             .range(prefix.to_owned()..)

@@ -33,24 +33,24 @@ pub use timing::TotemTiming;
 /// A configuration that cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigurationError {
-    /// The text does not follow the grammar or a value its type; start-up status 8.
+    /// A syntax error, or a value of the wrong type (exit status 8).
     #[error(transparent)]
     Parse(#[from] ParseError),
-    /// A value that the checks before the final validation refuse; start-up status 8.
+    /// A value rejected by the checks that precede the final validation (exit status 8).
     #[error("{0}")]
     Refused(String),
-    /// A value that the final validation refuses; start-up status 8.
+    /// A value rejected by the final validation (exit status 8).
     #[error("parse error in config: {0}")]
     Invalid(String),
-    /// The logging section is wrong; start-up status 7.
+    /// The `logging` section is invalid (exit status 7).
     #[error("parse error in config: {0}.")]
     Logging(#[from] LoggingError),
-    /// One of the above, and where in the file.
+    /// Another configuration error, together with its location in the file.
     #[error("{source} ({place})")]
     Placed {
         /// `file:line`.
         place: String,
-        /// What is wrong there.
+        /// The error at that location.
         source: Box<ConfigurationError>,
     },
 }
@@ -73,7 +73,7 @@ impl<T> Blame for Result<T, ConfigurationError> {
 }
 
 impl ConfigurationError {
-    /// The exit status of a daemon that cannot start because of it.
+    /// The exit status of a daemon that fails to start because of this error.
     pub fn exit_status(&self) -> i32 {
         match self {
             ConfigurationError::Logging(_) => 7,

@@ -1,5 +1,5 @@
-//! The node list, and which of its entries is this machine: it is looked up by node name first,
-//! then by the addresses of the network interfaces.
+//! Parses the nodelist and identifies the local node in it, first by node name and then by the addresses of the network
+//! interfaces.
 
 use super::{Blame, ConfigurationError, ConfigurationMap, WrittenAddress};
 use crate::identity::NodeId;
@@ -30,7 +30,7 @@ impl IpVersion {
     }
 }
 
-/// Resolving names is the caller's: the core asks no resolver.
+/// Host name resolution. The caller implements it, so that the configuration code performs no I/O.
 pub trait Names {
     /// The address of a host name or of a numeric address.
     fn resolve(&self, name: &str, version: IpVersion) -> Option<IpAddr>;
@@ -38,12 +38,12 @@ pub trait Names {
     fn reverse(&self, address: IpAddr) -> Option<String>;
 }
 
-/// What must be known of this machine to find it in the node list.
+/// The local host's name and addresses, used to find its entry in the nodelist.
 #[derive(Debug, Clone, Default)]
 pub struct LocalHost {
     /// The node name, as `uname -n` gives it.
     pub name: String,
-    /// Addresses of its interfaces.
+    /// The addresses of the host's network interfaces.
     pub addresses: Vec<IpAddr>,
 }
 
@@ -52,15 +52,15 @@ pub struct LocalHost {
 pub struct ConfiguredNode {
     /// Position in the list, from 0.
     pub position: usize,
-    /// Its id, which no other node of the list has.
+    /// The node id, unique within the nodelist.
     pub id: NodeId,
-    /// Its name, if the list gives one.
+    /// The node name, if configured.
     pub name: Option<String>,
     /// Addresses as written, by link.
     pub written: BTreeMap<u8, String>,
     /// Addresses resolved, by link.
     pub addresses: BTreeMap<u8, IpAddr>,
-    /// Its votes, when given.
+    /// The node's `quorum_votes`, if configured.
     pub quorum_votes: Option<u32>,
 }
 

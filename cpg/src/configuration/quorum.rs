@@ -1,8 +1,8 @@
-//! The quorum section as typed values. What they mean together is the quorum crate's to judge.
+//! The `quorum` section as typed values. The `quorum` crate validates their combination.
 
 use super::ConfigurationMap;
 
-/// Votes and how they are counted; `None` where nothing was written.
+/// The options of the `quorum` section. Options that are not set are `None`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[allow(missing_docs)]
 pub struct QuorumSection {

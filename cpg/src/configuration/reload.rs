@@ -2,7 +2,7 @@
 
 use super::map::ConfigurationMap;
 
-/// Keys that a running node keeps.
+/// Keys that cannot change at run time; a reload keeps their old values.
 pub const FIXED_KEYS: [&str; 14] = [
     "totem.version",
     "totem.threads",
@@ -28,11 +28,11 @@ const REPLACED: [&str; 6] =
 /// The configuration after a reload, and what has changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reload {
-    /// The map in force afterwards.
+    /// The configuration in effect after the reload.
     pub map: ConfigurationMap,
-    /// What was not changed, to be logged at notice.
+    /// Messages about changes that were not applied, to be logged at notice level.
     pub notices: Vec<String>,
-    /// Keys whose value changed, came or went.
+    /// Keys that were changed, added or removed.
     pub changed: Vec<String>,
 }
 
@@ -51,7 +51,7 @@ fn is_fixed(key: &str, old: &ConfigurationMap, new: &ConfigurationMap) -> bool {
         })
 }
 
-/// Merges a newly read file into the map in force.
+/// Merges a newly read configuration into the running one.
 pub fn reload(old: &ConfigurationMap, new: &ConfigurationMap) -> Reload {
     let mut map = old.clone();
     map.file.clone_from(&new.file);

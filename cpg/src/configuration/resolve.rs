@@ -17,7 +17,7 @@ const DEFAULT_PORT: u16 = 5405;
 const LONGEST_LINK_MODE: usize = 63;
 const DEFAULT_KEY_FILE: &str = "/etc/corosync/authkey";
 
-/// How datagrams travel.
+/// The network transport (`totem.transport`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub enum Transport {
@@ -29,13 +29,13 @@ pub enum Transport {
 /// Whether and how datagrams are protected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Crypto {
-    /// Not at all; somebody wrote that down.
+    /// Cluster traffic is neither encrypted nor authenticated.
     Off,
-    /// With this cipher and the key of that file, or the inline key.
+    /// Cluster traffic is encrypted with this cipher, using the key file or the inline key.
     On {
         /// The cipher for all datagrams.
         cipher: Cipher,
-        /// Where the key is.
+        /// The path of the key file.
         key_file: PathBuf,
         /// A key written into the configuration itself, used when the file is not named.
         inline_key: Option<String>,
@@ -53,7 +53,7 @@ pub struct Interface {
     pub probing: Probing,
 }
 
-/// A configuration that can be run.
+/// A validated corosync.conf, resolved for the local node.
 #[derive(Debug, Clone)]
 #[allow(missing_docs)]
 pub struct ClusterConfiguration {
@@ -86,7 +86,7 @@ fn invalid<T>(text: impl Into<String>) -> Result<T, ConfigurationError> {
 }
 
 impl ClusterConfiguration {
-    /// Checks everything in the reference's order; the first error wins.
+    /// Validates the configuration in the same order as corosync, and returns the first error.
     pub fn resolve(
         map: &ConfigurationMap,
         host: &LocalHost,
@@ -165,7 +165,7 @@ impl ClusterConfiguration {
         &self.nodes[self.local]
     }
 
-    /// What the ring runs with.
+    /// The settings for the ring protocol.
     pub fn ring(&self) -> RingConfiguration {
         let peers = self.nodes.iter().map(|node| node.id).collect();
         let mut ring = RingConfiguration::new(self.local_node().id, peers);
@@ -181,7 +181,7 @@ impl ClusterConfiguration {
         ring
     }
 
-    /// Where a node listens.
+    /// The addresses on which a node listens, one per link.
     pub fn addresses(&self, node: &ConfiguredNode) -> Vec<LinkAddress> {
         let address = |(link, ip): (&u8, &IpAddr)| {
             let port = self.interfaces.get(link).map_or(DEFAULT_PORT, |interface| interface.port);
@@ -190,7 +190,7 @@ impl ClusterConfiguration {
         node.addresses.iter().map(address).collect()
     }
 
-    /// What the links run with.
+    /// The settings for the link layer.
     pub fn links(&self) -> LinkConfiguration {
         let peers = self
             .nodes

@@ -7,7 +7,7 @@ use std::time::Duration;
 const SMALLEST: u64 = 30;
 const SMALLEST_HOLD: u64 = 14;
 
-/// Values in force, in milliseconds where they are times.
+/// The effective Totem timing options. Times are in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct TotemTiming {
@@ -31,7 +31,8 @@ pub struct TotemTiming {
 }
 
 impl TotemTiming {
-    /// Computes and checks; `nodes` is how many nodes link 0 lists. The first failed check wins.
+    /// Computes and validates the timing options, and returns the first error. `nodes` is the number of nodes
+    /// configured on link 0.
     pub fn resolve(
         map: &ConfigurationMap,
         nodes: usize,
@@ -135,7 +136,7 @@ impl TotemTiming {
         ]
     }
 
-    /// The time-outs the ring runs with.
+    /// The timeouts for the ring protocol.
     pub fn ring(&self) -> Timing {
         Timing {
             token: Duration::from_millis(self.token),

@@ -1,7 +1,7 @@
-//! When data is left in the sockets for a moment, to be read in one batch.
+//! Decides when to delay reading data packets briefly, so that they are read in one batch.
 //!
-//! When all members of a large ring send, as they do after each change of it, every node would wake for each of the
-//! others. The token has a socket of its own, so it still wakes the node at once, and the data is read before it.
+//! When all members of a large ring send, as they do after each membership change, every node would otherwise wake once
+//! per sender. The token has its own socket, so it still wakes the node immediately, and queued data is read before it.
 
 use crate::scale::is_large;
 use crate::time::Time;

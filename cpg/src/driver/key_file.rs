@@ -1,4 +1,4 @@
-//! Reading the shared key. A key that others can read is no key.
+//! Reads the shared key (authkey). A key file that other users can access is rejected.
 
 use super::files;
 use crate::security::{Cipher, Key, KeyError};

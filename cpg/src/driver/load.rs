@@ -1,4 +1,4 @@
-//! From corosync.conf to a running driver: reading the file, finding this machine, the key.
+//! Builds a driver configuration from corosync.conf: reads the file, identifies the local node and loads the key.
 
 use super::{
     DriverConfiguration, KeyFileError, LinkBind, files, interfaces, read_key_file, uidgid,
@@ -19,7 +19,7 @@ const SOCKET_BUFFER: usize = 8 << 20;
 /// Where the ring sequence is kept when the configuration names no directory.
 const STATE_DIRECTORY: &str = "/var/lib/corosync";
 
-/// Why a configuration file could not be turned into a node.
+/// An error in loading corosync.conf or its key.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum LoadError {
@@ -74,7 +74,7 @@ impl Names for SystemNames {
     }
 }
 
-/// This machine's name and addresses.
+/// Returns the local host's name and interface addresses.
 pub fn local_host() -> LocalHost {
     let name = nix::unistd::gethostname().ok().and_then(|name| name.into_string().ok());
     let addresses = interfaces::addresses().into_iter().map(|(address, _)| address).collect();
@@ -95,7 +95,7 @@ pub(super) fn parse_file(path: &Path) -> Result<ConfigurationMap, LoadError> {
     Ok(map.map_err(ConfigurationError::from)?)
 }
 
-/// Reads, checks and resolves a configuration file for this machine.
+/// Reads and validates a configuration file, and resolves it for the local host.
 pub fn load_configuration(path: &Path) -> Result<ClusterConfiguration, LoadError> {
     let map = read_configuration(path)?;
     Ok(ClusterConfiguration::resolve(&map, &local_host(), &SystemNames)?)
@@ -115,7 +115,7 @@ pub fn read_key(cluster: &ClusterConfiguration) -> Result<Option<Key>, LoadError
 }
 
 impl DriverConfiguration {
-    /// Listens at the addresses that the list of peers has for this node.
+    /// Creates a driver configuration that listens on the local node's addresses from the peer list.
     pub fn new(endpoint: EndpointConfiguration, state_directory: &Path) -> DriverConfiguration {
         let own = endpoint.links.peers.iter().filter(|peer| peer.node == endpoint.links.node);
         let ends = own.flat_map(|peer| &peer.addresses);
@@ -127,7 +127,7 @@ impl DriverConfiguration {
         }
     }
 
-    /// Where this node listens.
+    /// The addresses that the local node binds to, one per link.
     pub fn binds_of(cluster: &ClusterConfiguration) -> Vec<LinkBind> {
         let bind = |end: LinkAddress| {
             let written = cluster.local_node().written.get(&end.link);
@@ -144,7 +144,7 @@ impl DriverConfiguration {
         cluster.addresses(cluster.local_node()).into_iter().map(bind).collect()
     }
 
-    /// What a checked configuration means for the driver. Reads the key file.
+    /// Builds the driver configuration from a validated cluster configuration. Reads the key file.
     pub fn from_cluster(cluster: &ClusterConfiguration) -> Result<DriverConfiguration, LoadError> {
         let keyring = read_key(cluster)?.map(Keyring::new);
         let state = cluster.state_dir.clone();

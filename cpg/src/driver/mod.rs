@@ -1,8 +1,8 @@
-//! The driver: an [`Endpoint`] on real sockets, a real clock and a real disk.
+//! The driver, which runs an [`Endpoint`] on real sockets, a real clock and a real disk.
 //!
-//! [`Driver::turn`] waits for readiness with `mio`, reads datagrams in batches, lets timers run out and
-//! sends what the endpoint wants sent, segmented by the kernel where it can. A program with sources of
-//! its own registers them with [`Driver::registry`] and gets their tokens back.
+//! [`Driver::turn`] waits for readiness with `mio`, reads datagrams in batches, fires expired timers and sends the
+//! endpoint's datagrams, with kernel segmentation offload where available. An application can register its own event
+//! sources with [`Driver::registry`]; their `mio` tokens are returned when they are ready.
 //!
 //! ```no_run
 //! use cpg::driver::{Driver, DriverConfiguration, load_configuration};
@@ -73,10 +73,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 use watch::Watch;
 
-/// Tokens below this belong to the driver.
+/// The lowest `mio` token available to the caller. Lower tokens are reserved for the driver.
 pub const FIRST_FREE_TOKEN: usize = 16;
 
-/// What a driver is started with.
+/// The configuration for starting a [`Driver`].
 #[derive(Debug, Clone)]
 pub struct DriverConfiguration {
     /// Settings of ring, links and encryption.
@@ -85,11 +85,11 @@ pub struct DriverConfiguration {
     pub binds: Vec<LinkBind>,
     /// Directory for the ring sequence; must exist.
     pub state_directory: PathBuf,
-    /// Bytes of each socket buffer asked of the kernel.
+    /// The socket buffer size to request from the kernel, in bytes.
     pub socket_buffer: usize,
 }
 
-/// Why a driver could not start or go on.
+/// An error that prevents the driver from starting or continuing.
 #[derive(Debug, thiserror::Error)]
 pub enum DriverError {
     /// A socket could not be opened or bound.
@@ -97,20 +97,21 @@ pub enum DriverError {
     Bind {
         /// Number of the link, from 0.
         link: u8,
-        /// The local address at which it should listen.
+        /// The local address that could not be bound.
         address: std::net::SocketAddr,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// The ring sequence could not be read, or its directory is missing.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// Waiting for readiness failed, there is no randomness, or the configuration cannot work.
+    /// Polling failed, the system provided no random numbers, or the configuration is invalid.
     #[error(transparent)]
     System(#[from] io::Error),
 }
 
-/// See the module's documentation.
+/// Runs an [`Endpoint`] on UDP sockets, with a real clock and the ring sequence number on disk. See the module
+/// documentation for an example.
 #[derive(Debug)]
 pub struct Driver {
     poll: Poll,
@@ -181,22 +182,22 @@ impl Driver {
         Ok(driver)
     }
 
-    /// For sources of the caller's own, with tokens from [`FIRST_FREE_TOKEN`].
+    /// The `mio` registry for the caller's own event sources. Use tokens from [`FIRST_FREE_TOKEN`] upwards.
     pub fn registry(&self) -> &Registry {
         self.poll.registry()
     }
 
-    /// The endpoint, for reading.
+    /// Read-only access to the endpoint.
     pub fn endpoint(&self) -> &Endpoint {
         &self.endpoint
     }
 
-    /// The present moment of the driver's clock.
+    /// The current time on the driver's clock.
     pub fn now(&self) -> Time {
         self.clock.now()
     }
 
-    /// Acts on the node and sends what follows from it.
+    /// Calls `act` with the node and the current time, then sends the resulting datagrams.
     pub fn act<R>(&mut self, act: impl FnOnce(&mut Node, Time) -> R) -> Result<R, DriverError> {
         let now = self.clock.now();
         let result = self.endpoint.with_node(now, |node| act(node, now));
@@ -204,7 +205,7 @@ impl Driver {
         Ok(result)
     }
 
-    /// Acts on the endpoint (peers, keys) and sends what follows from it.
+    /// Calls a closure with the endpoint, for example to change peers or keys, then sends the resulting datagrams.
     pub fn act_on_endpoint<R>(
         &mut self,
         act: impl FnOnce(&mut Endpoint, Time) -> R,
@@ -251,18 +252,18 @@ impl Driver {
         }
     }
 
-    /// Whether [`Driver::poll_event`] has one.
+    /// Whether [`Driver::poll_event`] would return an event.
     pub fn has_events(&self) -> bool {
         self.watch.has_troubles() || self.endpoint.has_events()
     }
 
-    /// The last ten times in which the process did not run when it should have, latest first.
+    /// The last ten process stalls (times when the process was not scheduled), most recent first.
     pub fn schedule_misses(&self) -> impl Iterator<Item = &ScheduleMiss> {
         self.watch.misses().iter()
     }
 
-    /// The counters of ring and links and the list of [`Driver::schedule_misses`] begin anew, as far as they
-    /// are named.
+    /// Resets the selected statistics: the ring counters, the link counters and the list of
+    /// [`Driver::schedule_misses`].
     pub fn clear_counters(&mut self, ring: bool, links: bool, misses: bool) {
         self.endpoint.clear_statistics(ring, links);
         if misses {
@@ -315,8 +316,8 @@ impl Driver {
         Ok(foreign)
     }
 
-    /// For how long a program that waits for the driver's descriptor may wait at most before the next
-    /// [`Driver::turn`].
+    /// The longest time that an external event loop may wait on the driver's file descriptor before calling
+    /// [`Driver::turn`] again.
     pub fn timeout(&self) -> Option<Duration> {
         if self.is_behind() || self.has_events() {
             return Some(Duration::ZERO);
@@ -410,7 +411,7 @@ impl Driver {
         Ok(())
     }
 
-    /// Whether the sockets may hold more than the last turn read; the next turn does not wait.
+    /// Whether the last turn may have left unread datagrams in the sockets. If so, the next turn does not block.
     pub fn is_behind(&self) -> bool {
         self.sockets.iter().any(LinkSocket::is_readable)
     }

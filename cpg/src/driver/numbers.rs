@@ -1,4 +1,4 @@
-//! Stores the [`Reservation`] of ring numbers, in a thread of its own.
+//! Persists the [`Reservation`] of ring sequence numbers on a background thread.
 
 use super::DriverError;
 use super::store::{RingStore, StoreError};

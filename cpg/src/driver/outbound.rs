@@ -1,5 +1,5 @@
-//! Datagrams on their way out, gathered per destination so that one call takes many: as a row that the
-//! kernel segments, or, where it cannot, as a batch of separate datagrams.
+//! Batches outgoing datagrams per destination, so that one system call sends many. Uses kernel segmentation offload
+//! where available, and a batch of separate datagrams otherwise.
 
 use super::socket::LinkSocket;
 use bytes::Bytes;

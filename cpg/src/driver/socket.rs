@@ -24,7 +24,7 @@ const BATCH: usize = 64;
 /// Bytes of buffer where only tokens arrive.
 const TOKEN_BUFFER: usize = 1 << 18;
 
-/// Where a link listens.
+/// The local socket settings of one link.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LinkBind {
     /// Number of the link, from 0.
@@ -33,14 +33,14 @@ pub struct LinkBind {
     pub address: SocketAddr,
     /// Multicast group to join on the interface of that address.
     pub multicast: Option<IpAddr>,
-    /// Hops a multicast datagram may take.
+    /// The time to live (hop limit) of multicast datagrams.
     pub ttl: u8,
     /// Differentiated services code point for outgoing datagrams, 0 to 63.
     pub dscp: u8,
 }
 
 impl LinkBind {
-    /// A link on which each node is sent a datagram of its own.
+    /// A unicast link, on which each node is sent its own copy of a datagram.
     pub fn unicast(link: u8, address: SocketAddr) -> LinkBind {
         LinkBind { link, address, multicast: None, ttl: 1, dscp: 0 }
     }

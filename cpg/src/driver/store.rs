@@ -1,5 +1,5 @@
-//! The ring sequence on disk: eight bytes that are written over where they stand. They lie in one sector, so a crash at
-//! any moment leaves the old number or the new one, and a disk that is full has room for them.
+//! Stores the ring sequence number on disk as eight bytes that are overwritten in place. They lie in one sector, so a
+//! crash leaves either the old or the new number, and the write also succeeds on a full disk.
 
 use crate::identity::NodeId;
 use std::fs::{File, OpenOptions};
@@ -33,8 +33,8 @@ pub struct RingStore {
 const LENGTH: usize = size_of::<u64>();
 
 impl RingStore {
-    /// Opens `<directory>/ringid_<node>`, which holds the number in the machine's byte order. A missing file or one
-    /// of another size counts as 0: the incarnation keeps ring ids apart then.
+    /// Opens `<directory>/ringid_<node>`, which holds the sequence number in native byte order. A missing file or one
+    /// of the wrong size reads as 0; the random incarnation then keeps ring ids unique.
     pub fn open(directory: &Path, node: NodeId) -> Result<RingStore, StoreError> {
         let path = directory.join(format!("ringid_{node}"));
         let mut content = Vec::new();
@@ -49,7 +49,7 @@ impl RingStore {
         Ok(RingStore { directory: directory.to_owned(), path, sequence })
     }
 
-    /// The number stored last.
+    /// The ring sequence number that was stored last.
     pub fn sequence(&self) -> u64 {
         self.sequence
     }

@@ -1,4 +1,4 @@
-//! The driver watches itself: whether it runs when it should, and whether anything can be sent.
+//! Self-monitoring of the driver: detects process stalls and persistent send failures.
 
 use crate::protocol::{Fault, ScheduleMiss, Trouble};
 use crate::time::Time;

@@ -4,19 +4,19 @@
 use super::Event;
 use std::collections::VecDeque;
 
-/// Bytes that wait for one reader unless a program says otherwise: sixteen of the largest messages.
+/// The default limit of a client's event queue, in bytes: sixteen messages of the maximum size.
 pub const INBOX_BYTES: usize = 16 << 20;
 /// Counted for every event besides a message's payload.
 const EVENT: usize = 64;
 
-/// A reader was too far behind; its connection is to be closed ([`crate::node::Node::close`]), which the
-/// others see as the end of the process.
+/// A client read too slowly and its event queue overflowed. Close its connection ([`crate::node::Node::close`]); the
+/// other members see this as the process exiting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the reader is {waiting} bytes behind, at most {limit} are kept: it is cut off")]
 pub struct Overrun {
-    /// Bytes that the reader has not taken yet.
+    /// Queued bytes that the client has not read yet.
     pub waiting: usize,
-    /// How many are kept.
+    /// The queue limit, in bytes.
     pub limit: usize,
 }
 
@@ -46,13 +46,13 @@ fn size(event: &Event) -> usize {
 }
 
 impl Inbox {
-    /// An inbox that keeps `limit` bytes.
+    /// Creates an event queue that holds at most `limit` bytes.
     pub fn new(limit: usize) -> Inbox {
         Inbox { events: VecDeque::new(), waiting: 0, limit, overrun: None }
     }
 
-    /// Takes an event. Once one did not fit, none is taken any more, so that the reader misses nothing
-    /// in the middle; the error comes once.
+    /// Queues an event. After the first overflow all further events are dropped, so that the client never sees a gap.
+    /// The error is returned only once.
     pub fn push(&mut self, event: Event) -> Result<(), Overrun> {
         if self.overrun.is_some() {
             return Ok(());
@@ -68,7 +68,7 @@ impl Inbox {
         Ok(())
     }
 
-    /// The next event. After the last one that was kept, the overrun if there was one.
+    /// Returns the next event. If the queue overflowed, returns the overrun error after the last queued event.
     pub fn pop(&mut self) -> Result<Option<Event>, Overrun> {
         match (self.events.pop_front(), self.overrun) {
             (Some(event), _) => {
@@ -80,7 +80,7 @@ impl Inbox {
         }
     }
 
-    /// Bytes that the reader has not taken yet.
+    /// Queued bytes that the client has not read yet.
     pub fn waiting(&self) -> usize {
         self.waiting
     }

@@ -1,4 +1,4 @@
-//! What groups say on the ring.
+//! The messages that the process group layer sends on the ring.
 
 use super::{ChangeReason, GroupName, MAX_CLIENTS, MAX_NAME, ProcessId};
 use crate::identity::RingId;

@@ -21,9 +21,9 @@ use std::sync::Arc;
 
 /// Longest group name in bytes.
 pub const MAX_NAME: usize = 128;
-/// Largest message that is delivered as one: 1 MiB less 1024 bytes, as the reference's limit.
+/// The maximum message size: 1 MiB minus 1024 bytes, the same as in corosync.
 pub const MAX_MESSAGE: usize = (1 << 20) - 1024;
-/// Most connections of one node.
+/// The maximum number of client connections per node.
 pub const MAX_CLIENTS: usize = 4096;
 
 /// The name of a group: 0 to 128 bytes, compared byte by byte.
@@ -72,7 +72,7 @@ impl fmt::Debug for GroupName {
     }
 }
 
-/// A process, as its node numbers it.
+/// A process id, unique on its node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProcessId(pub u32);
 
@@ -85,18 +85,18 @@ pub struct Member {
     pub process: ProcessId,
 }
 
-/// Why a member came or went; the numbers are those of the classic interface.
+/// Why a member joined or left a group. The values are those of corosync's CPG API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ChangeReason {
-    /// It asked to join.
+    /// The process joined the group.
     Join = 1,
-    /// It asked to leave.
+    /// The process left the group.
     Leave = 2,
-    /// Its node left the ring.
+    /// The process's node left the ring.
     NodeDown = 3,
-    /// Its node came with a merge.
+    /// The process's node joined the ring in a merge.
     NodeUp = 4,
-    /// It ended without asking.
+    /// The process exited or disconnected without leaving the group.
     ProcessDown = 5,
 }
 
@@ -118,7 +118,7 @@ pub struct View {
 pub struct Message {
     /// The group it was sent to.
     pub group: GroupName,
-    /// Who sent it.
+    /// The sending process.
     pub sender: Member,
     /// The content; shares memory with the received packet where it can.
     pub payload: Bytes,
@@ -126,7 +126,7 @@ pub struct Message {
     pub guarantee: Guarantee,
 }
 
-/// The ring below the groups changed.
+/// A change of the ring (node) membership.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RingView {
     /// Identity of the new ring.
@@ -135,7 +135,7 @@ pub struct RingView {
     pub nodes: Vec<NodeId>,
 }
 
-/// What a connected process sees, in order.
+/// An event delivered to a connected process, in the total order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
     /// A message to the group.
@@ -144,7 +144,7 @@ pub enum Event {
     View(View),
     /// A change of the ring; every connection sees it, joined or not.
     Ring(RingView),
-    /// So many more of the connection's own messages, in the order of their delivery, are with every member of the
-    /// ring; only with [`Node::tell_stable`](crate::node::Node::tell_stable).
+    /// This many more of the connection's own messages, in delivery order, have been received by every ring member.
+    /// Only sent after [`Node::tell_stable`](crate::node::Node::tell_stable).
     Stable(usize),
 }

@@ -1,4 +1,5 @@
-//! The group service of one node: its connections, the table, and what deliveries mean to them.
+//! The process group service of one node: client connections, the group table, and dispatch of ring deliveries to
+//! clients.
 
 use super::message::KeyStep;
 use super::synchronisation::{Activation, Synchronisation};
@@ -15,31 +16,31 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClientId(pub(crate) u64);
 
-/// Why a request was refused, with the error the classic interface gives.
+/// Why a client request was rejected. Each variant corresponds to a corosync `CS_ERR_*` code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// The queue is full, the groups are being synchronised, or a leave is in flight (6).
+    /// The queue is full, the groups are being synchronised, or a leave is in flight (`CS_ERR_TRY_AGAIN`, 6).
     #[error("try again: the message queue is full or the groups are being synchronised")]
     TryAgain,
-    /// The connection is leaving or joining (10).
+    /// The connection is leaving or joining a group (`CS_ERR_BUSY`, 10).
     #[error("busy: an earlier join or leave of this connection is not complete")]
     Busy,
-    /// The connection is in no group, or unknown (12).
+    /// The connection is unknown or has not joined a group (`CS_ERR_NOT_EXIST`, 12).
     #[error("the connection is not joined to a group")]
     NotExist,
-    /// The process is in that group already, or the connection in another (14).
+    /// The process has already joined that group, or the connection has joined another (`CS_ERR_EXIST`, 14).
     #[error("the process, or this connection, is joined already")]
     Exist,
-    /// More than 1 047 552 bytes (26).
+    /// The message exceeds 1,047,552 bytes (`CS_ERR_TOO_BIG`, 26).
     #[error("a message of {0} bytes; at most {MAX_MESSAGE} are allowed")]
     TooBig(usize),
-    /// More than 4096 connections (18).
+    /// The limit of 4096 connections is reached (`CS_ERR_NO_RESOURCES`, 18).
     #[error("too many connections, at most {MAX_CLIENTS} are allowed")]
     NoResources,
 }
 
 impl Refusal {
-    /// The number of the classic interface.
+    /// The corresponding corosync error code (`cs_error_t`).
     pub const fn code(self) -> u32 {
         match self {
             Refusal::TryAgain => 6,

@@ -1,6 +1,5 @@
-//! One exchange after each membership change makes the member tables of all nodes equal again. What
-//! it collects belongs to one ring, so an exchange that was cut short leaves no members of nodes
-//! that are gone.
+//! Synchronises the group tables of all nodes with one message exchange after each membership change. The collected
+//! state belongs to one ring, so an interrupted exchange leaves no stale members from departed nodes.
 
 use super::{GroupName, ProcessId};
 use crate::identity::{NodeId, RingId};

@@ -33,9 +33,9 @@ impl GroupTable {
         self.groups.get(group).is_some_and(|members| members.range(first..=last).next().is_some())
     }
 
-    /// The order in which the classic group tool lists: groups in reverse order of their first
-    /// appearance among all members by node and process; within a group the first member, then the
-    /// others backwards.
+    /// The groups and members in the order that `corosync-cpgtool` lists them. Groups are in reverse order of their
+    /// first appearance among all members, sorted by node and process. Within a group the first member comes first,
+    /// then the others in reverse.
     pub fn tool_order(&self) -> Vec<(&GroupName, Vec<Member>)> {
         let mut groups: Vec<(&GroupName, Vec<Member>)> = self
             .groups

@@ -1,5 +1,5 @@
-//! Packets larger than a path carries: cut into fragments, put together again. Loss of one fragment
-//! loses the packet; the ring repairs that.
+//! Fragments and reassembles packets that exceed the path MTU. Losing one fragment loses the packet, which the ring
+//! protocol then retransmits.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::collections::VecDeque;

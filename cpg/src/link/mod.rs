@@ -1,8 +1,8 @@
-//! The links between nodes: which of them work, which one to use, and the frames on them.
+//! The link layer: monitors the links between nodes, selects the link to use, and frames packets.
 //!
-//! Each node pings every other on every link. An answer proves that datagrams travel both ways;
-//! when nothing at all is heard of a node, it has probably failed. The ring uses both to decide on
-//! merges and to detect failures. In a cluster of more than 16 nodes only neighbours are pinged in every round.
+//! Each node pings every other node on every link. A reply proves connectivity in both directions; a node from which
+//! nothing is received has probably failed. The ring protocol uses both facts to decide on merges and to detect
+//! failures. In a cluster of more than 16 nodes, only neighbours are pinged in every round.
 
 mod fragment;
 mod mtu;
@@ -21,7 +21,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Most links between two nodes.
+/// The maximum number of links between two nodes.
 pub const MAX_LINKS: usize = 8;
 /// Datagram size that every path is assumed to carry: an IPv4 packet of 576 bytes.
 pub const SMALLEST_DATAGRAM: usize = 548;
@@ -45,69 +45,70 @@ pub enum LinkMode {
     RoundRobin,
 }
 
-/// One end of a link.
+/// A node's address on one link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LinkAddress {
     /// Number of the link, 0 to 7, the same at all nodes.
     pub link: u8,
-    /// Where the node listens.
+    /// The address and port on which the node listens.
     pub address: SocketAddr,
 }
 
-/// A node as the transport knows it.
+/// A node's id and link addresses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Peer {
-    /// Its id in the node list.
+    /// The node id from the nodelist.
     pub node: NodeId,
-    /// Its addresses, one per link.
+    /// The node's addresses, one per link.
     pub addresses: Vec<LinkAddress>,
 }
 
-/// How a link is watched.
+/// The ping settings used to monitor a link.
+#[doc(alias = "heartbeat")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Probing {
     /// Time between pings while the link works.
     pub interval: Duration,
     /// A link without an answer for this long is down.
     pub timeout: Duration,
-    /// Answers that make the link work; at least 1.
+    /// The number of ping replies needed to mark the link up; at least 1.
     pub pong_count: u32,
-    /// Over how many answers the round-trip time that is shown is averaged; at least 1.
+    /// The number of replies over which the reported round-trip time is averaged; at least 1.
     pub precision: u32,
 }
 
 impl Probing {
-    /// Answers that make a link work unless something else is configured.
+    /// The default number of ping replies needed to mark a link up.
     pub const PONG_COUNT: u32 = 2;
-    /// Answers over which a round-trip time is averaged unless something else is configured.
+    /// The default number of replies over which the round-trip time is averaged.
     pub const PRECISION: u32 = 2048;
-    /// Pings within a time-out unless something else is configured.
+    /// The default number of pings per ping timeout.
     pub const PINGS: u32 = 4;
 
-    /// The defaults for a token time-out: a link without an answer for `token / pong_count` is
-    /// down, and is pinged four times in that time. Corosync pings twice. Rings merge only with
-    /// nodes whose links work, so two lost datagrams must not take a link down.
+    /// The default ping settings for a token timeout. A link is marked down after `token / pong_count` without a reply,
+    /// and is pinged four times in that period, where corosync pings twice. Rings merge only over working links, so two
+    /// lost datagrams must not mark a link down.
     pub fn from_token(token: Duration, pong_count: u32) -> Probing {
         Probing::with_timeout(token / pong_count.max(1), pong_count)
     }
 
-    /// The same for a given time-out.
+    /// Ping settings for an explicit ping timeout, with four pings per timeout.
     pub fn with_timeout(timeout: Duration, pong_count: u32) -> Probing {
         let (interval, precision) = (timeout / Probing::PINGS, Probing::PRECISION);
         Probing { interval, timeout, pong_count, precision }
     }
 }
 
-/// A datagram that was not taken: of a node with another key, for instance.
+/// A rejected datagram, for example from a node with a different key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refused {
-    /// When it came.
+    /// When the datagram was received.
     pub at: Time,
     /// Number of the link, from 0.
     pub link: u8,
-    /// Where it came from.
+    /// The source address.
     pub from: SocketAddr,
-    /// What is wrong with it.
+    /// Why the datagram was rejected.
     pub reason: String,
 }
 
@@ -130,20 +131,20 @@ pub struct LinkConfiguration {
     pub priorities: Vec<u8>,
     /// Multicast address per link, where data goes to all nodes with one datagram.
     pub multicast: Vec<Option<SocketAddr>>,
-    /// Port per link where this node reads tokens apart from data, 0 or missing for none. Pings tell
-    /// the peers, and each uses it once a challenge through it was answered.
+    /// The port of this node's dedicated token socket on each link; 0 or missing for none. Pings advertise it, and a
+    /// peer uses it once a challenge sent to that port has been answered.
     pub token_ports: Vec<u16>,
-    /// How the links are watched that have nothing of their own in `link_probing`.
+    /// The ping settings for links without an entry in `link_probing`.
     pub probing: Probing,
-    /// How single links are watched.
+    /// Ping settings for individual links, by link number.
     pub link_probing: BTreeMap<u8, Probing>,
-    /// How long a live node may not get to run: the token time-out. One of which nothing at all was heard for
-    /// longer is silent, whatever the time-outs of its links. One link is pinged at least eight times within it.
+    /// How long a live node may stall: the token timeout. A node from which nothing is received for longer is reported
+    /// as silent, regardless of its links' timeouts. One link is pinged at least eight times in this period.
     pub silence: Duration,
 }
 
 impl LinkConfiguration {
-    /// Defaults that follow from the token time-out, see [`Probing::from_token`].
+    /// The default link configuration for a token timeout; see [`Probing::from_token`].
     pub fn new(node: NodeId, peers: Vec<Peer>, token: Duration) -> LinkConfiguration {
         LinkConfiguration {
             node,
@@ -158,7 +159,7 @@ impl LinkConfiguration {
         }
     }
 
-    /// How a link is watched.
+    /// The ping settings that apply to a link.
     pub fn probing_of(&self, link: u8) -> &Probing {
         self.link_probing.get(&link).unwrap_or(&self.probing)
     }

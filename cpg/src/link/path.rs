@@ -22,13 +22,13 @@ const LONGEST_BACK_OFF: Duration = Duration::from_secs(20);
 pub struct LinkState {
     /// Number of the link, from 0.
     pub link: u8,
-    /// The peer's address on it.
+    /// The peer's address on this link.
     pub address: SocketAddr,
-    /// Answers come back.
+    /// Whether the peer replies to pings on this link.
     pub connected: bool,
     /// Round-trip time, averaged over [`Probing::precision`] answers.
     pub round_trip: Duration,
-    /// Largest datagram that was answered.
+    /// The path MTU: the size of the largest probe datagram that was acknowledged.
     pub mtu: usize,
 }
 
@@ -46,7 +46,7 @@ struct Challenge {
 pub(super) struct Answer {
     /// The nonce of the ping that is answered.
     pub nonce: u64,
-    /// How long it lay at the peer before it was answered.
+    /// How long the peer held the ping before replying.
     pub waited: Duration,
 }
 
@@ -55,7 +55,7 @@ pub(super) struct Path {
     pub link: u8,
     pub address: SocketAddr,
     pub up: bool,
-    /// Where the peer says it reads tokens; 0 for nowhere.
+    /// The port of the peer's dedicated token socket; 0 for none.
     pub token_port: u16,
     /// A challenge sent there was answered.
     token_proven: bool,

@@ -38,24 +38,25 @@ pub struct Transmit {
     pub to: SocketAddr,
     /// The content, as it goes on the wire.
     pub datagram: Bytes,
-    /// [`Road::Token`] when the address is one where the peer reads tokens only.
+    /// [`Road::Token`] if the destination is the peer's dedicated token socket.
     pub road: Road,
 }
 
-/// What the links report.
+/// An event reported by the link layer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LinkEvent {
-    /// A packet of a peer, authentic and new.
+    /// A packet from a peer that passed authentication and replay checks.
     Packet(Bytes),
-    /// Datagrams travel both ways to and from the node, or no longer.
+    /// Two-way connectivity with the node was established (`true`) or lost (`false`).
     Reachable(NodeId, bool),
-    /// Nothing at all was heard of the node for [`LinkConfiguration::silence`], or it is heard again.
+    /// Nothing was received from the node for [`LinkConfiguration::silence`] (`true`), or traffic has resumed
+    /// (`false`).
     Silent(NodeId, bool),
-    /// Nothing listens at the node's address any more, and a challenge stayed unanswered.
+    /// The node's process has exited: its port is unreachable, and a challenge went unanswered.
     Dead(NodeId),
     /// The state of one link to the node has changed.
     Link(NodeId, LinkState),
-    /// The peers were pinged: all nodes are awake.
+    /// A round of pings was sent, so all nodes are being woken anyway.
     Pinged,
 }
 
@@ -141,9 +142,9 @@ pub struct Links {
 }
 
 impl Links {
-    /// `seed` must be random and secret: challenges and the epoch of this boot come from it. A
-    /// missing keyring means no encryption. For a value that cannot work the nearest that can is used, and that is
-    /// logged; [`LinkConfiguration::validate`] finds it before.
+    /// Creates the link layer. `seed` must be random and secret, because challenges and this boot's epoch are derived
+    /// from it. Without a keyring, traffic is not encrypted. Invalid settings are logged and replaced by the nearest
+    /// valid value; use [`LinkConfiguration::validate`] to detect them beforehand.
     pub fn new(
         configuration: LinkConfiguration,
         keyring: Option<Keyring>,
@@ -181,8 +182,8 @@ impl Links {
         links
     }
 
-    /// Adds a peer, or replaces its addresses: links whose address stays go on, the others have to prove
-    /// themselves.
+    /// Adds a peer, or replaces its addresses. Links with an unchanged address keep their state; the others are down
+    /// until they answer pings.
     pub fn add_peer(&mut self, peer: Peer, now: Time) {
         if peer.node == self.configuration.node {
             return;
@@ -239,8 +240,8 @@ impl Links {
         }
     }
 
-    /// Changes at run time what may change: all but the multicast groups. Links whose addresses stay at
-    /// both ends go on; those where this node itself listens elsewhere have to prove themselves.
+    /// Applies a new configuration at run time, except for the multicast groups. Links whose addresses are unchanged at
+    /// both ends keep their state; links with a new local address are down until they answer pings.
     pub fn reconfigure(&mut self, new: LinkConfiguration, now: Time) {
         let new = new.fitted();
         let own = own_addresses(&new);
@@ -290,18 +291,18 @@ impl Links {
         self.sealer.keyring.as_mut()
     }
 
-    /// What all links of this node have counted.
+    /// The counters of all links of this node.
     pub fn statistics(&self) -> &LinkStatistics {
         &self.statistics
     }
 
-    /// The counters begin anew.
+    /// Resets the counters.
     pub fn clear_statistics(&mut self) {
         self.statistics = LinkStatistics::default();
     }
 
-    /// Every link to every peer. None is connected to one that is silent or has ended, though its answers have not
-    /// stayed away for long enough to tell.
+    /// The state of every link to every peer. All links to a silent or dead peer are reported as disconnected, even if
+    /// their own ping timeouts have not expired yet.
     pub fn states(&self) -> Vec<(NodeId, Vec<LinkState>)> {
         let states = |peer: &PeerState| {
             let state = |path: &Path| {
@@ -317,8 +318,8 @@ impl Links {
         self.peers.binary_search_by_key(&node, |peer| peer.node).ok()
     }
 
-    /// Sends a packet to each node of a list, past waiting data where `road` says so and the receiver
-    /// has a proven place for that.
+    /// Sends a packet to each listed node. With [`Road::Token`], it goes to the receiver's token socket if that has
+    /// been verified, bypassing queued data.
     pub fn send(&mut self, to: &[NodeId], packet: &Bytes, road: Road) {
         let targets = self.targets(to, road, 1 + packet.len() + MAX_OVERHEAD);
         let room = targets.iter().map(|target| target.room).min().unwrap_or(0);
@@ -390,7 +391,7 @@ impl Links {
         merged
     }
 
-    /// Takes a received datagram.
+    /// Processes a received datagram.
     pub fn handle_datagram(&mut self, link: u8, from: SocketAddr, datagram: BytesMut, now: Time) {
         self.statistics.datagrams_rx += 1;
         self.statistics.bytes_rx += datagram.len() as u64;
@@ -456,7 +457,7 @@ impl Links {
         }
     }
 
-    /// The last datagram that was told to be refused.
+    /// The last rejected datagram that was logged.
     pub fn refused(&self) -> Option<&Refused> {
         self.refused.as_ref()
     }
@@ -569,8 +570,8 @@ impl Links {
         }
     }
 
-    /// The network reports that nothing listens at an address. A report can be forged, so it only
-    /// raises a doubt: the peer is challenged, and dead when nothing of it is heard.
+    /// Reports an ICMP port unreachable error for an address. Such errors can be forged, so the peer is only suspected:
+    /// it is sent a challenge, and declared dead if nothing is received from it.
     pub fn handle_refused(&mut self, to: SocketAddr, now: Time) {
         for at in 0..self.peers.len() {
             let peer = &mut self.peers[at];
@@ -601,7 +602,7 @@ impl Links {
         self.transmits.pop_front()
     }
 
-    /// The next event; `None` when all were taken.
+    /// The next event; `None` if there is none.
     #[must_use]
     pub fn poll_event(&mut self) -> Option<LinkEvent> {
         self.events.pop_front()

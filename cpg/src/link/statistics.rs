@@ -1,4 +1,4 @@
-/// What the links counted since the start.
+/// Link layer counters since startup.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct LinkStatistics {
@@ -8,15 +8,15 @@ pub struct LinkStatistics {
     pub bytes_rx: u64,
     pub pings_tx: u64,
     pub pongs_rx: u64,
-    /// Not authentic: wrong key, altered, truncated, or not ours.
+    /// Received datagrams that failed authentication: wrong key, corrupted, truncated, or another protocol.
     pub rx_refused: u64,
-    /// From a node or an address that is not configured.
+    /// Datagrams received from a node or an address that is not configured.
     pub rx_unlisted: u64,
-    /// Seen before: replayed, duplicated by the network, or the copy of another link.
+    /// Duplicate datagrams received: replayed, duplicated by the network, or already received on another link.
     pub rx_replayed: u64,
-    /// From a boot that has not answered a challenge yet.
+    /// Datagrams received from a newly started peer that has not answered a challenge yet.
     pub rx_unproven: u64,
-    /// Authentic but malformed.
+    /// Received datagrams that passed authentication but were malformed.
     pub rx_malformed: u64,
     pub link_up: u64,
     pub link_down: u64,

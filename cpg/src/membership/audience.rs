@@ -1,8 +1,9 @@
-//! To whom a node states its sets while a large ring is formed.
+//! Selects the recipients of join messages while a large ring is forming.
 //!
-//! Only the lowest candidate, the coordinator, has to know that all agree. So the others send their joins to it, and it
-//! sends its own to all. A node that hears no lower one agree for half the consensus time-out asks all that it has not
-//! heard, so that none is excluded unasked. Higher nodes wait longer: the lowest that lives asks for them all.
+//! Only the candidate with the lowest id, the coordinator, has to detect consensus. The others send their joins to it,
+//! and it sends its own to all. A node that receives no matching join from a lower node for half the consensus timeout
+//! contacts every node it has not heard from, so that no node is excluded without being asked. Nodes with higher ids
+//! wait longer, so that the lowest live node does this for all.
 
 use super::Candidates;
 use crate::identity::NodeId;

@@ -1,5 +1,5 @@
-//! Commit: a token goes round the members of the new ring and collects what recovery must know of
-//! their old rings.
+//! The Totem commit phase: a commit token circulates among the members of the new ring and collects the state of their
+//! old rings for recovery.
 
 use super::{Candidates, Gather};
 use crate::environment::Environment;

@@ -1,4 +1,4 @@
-//! Gather: nodes exchange joins until all that answer name the same members.
+//! The Totem gather phase: nodes exchange join messages until all responding nodes agree on the membership.
 
 use super::audience::Audience;
 use super::{Candidates, JoinEffect, Reason};

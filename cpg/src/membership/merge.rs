@@ -1,10 +1,10 @@
-//! When two rings become one: only after every pair of their members is proven reachable both ways,
-//! so that a node with one-way or missing links never breaks up a healthy ring.
+//! Decides when two rings merge: only after two-way connectivity is verified between every pair of their members, so
+//! that a node with one-way or missing links never breaks up a healthy ring.
 //!
-//! Each node knows from the transport which nodes it reaches both ways. In each rotation the token
-//! collects the outside nodes that every member reaches so: these are vouched for. The
-//! representative reads the result and starts the merge with rings all of whose members are vouched
-//! for. Nodes that come and go are not vouched for during a penalty time, which doubles.
+//! The link layer reports which nodes each member can reach in both directions. In each rotation the token collects the
+//! outside nodes that every member can reach; these are *vouched for*. The representative starts a merge with a ring
+//! once all of that ring's members are vouched for. A flapping node is not vouched for during a penalty period, which
+//! doubles each time.
 
 use crate::environment::Environment;
 use crate::identity::NodeId;
@@ -26,7 +26,7 @@ const LONGEST_WAIT: u32 = 50;
 /// The representative's view of possible merges.
 #[derive(Debug, Default)]
 pub(crate) struct MergeWatch {
-    /// Outside nodes every member vouched for in the last rotation.
+    /// Nodes outside the ring that every member could reach in both directions in the last rotation.
     pub unanimous: Vec<NodeId>,
     waiting: Option<Time>,
     /// The highest sum of reachable and of ready nodes while waiting, and since when.

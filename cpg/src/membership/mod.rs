@@ -1,4 +1,4 @@
-//! Forming the next ring: who takes part (gather), and agreeing on it (commit).
+//! The Totem membership protocol: agreeing on the members of the next ring (gather) and confirming it (commit).
 
 mod admission;
 mod audience;
@@ -13,7 +13,7 @@ pub(crate) use commit::Commit;
 pub(crate) use gather::{Gather, GatherStep};
 pub(crate) use merge::MergeWatch;
 
-/// Why a node gave up its ring, or started over forming one.
+/// Why a node entered the gather phase, either leaving its ring or restarting the formation of one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub enum Reason {
@@ -43,7 +43,7 @@ impl Reason {
         )
     }
 
-    /// The text that corosync logs for it.
+    /// The text that corosync logs for this reason.
     pub const fn text(self) -> &'static str {
         match self {
             Reason::ConsensusTimeout => "consensus timeout",

@@ -1,4 +1,4 @@
-//! The timers around the token: when it counts as lost, and when it is sent again.
+//! The token timers: token loss timeout and token retransmission.
 
 use crate::environment::Environment;
 use crate::identity::NodeId;

@@ -1,4 +1,4 @@
-//! What all phases need to order packets by a token: its visits, its timers, and what is left of the last ring.
+//! Token-based ordering shared by all phases: token processing, token timers, and the state of the previous ring.
 
 mod custody;
 mod old_ring;

@@ -7,7 +7,7 @@ use crate::wire::{CommitEntry, Data, MAX_ENTRY_RANGES};
 #[derive(Debug)]
 pub(crate) struct OldRing {
     pub id: RingId,
-    /// Ascending; empty before the first ring.
+    /// The ring's members in ascending order; empty before the first ring.
     pub members: Vec<NodeId>,
     pub window: Window,
     pub delivered: u64,

@@ -1,8 +1,8 @@
-//! Short packets that go from member to member ahead of the token, instead of from their sender to all.
+//! Relays short packets from member to member ahead of the token, instead of broadcasting each from its sender.
 //!
-//! After a change of the ring, in an election and before fencing every member has a few bytes to say. Sent to all, that
+//! After a membership change, in an election and before fencing, every member sends a few bytes. Broadcasting them
 //! takes members² datagrams; bundles take far fewer, and wake a member only when the token does. Each member still has
-//! all packets when the token comes, and what is lost is asked for as usual.
+//! all packets when the token arrives, and lost packets are retransmitted as usual.
 
 use crate::environment::Environment;
 use crate::identity::NodeId;

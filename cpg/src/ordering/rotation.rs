@@ -53,14 +53,14 @@ pub(crate) struct Visit {
 #[derive(Debug)]
 pub(crate) struct Rotation {
     pub ring: RingId,
-    /// Ascending.
+    /// The ring's members in ascending order.
     pub members: Vec<NodeId>,
     pub others: Arc<[NodeId]>,
     pub successor: NodeId,
     pub window: Window,
-    /// Every member holds everything up to here: the lesser aru of two visits.
+    /// Every member has all packets up to this sequence number: the lower aru of the last two token visits.
     pub safe_to: u64,
-    /// The predecessor sent what it sends after the token of the next visit.
+    /// A post-token packet from the predecessor has arrived, so the next token is in flight.
     pub expects_token: bool,
     predecessor: NodeId,
     /// Sequence number of the token when it was passed on last.

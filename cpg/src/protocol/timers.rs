@@ -1,4 +1,4 @@
-//! What time does to a node: a ring that is over, a process that did not run, timers that run out.
+//! Timer handling of the ring protocol: ring expiry, process pause detection and timeouts.
 
 use super::{Phase, Protocol};
 use crate::membership::Reason;

@@ -1,5 +1,5 @@
-//! Installs the new ring. Delivered are, in this order: the old ring's messages up to the first
-//! gap, the transitional change, the remaining old messages, the regular change.
+//! Installs the new ring. The delivery order is: the old ring's messages up to the first gap, the transitional
+//! configuration, the remaining old messages, and the regular configuration.
 
 use super::Recovery;
 use crate::environment::Environment;

@@ -1,5 +1,5 @@
-//! Recovery: nodes that come from the same old ring end with the same packets of it, and the layer
-//! above learns of the change in an order that keeps extended virtual synchrony.
+//! The Totem recovery phase: nodes from the same old ring exchange its packets until they all have the same set, and
+//! the membership change is delivered in an order that preserves extended virtual synchrony.
 
 mod install;
 

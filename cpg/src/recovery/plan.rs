@@ -1,5 +1,5 @@
-//! Who re-originates which old-ring packet: each missing packet is sent again by one node only, the
-//! lowest that lists it.
+//! Assigns old-ring packets for retransmission in recovery. Each missing packet is resent by exactly one node: the one
+//! with the lowest id that holds it.
 
 use crate::identity::NodeId;
 use crate::ordering::OldRing;
@@ -23,7 +23,7 @@ impl Survivor {
 /// What this node has to do in recovery.
 #[derive(Debug)]
 pub(crate) struct RecoveryPlan {
-    /// The nodes that come along from the old ring, ascending.
+    /// The nodes that continue from the old ring into the new one, in ascending order.
     pub survivors: Vec<Survivor>,
     /// Old-ring sequence numbers this node re-originates, ascending.
     pub mine: Vec<u64>,

@@ -1,29 +1,27 @@
-//! Flow control: how much a node may send at one visit of the token.
+//! Flow control: how much a node may send while it holds the token.
 //!
-//! Two limits hold at once. Packets are counted as the configuration says (`window_size`,
-//! `max_messages`). Bytes are measured: each member offers what it can take in a rotation, less
-//! than before if it lost a large part of one, and the least offer of a rotation is the window of
-//! the next.
+//! Two limits apply. The packet limits are configured (`window_size`, `max_messages`). The byte limit is adaptive: each
+//! member advertises how much it can receive in a rotation, and lowers that after heavy packet loss. The smallest value
+//! advertised in one rotation is the window of the next.
 
 use crate::wire::Token;
 
-/// Bytes in one rotation when nothing says that a member can take less only: 400 packets that fill
-/// an Ethernet frame.
+/// The default byte window of one token rotation, unless a member advertises less: 400 full Ethernet frames.
 pub const WINDOW_BYTES: u32 = 544 << 10;
 /// Every member can take this much in a rotation.
 const SMALLEST_WINDOW: u32 = 64 << 10;
 /// Fewer packets missing at once than this are the noise of a bad cable, not a full buffer.
 const BURST: u64 = 8;
 
-/// The limits of one ring.
+/// The flow control limits of a ring.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FlowLimits {
     /// Most packets that all members together send in one rotation (`window_size`), 1 to 16383.
     pub rotation: u32,
     /// Most packets one member sends in one visit (`max_messages`), at least 1.
     pub visit: u32,
-    /// How many of a visit's packets may follow the token instead of preceding it. 0 is the
-    /// classic protocol; about half of `visit` overlaps the members' sending.
+    /// How many of a token visit's packets may be sent after passing the token on. 0 gives the original Totem protocol;
+    /// about half of `visit` lets the members' sending overlap.
     pub accelerated: u32,
     /// Most bytes of packets that this member can take in one rotation, from all others together.
     /// Less than 64 KiB counts as 64 KiB.
@@ -34,7 +32,7 @@ pub struct FlowLimits {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Budget {
     pub packets: u32,
-    /// Once this much is sent, nothing more is begun.
+    /// The byte budget: no further packet is started once this many bytes have been sent.
     pub bytes: u32,
 }
 

@@ -1,4 +1,4 @@
-//! The configuration of a ring: its time-outs and its flow control.
+//! The configuration of a ring: timeouts and flow control.
 
 pub(crate) mod flow;
 mod timing;

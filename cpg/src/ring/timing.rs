@@ -1,19 +1,19 @@
-//! Time-outs of the ring and how they follow from the token time-out.
+//! The ring's timeouts and how they are derived from the token timeout.
 
 use super::{FlowLimits, WINDOW_BYTES};
 use crate::identity::NodeId;
 use std::time::Duration;
 
-/// The time-outs of a ring, all in force at the same time.
+/// The effective timeouts of a ring.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timing {
-    /// Without a token for this long the ring is given up.
+    /// The token timeout: without a token for this long, a new membership is formed.
     pub token: Duration,
     /// Longest wait before the token is sent to the successor again.
     pub token_retransmit: Duration,
-    /// How long the token of an idle ring rests at a node.
+    /// How long a node holds the token while the ring is idle.
     pub hold: Duration,
-    /// Join messages are repeated this often.
+    /// The interval at which join messages are repeated.
     pub join: Duration,
     /// Nodes that stay silent for this long while a ring is formed are excluded.
     pub consensus: Duration,
@@ -22,7 +22,7 @@ pub struct Timing {
 }
 
 impl Timing {
-    /// The default formulas for a token time-out in force (coefficient already applied).
+    /// Derives the default timeouts from the effective token timeout (with `token_coefficient` already applied).
     pub fn from_token(token: Duration) -> Timing {
         let ms = token.as_millis() as f64;
         let retransmit = (ms / 4.2).floor().max(1.0);
@@ -49,18 +49,19 @@ impl Timing {
 pub struct RingConfiguration {
     /// Id of this node.
     pub node: NodeId,
-    /// All configured nodes, this one included or not.
+    /// All configured nodes. The local node may be omitted.
     pub peers: Vec<NodeId>,
-    /// The time-outs in force.
+    /// The effective timeouts.
     pub timing: Timing,
-    /// Per cent of the token time-out after which a late token is reported; 0 for never.
+    /// The percentage of the token timeout after which a late token is logged; 0 disables the warning.
     pub token_warning: u32,
     /// How much may be sent in a visit of the token and in a rotation.
     pub limits: FlowLimits,
     /// Token visits without progress after which the node that holds the ring back is evicted.
     pub fail_recv_const: u32,
-    /// How long a ring is watched before its token rests, in visits as the classic ring counts them: the token
-    /// rests after a fifteenth of them, and at least two, for it does so where it was needed last.
+    /// Controls how long the ring must be idle before a node holds the token, in corosync's unit of token visits. The
+    /// token is held after a fifteenth of this number, but at least two visits, because it stays at the node that last
+    /// needed it.
     pub seqno_unchanged_const: u32,
     /// Bytes of one ring packet's payload, 64 to 60000.
     pub payload: usize,
@@ -71,22 +72,23 @@ pub struct RingConfiguration {
     pub digest: u64,
 }
 
-/// What a reload of the configuration may change.
+/// The ring settings that can be changed by a configuration reload.
 #[derive(Debug, Clone)]
 pub struct Reconfiguration {
-    /// See [`RingConfiguration::timing`].
+    /// The new timeouts; see [`RingConfiguration::timing`].
     pub timing: Timing,
-    /// See [`RingConfiguration::token_warning`].
+    /// The new threshold for late token warnings; see [`RingConfiguration::token_warning`].
     pub token_warning: u32,
-    /// See [`RingConfiguration::limits`].
+    /// The new flow control limits; see [`RingConfiguration::limits`].
     pub limits: FlowLimits,
-    /// See [`RingConfiguration::peers`].
+    /// The new list of configured nodes; see [`RingConfiguration::peers`].
     pub peers: Vec<NodeId>,
-    /// See [`RingConfiguration::fail_recv_const`].
+    /// The new number of token visits without progress before a node is evicted; see
+    /// [`RingConfiguration::fail_recv_const`].
     pub fail_recv_const: u32,
-    /// See [`RingConfiguration::seqno_unchanged_const`].
+    /// The new idle threshold for holding the token; see [`RingConfiguration::seqno_unchanged_const`].
     pub seqno_unchanged_const: u32,
-    /// See [`RingConfiguration::digest`]: all members must change it at one point of the order.
+    /// The new [`RingConfiguration::digest`]. All members must change it at the same point in the total order.
     pub digest: u64,
 }
 

@@ -11,7 +11,7 @@ const VERSION: u8 = 1;
 const CLEAR: u8 = 0xff;
 const TAG: usize = 16;
 const CHECKSUM: usize = 4;
-/// Magic, version, key id, sender, epoch, counter.
+/// The length of the frame header in bytes: magic, version, key id, sender, epoch and counter.
 pub const HEADER_LENGTH: usize = 2 + 1 + 1 + 4 + 8 + 8;
 /// Most bytes a frame adds to its content.
 pub const MAX_OVERHEAD: usize = HEADER_LENGTH + TAG;
@@ -36,14 +36,14 @@ pub enum FrameError {
     ZeroSender,
 }
 
-/// The clear part of a frame.
+/// The unencrypted header of a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Frame {
-    /// Who sent it; bound to the key.
+    /// The sending node, from whose id the frame's key is derived.
     pub sender: NodeId,
     /// A random number that the sender takes at each start.
     pub epoch: u64,
-    /// Grows with every frame of the epoch.
+    /// A counter that increases with every frame of the epoch.
     pub counter: u64,
     key: u8,
 }

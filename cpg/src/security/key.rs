@@ -1,4 +1,4 @@
-//! Shared keys, and the ring of them that makes their rotation possible without downtime.
+//! Shared keys, and the keyring that allows rotating them without downtime.
 
 use ring::aead::{self, LessSafeKey, UnboundKey};
 use ring::hkdf;
@@ -9,7 +9,7 @@ const KEY_BYTES: std::ops::RangeInclusive<usize> = 128..=4096;
 /// How many keys can be known at once.
 pub(super) const SLOTS: usize = 4;
 
-/// How datagrams are protected.
+/// The cipher that encrypts and authenticates datagrams.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub enum Cipher {
     /// AES-256-GCM, the default.
@@ -34,10 +34,10 @@ impl Cipher {
 /// Why key material was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
-    /// Fewer than 128 bytes.
+    /// The key is shorter than 128 bytes.
     #[error("key is too short: {0} bytes, 128 to 4096 are accepted")]
     TooShort(usize),
-    /// More than 4096 bytes.
+    /// The key is longer than 4096 bytes.
     #[error("key is too long: {0} bytes, 128 to 4096 are accepted")]
     TooLong(usize),
     /// Encryption is off.
@@ -77,7 +77,7 @@ impl hkdf::KeyType for Length {
 }
 
 impl Key {
-    /// Takes the content of a key file, 128 to 4096 bytes.
+    /// Creates a key from the content of a key file, 128 to 4096 bytes.
     pub fn new(material: &[u8], cipher: Cipher) -> Result<Key, KeyError> {
         if material.len() < *KEY_BYTES.start() {
             return Err(KeyError::TooShort(material.len()));
@@ -94,7 +94,7 @@ impl Key {
         Ok(Key { root, cipher, fingerprint })
     }
 
-    /// By what the key is called in datagrams and on the ring: the same at every node, 0 to 254.
+    /// The key's id in datagrams and ring messages, 0 to 254. It is the same on every node.
     pub fn id(&self) -> KeyId {
         self.fingerprint[0] % 255
     }
@@ -117,7 +117,7 @@ impl Key {
     }
 }
 
-/// Name of a key, derived from it; two different keys have the same once in 255.
+/// The id of a key, derived from the key. Two different keys collide with a probability of 1 in 255.
 pub type KeyId = u8;
 
 /// The keys a node knows. It sends with one and accepts all.
@@ -130,7 +130,7 @@ pub struct Keyring {
 }
 
 impl Keyring {
-    /// A ring with one key, used for sending.
+    /// Creates a keyring with one key, which is used for sending.
     pub fn new(key: Key) -> Keyring {
         Keyring { keys: [Some(key), None, None, None], active: 0, generation: 0 }
     }
@@ -149,8 +149,8 @@ impl Keyring {
         Some((at, self.keys[at].as_ref()?))
     }
 
-    /// Adds a key for receiving; first step of a rotation, at every node. A key that is not used for
-    /// sending gives way when there are four. Loading a key twice changes nothing.
+    /// Adds a key for receiving. This is the first step of a rotation and must be done on every node. If four keys are
+    /// loaded, one that is not used for sending is evicted. Loading a key twice has no effect.
     pub fn load(&mut self, key: Key) -> Result<KeyId, KeyError> {
         let id = key.id();
         match self.get(id) {

@@ -1,4 +1,4 @@
-//! Which counters of one epoch were seen.
+//! Replay protection: tracks which frame counters of an epoch have been received.
 
 /// Counters this far behind the newest are too old to judge and refused.
 const WINDOW: u64 = 8192;

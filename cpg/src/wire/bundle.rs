@@ -4,8 +4,8 @@ use bytes::{BufMut, Bytes};
 
 const KIND: u8 = 6;
 
-/// Short data packets of several nodes, which travel around a large ring ahead of its token. Each stands behind its
-/// length. Release 0.1.0 drops a bundle, and has its packets sent again.
+/// Short data packets from several nodes, relayed around a large ring ahead of the token. Each is prefixed with its
+/// length. Release 0.1.0 drops bundles and requests retransmission of their packets.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Bundle(pub Vec<Data>);
 
@@ -13,7 +13,7 @@ impl Bundle {
     /// Bytes that each packet takes besides its own.
     pub(crate) const OVERHEAD: usize = 2;
 
-    /// Decodes a bundle; none if the bytes are of another kind, and so for [`Packet::decode`].
+    /// Decodes a bundle. Returns `None` for other packet types, which [`Packet::decode`] handles.
     pub fn decode(bytes: &Bytes) -> Option<Result<Bundle, DecodeError>> {
         bytes
             .starts_with(&[WIRE_VERSION, KIND])

@@ -8,12 +8,12 @@ pub(super) const KIND: u8 = 4;
 /// Most ranges of held packets one member lists; what lies beyond is treated as unknown.
 pub const MAX_ENTRY_RANGES: usize = 8;
 
-/// What one member of the new ring tells about its old ring.
+/// The state of its old ring that a member writes into the commit token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommitEntry {
-    /// The ring that it installed last.
+    /// The last ring that the member installed.
     pub old_ring: RingId,
-    /// It holds everything of the old ring up to here.
+    /// The member has all old-ring packets up to this sequence number (all received up to).
     pub aru: u64,
     /// Highest packet of the old ring that was delivered, or may be delivered as safe.
     pub delivered: u64,
@@ -23,12 +23,13 @@ pub struct CommitEntry {
     pub truncated: bool,
 }
 
-/// Travels twice around the new ring: first collecting the entries, then spreading them.
+/// The Totem commit token. It circulates the new ring twice: first to collect the members' entries, then to distribute
+/// them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommitToken {
     /// The ring being formed.
     pub ring: RingId,
-    /// Grows by one with every hop.
+    /// A counter that is incremented each time the token is forwarded.
     pub hop: u64,
     /// The members, ascending, each with its entry once it was visited.
     pub members: Vec<(NodeId, Option<CommitEntry>)>,

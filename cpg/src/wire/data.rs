@@ -10,17 +10,17 @@ const RECOVERED: u8 = 1;
 const SAFE: u8 = 2;
 const POST_TOKEN: u8 = 4;
 
-/// When a message may be delivered.
+/// The delivery guarantee of a message: agreed or safe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum Guarantee {
-    /// As soon as everything before it in the total order was delivered.
+    /// Deliver the message as soon as all earlier messages in the total order have been delivered.
     #[default]
     Agreed,
-    /// In addition, only when every member of the ring is known to hold it.
+    /// Deliver the message in the total order, but only once every ring member is known to have received it.
     Safe,
 }
 
-/// What a data packet carries.
+/// The payload of a data packet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Body {
     /// Pieces of client messages, see [`crate::packing`].
@@ -38,7 +38,7 @@ pub struct Data {
     pub seq: u64,
     /// The node that originated it.
     pub originator: NodeId,
-    /// Condition of its delivery.
+    /// The delivery guarantee: agreed or safe.
     pub guarantee: Guarantee,
     /// Sent after the originator had passed the token on. It tells the successor that the token is
     /// on its way.
@@ -81,7 +81,7 @@ impl Data {
         Data { ring, seq, originator, guarantee, post_token, body, encoded }
     }
 
-    /// The packet as it travels.
+    /// The packet in its wire format.
     pub fn encoded(&self) -> Bytes {
         self.encoded.clone()
     }

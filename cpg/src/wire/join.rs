@@ -8,20 +8,20 @@ pub(super) const PROBE: u8 = 2;
 pub(super) const JOIN: u8 = 3;
 pub(super) const HOLD_CANCEL: u8 = 5;
 
-/// A statement about the next ring: whom to consider, whom to exclude.
+/// A Totem join message: the nodes that the sender proposes for the next ring, and those it considers failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Join {
-    /// Who states it.
+    /// The node that sent the join message.
     pub originator: NodeId,
-    /// Nodes to consider.
+    /// The nodes proposed for the next ring.
     pub proc: BTreeSet<NodeId>,
-    /// Nodes to exclude.
+    /// The nodes that the sender considers failed.
     pub fail: BTreeSet<NodeId>,
     /// Sequence of the ring the originator last adopted.
     pub ring_sequence: u64,
     /// Highest ring sequence the originator knows of.
     pub highest_sequence: u64,
-    /// The originator is shutting down in order.
+    /// The originator is shutting down cleanly.
     pub leave: bool,
     /// Digest of the configuration that all members must share; 0 when not compared.
     pub configuration: u64,
@@ -69,7 +69,7 @@ impl Join {
 /// Announces a ring to nodes outside of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Probe {
-    /// The member that announces it.
+    /// The member that announces the ring.
     pub originator: NodeId,
     /// Identity of the ring.
     pub ring: RingId,
@@ -77,7 +77,7 @@ pub struct Probe {
     pub members: Vec<NodeId>,
     /// Nodes outside of it that every member could reach both ways in the last rotation.
     pub vouched: Vec<NodeId>,
-    /// As in [`Join::configuration`].
+    /// The sender's configuration digest, as in [`Join::configuration`].
     pub configuration: u64,
 }
 
@@ -106,12 +106,12 @@ impl Probe {
     }
 }
 
-/// Asks for the token that another node keeps.
+/// Asks the node that holds the token of an idle ring to release it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HoldCancel {
     /// The node that has something to send.
     pub originator: NodeId,
-    /// The ring it means.
+    /// The ring whose token is requested.
     pub ring: RingId,
 }
 

@@ -22,7 +22,7 @@ pub use token::{MAX_REQUESTS, SeqRange, Token};
 use bytes::{BufMut, Bytes, BytesMut};
 pub(crate) use codec::{Reader, put_ring};
 
-/// Version of the wire format; a packet of another version is not looked at.
+/// The version of the wire format. Packets of other versions are dropped.
 pub const WIRE_VERSION: u8 = 1;
 /// Most nodes in one ring, and most entries of any list of nodes.
 pub const MAX_NODES: usize = 384;
@@ -58,13 +58,13 @@ pub enum Packet {
     Token(Token),
     /// An ordered packet, to everyone.
     Data(Data),
-    /// A statement of who should form the next ring, to everyone.
+    /// A membership proposal for the next ring, sent to all nodes.
     Join(Join),
     /// The token that collects and spreads what recovery needs, unicast around the new ring.
     Commit(CommitToken),
-    /// "This ring exists", to nodes outside of it.
+    /// An announcement of a ring to nodes outside it, for merge detection.
     Probe(Probe),
-    /// "I have something to send": wakes an idle ring.
+    /// A request to release the token of an idle ring, from a node with messages to send.
     HoldCancel(HoldCancel),
 }
 

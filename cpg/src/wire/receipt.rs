@@ -5,7 +5,7 @@ use bytes::{BufMut, Bytes};
 
 const KIND: u8 = 7;
 
-/// Tells the predecessor in a large ring that its commit token has arrived. Release 0.1.0 neither sends nor reads one.
+/// Acknowledges the commit token to the predecessor in a large ring. Release 0.1.0 neither sends nor reads it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Receipt {
     ring: RingId,

@@ -21,7 +21,8 @@ pub struct SeqRange {
 pub struct Token {
     /// The ring it belongs to.
     pub ring: RingId,
-    /// Grows by one with every hop; an older or equal value is a duplicate.
+    /// A counter that is incremented each time the token is forwarded. A token whose value is not higher than the last
+    /// is a duplicate.
     pub hop: u64,
     /// Highest sequence number reserved on this ring. With the accelerated ring the packets may
     /// still be on their way.
@@ -39,7 +40,7 @@ pub struct Token {
     /// Bytes that all members together may send in this rotation: the least of what they offered in
     /// the last one.
     pub window: u32,
-    /// The least that the members since the representative can take in the next rotation.
+    /// The smallest byte window for the next rotation advertised by the members since the representative.
     pub offer: u32,
     /// Recovery only: some member still has old-ring packets to re-originate.
     pub recovering: bool,

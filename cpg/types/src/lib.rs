@@ -1,6 +1,6 @@
-//! What all layers of a cluster take as arguments: a [`NodeId`], and the present time, [`Now`].
+//! Types shared by all layers of the cluster stack: [`NodeId`] and the current time, [`Now`].
 //!
-//! Where a layer has a type of its own for one of them, `into()` converts to it.
+//! Where a layer has its own equivalent type, `into()` converts to it.
 //!
 //! ```
 //! use cluster_types::{NodeId, Now};

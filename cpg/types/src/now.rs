@@ -1,15 +1,15 @@
-//! Time as an argument.
+//! The current time, passed as an argument so that state machines read no clock.
 
 use std::time::Duration;
 
-/// The present, on the clocks a state machine may need.
+/// The current time on the monotonic, wall and CPU clocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Now {
-    /// Since any fixed instant; never goes back. All timers run on it.
+    /// Monotonic time since an arbitrary origin. All timers use it.
     pub elapsed: Duration,
-    /// Wall-clock time since 1970; it dates records and is never waited on.
+    /// Wall-clock time since the Unix epoch. Used only for timestamps, never for timers.
     pub wall: Duration,
-    /// CPU time used by this process so far: its age in elections.
+    /// The CPU time used by this process, which serves as its age in DC elections.
     pub cpu: Duration,
 }
 

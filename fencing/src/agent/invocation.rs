@@ -5,7 +5,7 @@ use crate::agent::options::DeviceOptions;
 use crate::name::NodeName;
 use crate::secret::Parameters;
 
-/// Why an agent cannot be asked.
+/// Why a fence agent cannot be invoked with the given parameters.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvocationError {
     /// Each parameter is one line, so neither name nor value may hold a line break, and a name no
@@ -51,7 +51,7 @@ pub fn build_parameters(
     parameters
 }
 
-/// Text for the standard input of an agent. It holds secrets, so it does not show.
+/// The text for a fence agent's standard input. It contains secrets, so debug output hides it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct StdinScript(String);
 

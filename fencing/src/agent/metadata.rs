@@ -1,4 +1,4 @@
-//! What an agent says about itself.
+//! Fence agent metadata.
 
 use crate::agent::Action;
 use crate::interval;
@@ -19,10 +19,10 @@ pub enum MetadataError {
         /// Its length in bytes.
         length: usize,
     },
-    /// It is no XML.
+    /// The metadata is not well-formed XML.
     #[error("the metadata is not well-formed XML: {0}")]
     Xml(String),
-    /// It is some other XML.
+    /// The root element is not `resource-agent`.
     #[error("the metadata begins with <{found}>; <resource-agent> is wanted")]
     Root {
         /// Name of the first element.
@@ -35,14 +35,14 @@ pub enum MetadataError {
 pub struct AgentParameter {
     /// Its name, as it is written to the agent's standard input.
     pub name: String,
-    /// Whether the agent insists on it. The cluster itself provides `action`, `plug` and `port`,
-    /// so these never count as required.
+    /// Whether the parameter is required. The cluster provides `action`, `plug` and `port` itself, so these never count
+    /// as required.
     pub required: bool,
     /// Type of the value, such as `string`, `boolean`, `second`.
     pub kind: Option<String>,
     /// Value if not set.
     pub default: Option<String>,
-    /// One line about it.
+    /// The one-line description.
     pub description: Option<String>,
     /// Whether new configurations should not use it.
     pub deprecated: bool,
@@ -53,11 +53,11 @@ pub struct AgentParameter {
 pub struct AgentAction {
     /// Its name, such as `off`.
     pub name: String,
-    /// Advised time limit, in milliseconds.
+    /// The recommended timeout, in milliseconds.
     pub timeout_ms: Option<u64>,
-    /// `on` only: nodes need this device to let them in before they run resources.
+    /// For `on` only: whether nodes must be unfenced with this device before they run resources.
     pub automatic: bool,
-    /// Whether only the target itself may run it.
+    /// Whether the action must be executed on the target node itself.
     pub on_target: bool,
 }
 
@@ -66,7 +66,7 @@ pub struct AgentAction {
 pub struct Metadata {
     /// Name the agent gives itself.
     pub name: String,
-    /// One line about it.
+    /// The one-line description.
     pub shortdesc: Option<String>,
     /// The description in full, which can have several lines.
     pub longdesc: Option<String>,
@@ -116,12 +116,12 @@ impl Metadata {
         }
     }
 
-    /// The action of that name.
+    /// Looks up an action by name.
     pub fn action(&self, name: &str) -> Option<&AgentAction> {
         self.actions.iter().find(|action| action.name == name)
     }
 
-    /// The parameter that takes the target if the device does not say: `plug`, else `port`.
+    /// The parameter that receives the target if `pcmk_host_argument` is not set: `plug`, or else `port`.
     pub fn default_host_argument(&self) -> Option<&'static str> {
         let has = |name: &str| self.parameters.iter().any(|parameter| parameter.name == name);
         ["plug", "port"].into_iter().find(|name| has(name))

@@ -1,4 +1,4 @@
-//! What fence agents are asked to do, and how.
+//! Fence agent actions, metadata, options and invocation.
 
 mod invocation;
 mod metadata;
@@ -11,20 +11,20 @@ pub use metadata::{
 
 use std::fmt;
 
-/// An action the cluster asks of a device.
+/// A fence device action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Action {
-    /// Cut the target off.
+    /// Power off or isolate the target.
     Off,
-    /// Cut the target off and let it come back.
+    /// Power-cycle the target.
     Reboot,
-    /// Let the target back in: unfencing.
+    /// Power on or unfence the target.
     On,
-    /// Tell which targets the device knows.
+    /// List the targets that the device can fence.
     List,
-    /// Tell whether the device knows a target.
+    /// Check whether the device can fence a target.
     Status,
-    /// Tell whether the device can be reached.
+    /// Check whether the device is reachable.
     Monitor,
 }
 
@@ -33,13 +33,13 @@ impl Action {
     pub const ALL: [Self; 6] =
         [Self::Off, Self::Reboot, Self::On, Self::List, Self::Status, Self::Monitor];
 
-    /// Whether this cuts a node off: `off` and `reboot` only. Delays, watchdog rules and the rule
-    /// about a target that asks for its own fencing apply to these alone.
+    /// Whether the action fences a node, which only `off` and `reboot` do. Delays, watchdog rules and the self-fencing
+    /// rule apply only to these.
     pub fn is_fencing(self) -> bool {
         matches!(self, Self::Off | Self::Reboot)
     }
 
-    /// The name agents know.
+    /// The action's name, as passed to agents.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Off => "off",
@@ -51,7 +51,7 @@ impl Action {
         }
     }
 
-    /// The action of that name.
+    /// Looks up an action by name.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|action| action.as_str() == name)
     }

@@ -10,7 +10,7 @@ use crate::name::NodeName;
 use crate::secret::Parameters;
 use crate::targets::{self, HostMap};
 
-/// Tries of an agent if `pcmk_ACTION_retries` does not say otherwise.
+/// The default number of attempts to run an agent (`pcmk_ACTION_retries`).
 pub const DEFAULT_TRIES: u32 = 2;
 
 /// How a fencer finds out whether a device can fence a target.
@@ -22,9 +22,9 @@ pub enum HostCheck {
     DynamicList,
     /// The agent's `status` knows the target.
     Status,
-    /// Every target is taken to be known.
+    /// The device is assumed to be able to fence every target.
     None,
-    /// A word that is none of the above: no target is known.
+    /// An unrecognised `pcmk_host_check` value. The device can fence no target.
     Invalid(String),
 }
 
@@ -40,7 +40,7 @@ impl HostCheck {
         }
     }
 
-    /// The word in the configuration.
+    /// The value as written in `pcmk_host_check`.
     pub fn as_str(&self) -> &str {
         match self {
             Self::StaticList => "static-list",
@@ -55,7 +55,7 @@ impl HostCheck {
 /// How many commands of one device run at a time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ActionLimit {
-    /// At most so many.
+    /// At most this many commands at a time.
     AtMost(NonZeroU32),
     /// Any number (`pcmk_action_limit=-1`).
     Unlimited,
@@ -74,7 +74,7 @@ pub struct DeviceOptions {
     /// Configured targets; absent and empty are different (an empty list still makes the check
     /// static).
     pub host_list: Option<Vec<String>>,
-    /// Ports by node.
+    /// The device's port for each node (`pcmk_host_map`).
     pub host_map: HostMap,
     /// Whether a map was configured, even an empty one.
     pub has_host_map: bool,
@@ -92,7 +92,7 @@ pub struct DeviceOptions {
 /// Delay of a fencing command on a device for one target, in whole seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Delay {
-    /// The part that is always waited.
+    /// The fixed part of the delay (`pcmk_delay_base`).
     pub base: Seconds,
     /// Upper bound of the fixed and the random part together.
     pub max: Seconds,
@@ -145,8 +145,8 @@ fn without_effect(name: &str, value: &str) -> Option<String> {
 }
 
 impl DeviceOptions {
-    /// Reads the options from a device's parameters. Whatever is malformed falls back to its
-    /// default; the second value says what, one line each.
+    /// Parses the options from a device's parameters. A malformed option falls back to its default, and is described by
+    /// a line in the returned warnings.
     pub fn parse(parameters: &Parameters) -> (Self, Vec<String>) {
         let mut warnings = Vec::new();
         let host_list = parameters.get("pcmk_host_list").map(|text| {
@@ -243,13 +243,13 @@ impl DeviceOptions {
         self.per(action).and_then(|entry| entry.command.as_deref()).unwrap_or(action.as_str())
     }
 
-    /// Configured time limit of an action (`pcmk_ACTION_timeout`), if it is set and not zero.
+    /// The configured timeout of an action (`pcmk_ACTION_timeout`), if it is set and not zero.
     pub fn timeout(&self, action: Action) -> Option<Seconds> {
         let millis = self.per(action)?.timeout_ms.filter(|millis| *millis > 0)?;
         Some(Seconds::from_millis_at_least_one(millis))
     }
 
-    /// Most tries of an action (`pcmk_ACTION_retries`, which counts tries), at least one.
+    /// The maximum number of attempts of an action (`pcmk_ACTION_retries`, which counts attempts), at least one.
     pub fn tries(&self, action: Action) -> u32 {
         self.per(action).and_then(|entry| entry.tries).unwrap_or(DEFAULT_TRIES).max(1)
     }
@@ -273,7 +273,7 @@ impl DeviceOptions {
 }
 
 impl Delay {
-    /// Base and bound after the rules for a missing bound and a bound below the base.
+    /// The effective base and maximum delay, after correcting a maximum that is missing or below the base.
     pub fn effective(self) -> Self {
         match self {
             Self { base, max: Seconds(0) } => Self { base, max: base },
@@ -281,7 +281,7 @@ impl Delay {
         }
     }
 
-    /// The longest this can take: the bound if there is one, else the base.
+    /// The longest possible delay: the maximum if one is set, otherwise the base.
     pub fn longest(self) -> Seconds {
         if self.max > Seconds::ZERO { self.max } else { self.base }
     }

@@ -1,4 +1,4 @@
-//! Fence devices as one fencer knows them.
+//! A fencer's state for each fence device.
 
 mod offer;
 mod registry;
@@ -22,13 +22,13 @@ pub const LIST_LIFETIME: Duration = Duration::from_secs(60);
 /// A device as it is configured.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeviceDefinition {
-    /// Its id, by which topology levels and requests name it.
+    /// The device id, by which topology levels and requests refer to it.
     pub id: DeviceId,
-    /// Name of its agent.
+    /// The name of the device's fence agent.
     pub agent: AgentName,
-    /// All its parameters, those for the cluster and those for the agent.
+    /// All device parameters, both the `pcmk_*` options and the agent's own.
     pub parameters: Parameters,
-    /// Whether its resource says `provides=unfencing`.
+    /// Whether the device's resource has `provides=unfencing`.
     pub provides_unfencing: bool,
 }
 
@@ -42,14 +42,14 @@ impl DeviceDefinition {
     }
 }
 
-/// What is known about the abilities of a device's agent.
+/// The state of retrieving a fence agent's metadata.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AgentKnowledge {
     /// The agent was asked for its metadata; queries about the device wait for the answer.
     Asked,
-    /// Its metadata, which says what it can do.
+    /// The agent's metadata has been retrieved.
     Known(Arc<Metadata>),
-    /// It did not answer; it will be asked again after this pause.
+    /// Retrieving the metadata failed, and will be retried after a pause.
     Failed {
         /// Pause before the next attempt.
         pause: Duration,
@@ -61,25 +61,26 @@ pub enum AgentKnowledge {
 /// A device in the table of a fencer.
 #[derive(Debug, Clone)]
 pub struct Device {
-    /// How it is configured.
+    /// The device's configuration.
     pub definition: DeviceDefinition,
-    /// The options for the cluster among its parameters.
+    /// The parsed `pcmk_*` options.
     pub options: DeviceOptions,
-    /// What its agent can do.
+    /// The agent's metadata, or the state of its retrieval.
     pub knowledge: AgentKnowledge,
     /// Registered from the configuration.
     pub cib_registered: bool,
     /// Registered by a client.
     pub api_registered: bool,
-    /// Not confirmed yet by the configuration pass under way.
+    /// Whether the current configuration pass has yet to confirm the device.
     pub dirty: bool,
     /// A list, status or monitor succeeded on this node since registration.
     pub verified: bool,
-    /// The permanent change of an undeclared dynamic list that never worked to `status`.
+    /// Whether the device has permanently switched to `pcmk_host_check=status`, because the check was not configured
+    /// and `list` never succeeded.
     pub fell_back_to_status: bool,
     /// Targets: configured ones of a static list, or the last answer of `list`.
     pub targets: Option<Vec<String>>,
-    /// When `list` last answered.
+    /// When the `list` action last succeeded.
     pub listed_at: Option<Duration>,
 }
 
@@ -123,7 +124,7 @@ impl Device {
         (device, warnings)
     }
 
-    /// Its id, by which topology levels and requests name it.
+    /// The device id, by which topology levels and requests refer to it.
     pub fn id(&self) -> &DeviceId {
         &self.definition.id
     }
@@ -153,7 +154,7 @@ impl Device {
         }
     }
 
-    /// Whether nodes need this device to let them in before they run resources.
+    /// Whether nodes must be unfenced with this device before they run resources.
     pub fn is_automatic_unfencing(&self) -> bool {
         self.definition.provides_unfencing
             || self
@@ -169,7 +170,7 @@ impl Device {
             .is_some_and(|action| action.on_target)
     }
 
-    /// The agent parameter that takes the target, if the device does not say.
+    /// The agent parameter that receives the target if `pcmk_host_argument` is not set.
     pub fn default_host_argument(&self) -> Option<&'static str> {
         let agent = &self.definition.agent;
         if agent.is_plugin() || agent.as_str() == "fence_legacy" {
@@ -211,14 +212,14 @@ impl Device {
         }
     }
 
-    /// Time limit of an action: the configured one, else that of the request.
+    /// The timeout of an action: the device's configured timeout, or else that of the request.
     pub fn timeout(&self, action: Action, requested: Seconds) -> Seconds {
         self.options.timeout(self.effective_action(action)).unwrap_or(requested)
     }
 
-    /// Whether the local node may execute the action. Some agents run only on the target itself;
-    /// others run there only if the request allows a node to fence itself. The watchdog needs no such
-    /// permission: a member keeps feeding it unless it is asked.
+    /// Whether the local node may execute the action. Some agents run only on the target itself; others run there only
+    /// if the request allows self-fencing. The watchdog device needs no such permission, because a member keeps feeding
+    /// its watchdog unless it is asked to self-fence.
     pub fn may_execute(
         &self,
         action: Action,
@@ -247,8 +248,8 @@ impl Device {
             })
     }
 
-    /// What this node offers in answer to a query. For a reboot it includes the terms of `off` and
-    /// `on`, since several devices in one level are all turned off before any is turned on.
+    /// Describes this device for a reply to a device query. For a reboot it includes the settings of `off` and `on`,
+    /// because all devices of a topology level are turned off before any is turned on.
     pub fn offer(
         &self,
         action: Action,

@@ -1,39 +1,39 @@
-//! What a fencer tells others of a device.
+//! The description of a device that a fencer sends in reply to a device query.
 
 use super::Delay;
 use crate::clock::Seconds;
 use crate::name::DeviceId;
 
-/// A device that one fencer can use for an operation.
+/// A device that a fencer can use for an operation, as reported in reply to a device query.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Offer {
     /// Id of the device.
     pub device: DeviceId,
-    /// Whether it answered this fencer since its registration.
+    /// Whether an action on the device has succeeded on this fencer since its registration.
     pub verified: bool,
     /// Whether its agent has `on`.
     pub supports_on: bool,
     /// Whether its agent has `reboot`.
     pub supports_reboot: bool,
-    /// Whether nodes need it to let them in.
+    /// Whether nodes must be unfenced with this device before they run resources.
     pub automatic_unfencing: bool,
-    /// Terms for the requested action.
+    /// The settings for the requested action.
     pub requested: ActionTerms,
-    /// Terms for `off`, in answer to a reboot.
+    /// The settings for `off`, if a reboot was requested.
     pub off: Option<ActionTerms>,
-    /// Terms for `on`, in answer to a reboot.
+    /// The settings for `on`, if a reboot was requested.
     pub on: Option<ActionTerms>,
 }
 
-/// Terms under which a fencer runs one action of a device.
+/// The timeout, delay and restrictions with which a fencer runs one action of a device.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ActionTerms {
-    /// Unfencing is incomplete without it.
+    /// Whether unfencing requires this device to succeed.
     pub required: bool,
-    /// This fencer may not run it.
+    /// Whether this fencer is not allowed to run the action.
     pub disallowed: bool,
-    /// Its own time limit; zero stands for that of the operation.
+    /// The action's own timeout; zero means the operation's timeout.
     pub timeout: Seconds,
-    /// How long it waits before a fencing action.
+    /// The delay before a fencing action.
     pub delay: Delay,
 }

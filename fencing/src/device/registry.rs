@@ -15,7 +15,7 @@ pub enum Source {
     Api,
 }
 
-/// What a registration did.
+/// The effect of registering a device.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Registration {
     /// The device was not known.
@@ -25,7 +25,7 @@ pub enum Registration {
     Unchanged,
     /// Another definition took the place of the old one.
     Replaced {
-        /// Whether pending commands go on with the new definition; otherwise they end.
+        /// Whether pending commands continue with the new definition; otherwise they are aborted.
         keeps_commands: bool,
     },
 }
@@ -65,7 +65,7 @@ impl Registry {
         (registration, warnings)
     }
 
-    /// Takes one source away. Returns the device if that was the last one, so that it is gone.
+    /// Removes one source's registration. If it was the last, removes the device and returns it.
     pub fn remove(&mut self, id: &DeviceId, source: Source) -> Option<Device> {
         let device = self.devices.get_mut(id)?;
         match source {
@@ -93,12 +93,12 @@ impl Registry {
         self.devices.values().filter(|device| device.dirty).map(|d| d.id().clone()).collect()
     }
 
-    /// The device of that id.
+    /// Looks up a device by id.
     pub fn get(&self, id: &DeviceId) -> Option<&Device> {
         self.devices.get(id)
     }
 
-    /// The device of that id, to be changed.
+    /// Looks up a device by id, mutably.
     pub fn get_mut(&mut self, id: &DeviceId) -> Option<&mut Device> {
         self.devices.get_mut(id)
     }
@@ -108,7 +108,7 @@ impl Registry {
         self.devices.values()
     }
 
-    /// All devices, to be changed.
+    /// Iterates mutably over all devices.
     pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut Device> {
         self.devices.values_mut()
     }
@@ -118,7 +118,7 @@ impl Registry {
         self.devices.len()
     }
 
-    /// Whether there are none.
+    /// Whether no devices are registered.
     pub fn is_empty(&self) -> bool {
         self.devices.is_empty()
     }

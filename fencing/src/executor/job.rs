@@ -14,16 +14,16 @@ use crate::message::FenceRequest;
 use crate::name::{DeviceId, NodeName};
 use crate::outcome::{ExecutionStatus, Outcome, exit};
 
-/// Number of one request under way.
+/// The id of a fence request in flight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct JobId(pub(super) u64);
 
 /// A request to fence and the devices to try for it.
 #[derive(Debug, Clone)]
 pub struct Job {
-    /// Who sent it and gets the reply.
+    /// The node that sent the request and receives the reply.
     pub owner: NodeName,
-    /// What it asks for.
+    /// The fence request.
     pub request: FenceRequest,
     candidates: Vec<DeviceId>,
     position: usize,
@@ -31,16 +31,16 @@ pub struct Job {
     outdated: bool,
 }
 
-/// The end of a request to fence.
+/// The result of a fence request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JobReport {
-    /// Who gets the reply.
+    /// The node that receives the reply.
     pub owner: NodeName,
-    /// What it asked for.
+    /// The original request.
     pub request: FenceRequest,
-    /// What became of it.
+    /// The result of the request.
     pub outcome: Outcome,
-    /// Whether it is the result of another request for the same.
+    /// Whether the result was taken from an identical request with which this one was merged.
     pub merged: bool,
 }
 

@@ -1,5 +1,5 @@
-//! What one fencer does for others: find out which of its devices can fence a target, and run
-//! them. A state machine of its own, below the cluster-wide operation.
+//! The local execution side of a fencer: finds the devices that can fence a target, and runs them. It is a separate
+//! state machine below the cluster-wide operation.
 
 mod job;
 mod queue;
@@ -30,38 +30,38 @@ use search::Search;
 /// Most commands waiting or running at one fencer; further ones fail at once.
 pub const MAX_COMMANDS: usize = 4096;
 
-/// How many handled requests are remembered, so that a doubled message runs no agent twice.
+/// The number of handled requests that are remembered, so that a duplicate message never runs an agent twice.
 pub const REMEMBERED_REQUESTS: usize = 1024;
 
 /// Number of one agent run, unique for the life of a fencer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RunId(pub u64);
 
-/// What an agent is given, and the time it has.
+/// A fence agent invocation: agent, action, parameters and timeout.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentRun {
-    /// Its number, to be given back with the result.
+    /// The run id, to be returned with the result.
     pub run: RunId,
     /// Name of the agent.
     pub agent: AgentName,
     /// The device, which also names the directory of its secrets.
     pub device: DeviceId,
-    /// What it is asked to do.
+    /// The action to run.
     pub action: Action,
-    /// What goes to its standard input; with secrets, so it does not show.
+    /// The parameters for the agent's standard input. They contain secrets, so debug output hides them.
     pub parameters: Parameters,
-    /// When it is to be killed.
+    /// The timeout after which the agent is killed.
     pub timeout: Seconds,
 }
 
-/// What became of an agent run.
+/// The result of a fence agent run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentReport {
     /// Exit status, output, and the reason of a failure.
     pub outcome: Outcome,
     /// Its process id, if it was started.
     pub pid: Option<u32>,
-    /// What it printed on standard error, secrets stripped.
+    /// The agent's standard error, with secrets removed.
     pub error_output: String,
 }
 
@@ -77,7 +77,7 @@ pub struct CallId {
 /// One line for the log. No line holds a device parameter.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogLine {
-    /// How important it is.
+    /// The log level.
     pub level: log::Level,
     /// The text, without time and level.
     pub text: String,
@@ -109,7 +109,7 @@ pub struct Executor {
     incarnation: u64,
     /// The devices that this node may use.
     pub registry: Registry,
-    /// Watchdog fencing as this fencer knows it.
+    /// The watchdog fencing settings known to this fencer.
     pub watchdog: WatchdogPolicy,
     commands: BTreeMap<CommandId, Command>,
     queues: BTreeMap<DeviceId, BTreeSet<CommandId>>,
@@ -153,7 +153,7 @@ impl Executor {
         }
     }
 
-    /// Number of this fencer process, drawn from its seed.
+    /// A random id of this fencer process, derived from its seed.
     pub fn incarnation(&self) -> u64 {
         self.incarnation
     }
@@ -167,7 +167,7 @@ impl Executor {
         self.timers.next()
     }
 
-    /// Lets due timers act.
+    /// Fires expired timers.
     pub fn handle_time(&mut self, now: Duration) {
         while let Some(timer) = self.timers.pop_due(now) {
             match timer {
@@ -178,7 +178,7 @@ impl Executor {
         }
     }
 
-    /// Whether nothing waits or runs here.
+    /// Whether no commands are queued or running.
     pub fn is_idle(&self) -> bool {
         self.commands.is_empty() && self.searches.is_empty() && self.jobs.is_empty()
     }

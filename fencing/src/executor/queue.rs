@@ -1,4 +1,4 @@
-//! The command queue of each device, and the tries of an agent.
+//! The command queue of each device, and agent retries.
 
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ pub(super) struct NewCommand {
     pub action: Action,
     pub target: Option<NodeName>,
     pub timeout: Seconds,
-    /// Delay of the request in seconds, negative for none at all; counts for fencing actions only.
+    /// The request's delay in seconds; a negative value disables all delays. Applies only to fencing actions.
     pub delay: Option<i32>,
     pub purpose: Purpose,
 }

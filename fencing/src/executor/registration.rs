@@ -1,4 +1,4 @@
-//! Devices come and go, and with them the knowledge about their agents.
+//! Registers and removes devices, and retrieves their agents' metadata.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -119,7 +119,7 @@ impl Executor {
         }
     }
 
-    /// Takes the answer of an agent that was asked for its metadata.
+    /// Processes the result of a metadata request to an agent.
     pub fn metadata_read(
         &mut self,
         now: Duration,

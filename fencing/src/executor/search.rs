@@ -22,7 +22,7 @@ const DEFAULT_QUERY_TIMEOUT: Seconds = Seconds(60);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SearchId(pub u64);
 
-/// Whom the result of a search is for.
+/// The recipient of the result of a device search.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SearchPurpose {
     /// A fencer that owns an operation and has asked all others.
@@ -31,9 +31,9 @@ pub enum SearchPurpose {
         owner: NodeName,
         /// Id of the operation.
         operation: OperationId,
-        /// The action it asked about.
+        /// The action in the query.
         action: Action,
-        /// The target it asked about.
+        /// The target in the query.
         target: NodeName,
         /// Whether the target may fence itself.
         allow_self: bool,

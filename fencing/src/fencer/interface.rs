@@ -1,4 +1,4 @@
-//! What goes into a fencer and what comes out.
+//! The inputs and outputs of the fencer state machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::name::{AgentName, DeviceId, NodeName};
 use crate::outcome::Outcome;
 use crate::topology::{LevelDefinition, LevelTarget, NodeAttributes};
 
-/// What happens to a fencer.
+/// An input event for the fencer.
 #[derive(Debug, Clone)]
 pub enum Input {
     /// A message of a fencer. Broadcasts come back to their sender, in the same total order in
@@ -20,10 +20,10 @@ pub enum Input {
     Message {
         /// Node of the sender.
         from: NodeName,
-        /// What it says.
+        /// The decoded message.
         message: Message,
     },
-    /// The fencers that are there now, this one included.
+    /// The nodes that currently have an active fencer, including this one.
     Membership(BTreeSet<NodeName>),
     /// A request of a local client.
     Request {
@@ -33,16 +33,16 @@ pub enum Input {
         client: String,
         /// Whether it may register devices and levels.
         privileged: bool,
-        /// What the client asks for.
+        /// The client's request.
         request: Request,
     },
-    /// A local client is gone; what it asked for goes on without an answer.
+    /// A local client disconnected. Its requests continue, but get no reply.
     ClientGone(u64),
-    /// An agent has ended, or could not be run.
+    /// An agent has exited, or could not be started.
     AgentEnded {
         /// The number from [`AgentRun`].
         run: RunId,
-        /// What became of it.
+        /// The result of the run.
         report: AgentReport,
     },
     /// An agent's metadata.
@@ -54,7 +54,7 @@ pub enum Input {
     },
     /// The whole fencing configuration; it replaces the one before.
     Configure(Configuration),
-    /// The time given by `poll_timeout` has come.
+    /// The deadline returned by `poll_timeout` has been reached.
     Tick,
 }
 
@@ -70,23 +70,24 @@ pub struct Configuration {
     pub attributes: NodeAttributes,
     /// Names by cluster node id.
     pub node_ids: BTreeMap<u32, NodeName>,
-    /// Watchdog time; none if watchdog fencing is off.
+    /// The watchdog fencing timeout; `None` if watchdog fencing is off.
     pub watchdog_timeout: Option<Duration>,
 }
 
 /// A request of a local client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
-    /// Fence a node, or let it back in.
+    /// Fence or unfence a node.
     Fence(FenceOrder),
-    /// A human says that the node is off. Nothing is checked: if it is not off, data may be lost.
+    /// Manual confirmation that a node is powered off. Nothing is verified: if the node is still running, data may be
+    /// lost.
     DangerousConfirm {
         /// The node that is off.
         target: NodeName,
     },
     /// Register a device in addition to those of the configuration.
     RegisterDevice(DeviceDefinition),
-    /// Take a registered device away.
+    /// Unregister a device.
     RemoveDevice(DeviceId),
     /// Add devices to a topology level.
     RegisterLevel(LevelDefinition),
@@ -104,7 +105,7 @@ pub enum Request {
         /// The action that the devices must be able to do.
         action: Action,
     },
-    /// Run an action that fences nobody on a device of this fencer.
+    /// Run a non-fencing action on a device of this fencer.
     Execute {
         /// Id of the device.
         device: DeviceId,
@@ -112,7 +113,7 @@ pub enum Request {
         action: Action,
         /// The node whose state is asked for; for `status` only.
         target: Option<NodeName>,
-        /// Time for the agent.
+        /// The agent's timeout.
         timeout: Seconds,
     },
     /// Past and pending operations, of one target or of all.
@@ -120,7 +121,7 @@ pub enum Request {
         /// The target; `None` for all.
         target: Option<NodeName>,
     },
-    /// Make all fencers forget ended operations, of one target or of all.
+    /// Make all fencers delete completed operations from their history, for one target or for all.
     CleanUpHistory {
         /// The target; `None` for all.
         target: Option<NodeName>,
@@ -129,18 +130,18 @@ pub enum Request {
     SynchroniseHistory,
 }
 
-/// An order to fence a node.
+/// A request to fence or unfence a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FenceOrder {
     /// The node to fence.
     pub target: NodeName,
     /// `off`, `reboot`, or `on`.
     pub action: Action,
-    /// Time for each device that has none of its own.
+    /// The timeout for each device that has no timeout of its own.
     pub timeout: Seconds,
-    /// Seconds before the first device; negative for no delay at all.
+    /// The delay in seconds before the first device runs; a negative value disables all delays.
     pub delay: i32,
-    /// Be content with a success of the same that is at most so old; zero for none.
+    /// Skip fencing if the same action succeeded on the target within this time; zero disables the check.
     pub tolerance: Seconds,
     /// Whether the node may fence itself.
     pub allow_self: bool,
@@ -149,7 +150,7 @@ pub struct FenceOrder {
 }
 
 impl FenceOrder {
-    /// An order with the usual settings.
+    /// A fence request with default settings.
     pub fn new(target: NodeName, action: Action, timeout: Seconds) -> Self {
         Self {
             target,
@@ -163,7 +164,7 @@ impl FenceOrder {
     }
 }
 
-/// What a fencer wants done.
+/// An action that the caller must perform for the fencer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Output {
     /// Send a message, to one fencer or, in total order, to all including this one.
@@ -173,7 +174,7 @@ pub enum Output {
         /// The message to put on the wire.
         message: Message,
     },
-    /// Run an agent, and hand in its end as [`Input::AgentEnded`].
+    /// Run an agent, and report its result as [`Input::AgentEnded`].
     Run(AgentRun),
     /// Ask an agent for its metadata.
     ReadMetadata(AgentName),
@@ -181,12 +182,12 @@ pub enum Output {
     Reply {
         /// The request that is answered.
         call: CallId,
-        /// What the client gets.
+        /// The response to send.
         response: Response,
     },
-    /// Send news to the clients that have subscribed.
+    /// Send a notification to subscribed clients.
     Notify(Notification),
-    /// Take this host down now.
+    /// Self-fence this host immediately.
     SelfFence {
         /// Whether the host is switched off or reset.
         action: Action,
@@ -198,19 +199,19 @@ pub enum Output {
 /// An answer to a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Response {
-    /// The request has ended with this result.
+    /// The request completed with this result.
     Ended(Outcome),
-    /// How long the request may take; the end comes later.
+    /// The total timeout of the request. The result follows later.
     Timeout(Seconds),
     /// Devices, in the order in which they would be tried.
     Devices(Vec<DeviceId>),
-    /// What an agent answered.
+    /// The result of an agent run.
     Agent(AgentReport),
     /// Past and pending operations.
     History(Vec<HistoryEntry>),
 }
 
-/// News for subscribers.
+/// A notification for subscribed clients.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Notification {
     /// An operation has ended: the target is fenced if, and only if, the outcome is success.
@@ -219,7 +220,7 @@ pub enum Notification {
         result: OperationResult,
         /// [`State::Done`] or [`State::Failed`].
         state: State,
-        /// Whether it took over the result of another operation.
+        /// Whether the result was taken from an identical operation with which this one was merged.
         merged: bool,
     },
     /// A client registered a device.

@@ -94,7 +94,7 @@ impl Fencer {
         }
     }
 
-    /// Takes what has happened; what is to be done then waits as outputs.
+    /// Processes an input. The resulting actions are queued as outputs.
     pub fn handle(&mut self, now: Moment, input: Input) {
         self.advance(now);
         match input {
@@ -116,7 +116,7 @@ impl Fencer {
         self.settle(now);
     }
 
-    /// Takes the bytes of a message; whatever is no message is logged and dropped.
+    /// Decodes and processes a message from a fencer. An invalid message is logged and dropped.
     pub fn handle_bytes(&mut self, now: Moment, from: NodeName, bytes: &[u8]) {
         match Message::parse(bytes) {
             Ok(message) => self.handle(now, Input::Message { from, message }),
@@ -126,7 +126,7 @@ impl Fencer {
         }
     }
 
-    /// The next thing to be done; call until there is none.
+    /// The next action for the caller to perform; call it until it returns `None`.
     #[must_use]
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()

@@ -1,5 +1,5 @@
-//! Owning operations: starts them, lets identical ones wait for one, carries out what the conduct
-//! decides, and concludes them.
+//! Manages the operations that this fencer owns: starts them, merges identical ones, carries out each step, and
+//! completes them.
 
 use log::Level;
 

@@ -1,4 +1,4 @@
-//! What other fencers say, and who they are.
+//! Handles messages from other fencers, and changes of their membership.
 
 use std::collections::BTreeSet;
 
@@ -56,8 +56,8 @@ impl Fencer {
         }
     }
 
-    /// A node without a fencer, such as a Pacemaker Remote node, was connected to. Pending operations against it are
-    /// [outdated](Record::is_outdated).
+    /// Reports that a node without a fencer, such as a Pacemaker Remote node, has connected. Pending operations against
+    /// it become [outdated](Record::is_outdated).
     pub fn target_arrived(&mut self, node: &NodeName) {
         self.outdate(|target| target == node);
     }
@@ -107,10 +107,10 @@ impl Fencer {
         });
     }
 
-    /// Whether this node holds a quorum that no node out of reach can hold, too, as far as its votes
-    /// have spoken. A node out of reach lets its watchdog reset it because it has lost quorum, which is
-    /// certain only then; so without such a quorum no watchdog is relied on, and each is given its whole
-    /// time once there is one again. A fencer that is never told counts as holding it.
+    /// Reports whether this node has exclusive quorum, meaning that no unreachable node can be quorate too. Only then
+    /// is an unreachable node certain to have lost quorum and to be reset by its watchdog. Without exclusive quorum,
+    /// watchdog fencing is not relied on, and each watchdog timeout restarts in full when quorum returns. If this is
+    /// never called, the fencer assumes quorum.
     pub fn set_quorum(&mut self, now: Moment, is_held: bool) {
         let had = std::mem::replace(&mut self.has_quorum, is_held);
         if is_held && !had {

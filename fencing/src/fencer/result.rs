@@ -1,5 +1,5 @@
-//! The end of operations. Every fencer takes it from the broadcast, the owner too, so that all
-//! histories agree.
+//! Completes operations. Every fencer, including the owner, takes the result from the broadcast, so that all histories
+//! agree.
 
 use log::Level;
 

@@ -1,4 +1,4 @@
-//! Selects from a history what status displays show.
+//! Filters the fencing history for status displays.
 
 use crate::message::{HistoryEntry, State};
 use crate::name::NodeName;
@@ -6,9 +6,9 @@ use crate::name::NodeName;
 /// A success that came after a failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LaterSuccess<'a> {
-    /// By the delegate that had failed.
+    /// The delegate that had failed succeeded later.
     Same,
-    /// By this one; `None` if it is not known.
+    /// Another delegate succeeded later; `None` if it is unknown.
     By(Option<&'a NodeName>),
 }
 
@@ -26,8 +26,8 @@ pub fn later_success(entries: &[HistoryEntry], at: usize) -> Option<LaterSuccess
     Some(if same { LaterSuccess::Same } else { LaterSuccess::By(first.delegate.as_ref()) })
 }
 
-/// The history without ended entries that say no more than an earlier one of the list: same target,
-/// action and state and, for failures, same delegate.
+/// The history without redundant completed entries. An entry is redundant if an earlier one in the list has the same
+/// target, action and state and, for failures, the same delegate.
 pub fn reduced(entries: &[HistoryEntry]) -> Vec<&HistoryEntry> {
     let mut kept: Vec<&HistoryEntry> = Vec::new();
     for entry in entries {

@@ -14,10 +14,10 @@ use crate::message::{HistoryEntry, Query, State};
 use crate::name::{NodeName, OperationId};
 use crate::outcome::{Outcome, exit};
 
-/// More records than this are cut down to [`KEPT_RECORDS`].
+/// The maximum number of history records. Beyond it, the history is trimmed to [`KEPT_RECORDS`].
 pub const MAX_RECORDS: usize = 500;
 
-/// Position from which ended records are dropped once there are too many.
+/// The size to which the history is trimmed. Only completed records are dropped.
 pub const KEPT_RECORDS: usize = 250;
 
 /// One operation as this fencer knows it.
@@ -29,40 +29,40 @@ pub struct Record {
     pub target: NodeName,
     /// Its action, as requested.
     pub action: Action,
-    /// The fencer that conducts it.
+    /// The node whose fencer coordinates the operation.
     pub originator: NodeName,
-    /// The client that asked for it.
+    /// The client that requested the operation.
     pub client: String,
-    /// How far it has come.
+    /// The state of the operation.
     pub state: State,
-    /// Who executed it: the name of a node, or `a human`; `None` if that is not known.
+    /// The node that executed the fencing, or `a human` for a manual confirmation; `None` if unknown.
     pub delegate: Option<NodeName>,
-    /// How it ended; `None` while it is pending.
+    /// The result of the operation; `None` while it is pending.
     pub outcome: Option<Outcome>,
-    /// When it ended, since the Unix epoch.
+    /// When the operation completed, since the Unix epoch.
     pub completed: Duration,
-    /// When it was first heard of, on the monotonic clock.
+    /// When this fencer learned of the operation, on the monotonic clock.
     pub created: Duration,
-    /// Time for one device.
+    /// The timeout per device.
     pub base: Seconds,
-    /// Time in total, once it is known.
+    /// The total timeout of the operation, once it is known.
     pub total: Option<Seconds>,
-    /// The local request that waits for it.
+    /// The local client request that waits for the result.
     pub call: Option<CallId>,
-    /// Operations that take over its result.
+    /// Identical operations that were merged with this one and receive its result.
     pub duplicates: Vec<OperationId>,
-    /// It stands in for an operation that another fencer was asked to own.
+    /// Whether this is a placeholder for an operation that was relayed to another fencer.
     pub stand_in: bool,
-    /// It is owned on behalf of that node, whose stand-in has this id.
+    /// If the operation was relayed to this fencer: the relaying node and the id of its placeholder record.
     pub relayed_for: Option<(NodeName, OperationId)>,
-    /// Its result is on its way to all.
+    /// Whether the result has been broadcast.
     pub concluded: bool,
     pub(crate) outdated: bool,
     number: u64,
 }
 
 impl Record {
-    /// A pending operation that has just been heard of.
+    /// Creates the record of a pending operation from its device query.
     pub fn new(now: Moment, query: &Query, originator: NodeName) -> Self {
         Self {
             id: query.operation,
@@ -87,13 +87,14 @@ impl Record {
         }
     }
 
-    /// Whether the target may have been given work since the operation began: a node has arrived, or this fencer
-    /// did not see the beginning. Success then means that the target was off at some time, not that it runs nothing.
+    /// Whether the target may have started resources since the operation began, because a node has joined or this
+    /// fencer did not see the operation start. Success then shows that the target was off at some point, not that it
+    /// runs nothing now.
     pub fn is_outdated(&self) -> bool {
         self.outdated
     }
 
-    /// As peers and clients see it.
+    /// The record as a history entry for peers and clients.
     pub fn entry(&self) -> HistoryEntry {
         HistoryEntry {
             operation: self.id,
@@ -128,16 +129,16 @@ impl Record {
     }
 }
 
-/// What merging the history of a peer changed.
+/// The changes that resulted from merging a peer's history.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Merged {
     /// Whether the local history is different now.
     pub changed: bool,
-    /// Operations that had been pending here and have ended there.
+    /// Operations that were pending locally and have completed on the peer.
     pub ended: Vec<OperationId>,
     /// Pending operations that name this node as owner and are unknown here.
     pub leftovers: Vec<HistoryEntry>,
-    /// What the peer does not have, or has only as pending.
+    /// Entries that the peer lacks, or has only as pending.
     pub missing_there: Vec<HistoryEntry>,
 }
 
@@ -157,12 +158,12 @@ impl History {
         self.trim();
     }
 
-    /// The record of that id.
+    /// Looks up a record by operation id.
     pub fn get(&self, id: OperationId) -> Option<&Record> {
         self.records.get(&id)
     }
 
-    /// The record of that id, to be changed.
+    /// Looks up a record by operation id, mutably.
     pub fn get_mut(&mut self, id: OperationId) -> Option<&mut Record> {
         self.records.get_mut(&id)
     }
@@ -182,7 +183,7 @@ impl History {
         self.records.len()
     }
 
-    /// Whether there are none.
+    /// Whether the history is empty.
     pub fn is_empty(&self) -> bool {
         self.records.is_empty()
     }
@@ -197,8 +198,8 @@ impl History {
         records
     }
 
-    /// Records of one target or of all: pending ones, the latest first, then ended ones, the
-    /// newest first. Stand-ins are left out; the operation they stand for has its own record.
+    /// The history entries for one target or for all: pending operations first, then completed ones, each newest first.
+    /// Placeholders of relayed operations are omitted, because those operations have their own records.
     pub fn entries(&self, target: Option<&NodeName>) -> Vec<HistoryEntry> {
         self.sorted()
             .into_iter()
@@ -259,7 +260,7 @@ impl History {
         }
     }
 
-    /// Operations that a new one for the same may wait for.
+    /// The identical operations with which a new one can be merged.
     pub fn same_requests(&self, new: &Record) -> Vec<OperationId> {
         self.records.values().filter(|old| old.same_request(new)).map(|old| old.id).collect()
     }

@@ -1,4 +1,4 @@
-//! What fencers say to one another, as types; the wire module writes them as bytes.
+//! The messages exchanged between fencers. The `wire` module encodes them.
 //!
 //! No message carries a device parameter, so none can carry a secret.
 
@@ -18,28 +18,28 @@ use crate::outcome::Outcome;
 /// One message between fencers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Message {
-    /// The owner of a new operation asks all who can fence the target.
+    /// The owner of a new operation asks all fencers which of their devices can fence the target.
     Query(Query),
-    /// Devices at one fencer that can.
+    /// A fencer's reply to a query, listing its devices that can fence the target.
     QueryReply(QueryReply),
     /// The owner asks one fencer to run a device.
     Fence(FenceRequest),
-    /// What became of it.
+    /// The result of a fence request.
     FenceReply(FenceReply),
-    /// A fencer asks another one to own an operation against itself.
+    /// A fencer asks a peer to coordinate an operation that targets the sender's own node.
     Relay(Relay),
-    /// The end of an operation, told to all.
+    /// The result of an operation, broadcast to all fencers.
     Result(OperationResult),
-    /// How long an operation that was relayed may take.
+    /// The total timeout of a relayed operation.
     TimeoutUpdate {
         /// Id of the operation at its owner.
         operation: OperationId,
-        /// Its time in total.
+        /// The total timeout of the operation.
         total: Seconds,
     },
     /// Records of one fencer's history.
     History {
-        /// Whether it is an answer, which is merged and not answered again.
+        /// Whether this is a reply, which the receiver merges without replying again.
         differential: bool,
         /// At most [`MAX_ENTRIES`] records.
         entries: Vec<HistoryEntry>,
@@ -51,20 +51,20 @@ pub enum Message {
     },
 }
 
-/// Question of an owner; the sender is the originator.
+/// A device query, broadcast by the owner (originator) of a new operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Query {
     /// Id of the new operation.
     pub operation: OperationId,
-    /// Stand-in of the fencer that relayed the request.
+    /// If the request was relayed, the id of the relaying fencer's placeholder record.
     pub relay: Option<OperationId>,
     /// The name of the node to be fenced.
     pub target: NodeName,
     /// The action as it was requested: off, reboot or on.
     pub action: Action,
-    /// The client that asked for it.
+    /// The client that requested the operation.
     pub client: String,
-    /// Time for one device if it has none of its own.
+    /// The timeout for each device that has no timeout of its own.
     pub base: Seconds,
     /// Whether the target may fence itself.
     pub allow_self: bool,
@@ -75,7 +75,7 @@ pub struct Query {
 pub struct QueryReply {
     /// Id from the query.
     pub operation: OperationId,
-    /// Number of the fencer process that answers, to be given back with requests to it.
+    /// The id of the replying fencer process, which later requests to it must repeat.
     pub incarnation: u64,
     /// The devices that can fence the target.
     pub offers: Vec<Offer>,
@@ -86,32 +86,32 @@ pub struct QueryReply {
 pub struct FenceRequest {
     /// Id of the operation.
     pub operation: OperationId,
-    /// Number of the request within the operation. The reply repeats it, so that a late or doubled
-    /// reply is never taken for the answer to another request.
+    /// The number of the request within the operation. The reply repeats it, so that a late or duplicate reply is never
+    /// mistaken for the reply to another request.
     pub attempt: u32,
-    /// Fencer process whose offer this takes. Any other process of that node refuses, so that a
-    /// message that arrives twice, once before and once after a restart, runs no agent twice.
+    /// The id of the fencer process that offered the device. Any other process on that node rejects the request, so a
+    /// message delivered both before and after a restart never runs an agent twice.
     pub incarnation: u64,
     /// The name of the node to be fenced.
     pub target: NodeName,
     /// The action of the agent.
     pub action: Action,
-    /// The client that asked for it.
+    /// The client that requested the operation.
     pub client: String,
     /// Node of the operation's owner.
     pub originator: NodeName,
-    /// Time for the agent, without delays.
+    /// The agent's timeout, excluding delays.
     pub timeout: Seconds,
-    /// Seconds to wait first; negative for no delay at all.
+    /// The delay in seconds before the agent runs; a negative value disables all delays.
     pub delay: i32,
-    /// The device, in a topology.
+    /// The device to use, if the target has a fencing topology.
     pub device: Option<DeviceId>,
-    /// Whether success of this request is success of the operation. Only then may the executor
-    /// tell all on behalf of an owner that fences itself.
+    /// Whether success of this request completes the operation. Only then may the executing node broadcast the result
+    /// on behalf of a self-fencing owner.
     pub completes: bool,
 }
 
-/// What became of a [`FenceRequest`].
+/// The result of a [`FenceRequest`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FenceReply {
     /// Id of the operation.
@@ -128,13 +128,13 @@ pub struct FenceReply {
     pub originator: NodeName,
     /// The client that asked for the operation.
     pub client: String,
-    /// Answered with the result of another request for the same.
+    /// Whether the result was taken from an identical request with which this one was merged.
     pub merged: bool,
-    /// What became of the agent run.
+    /// The result of the agent run.
     pub outcome: Outcome,
 }
 
-/// Request to own an operation against the sender.
+/// A request to a peer to coordinate an operation that targets the sender.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Relay {
     /// The id of the operation under which the sender waits for the result.
@@ -143,7 +143,7 @@ pub struct Relay {
     pub target: NodeName,
     /// The action, as requested.
     pub action: Action,
-    /// Time for one device.
+    /// The timeout per device.
     pub base: Seconds,
     /// Delay of the first device; negative for none at all.
     pub delay: i32,
@@ -151,7 +151,7 @@ pub struct Relay {
     pub allow_self: bool,
 }
 
-/// The end of an operation, as all fencers are told of it.
+/// The result of an operation, as broadcast to all fencers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OperationResult {
     /// Id of the operation.
@@ -160,39 +160,39 @@ pub struct OperationResult {
     pub target: NodeName,
     /// Its action, as requested.
     pub action: Action,
-    /// Node of its owner.
+    /// The node whose fencer coordinates the operation.
     pub originator: NodeName,
-    /// The client that asked for it.
+    /// The client that requested the operation.
     pub client: String,
-    /// Who executed it: the name of a node, or `a human`; `None` if that is not known.
+    /// The node that executed the fencing, or `a human` for a manual confirmation; `None` if unknown.
     pub delegate: Option<NodeName>,
     /// Success means that the target is fenced.
     pub outcome: Outcome,
 }
 
-/// State of an operation, with its number on the classic wire.
+/// The state of a fencing operation. The values are those of Pacemaker's protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum State {
-    /// Devices are being looked for.
+    /// The fencers are being queried for capable devices.
     Query = 0,
-    /// A device is at work.
+    /// A device is executing the action.
     Exec = 1,
     /// The target is fenced.
     Done = 2,
-    /// Another operation does the same; its result will be taken over.
+    /// The operation was merged with an identical one, and will receive its result.
     Duplicate = 3,
     /// The target is not known to be fenced.
     Failed = 4,
 }
 
 impl State {
-    /// Whether the end is still open.
+    /// Whether the operation is still pending.
     pub fn is_pending(self) -> bool {
         !matches!(self, Self::Done | Self::Failed)
     }
 
-    /// As status displays show it.
+    /// The state's name in status displays.
     pub fn text(self) -> &'static str {
         match self {
             Self::Query => "querying",
@@ -220,16 +220,16 @@ pub struct HistoryEntry {
     pub target: NodeName,
     /// The action, as requested.
     pub action: Action,
-    /// Node of its owner.
+    /// The node whose fencer coordinates the operation.
     pub originator: NodeName,
-    /// Who executed it: the name of a node, or `a human`; `None` if that is not known.
+    /// The node that executed the fencing, or `a human` for a manual confirmation; `None` if unknown.
     pub delegate: Option<NodeName>,
-    /// The client that asked for it.
+    /// The client that requested the operation.
     pub client: String,
-    /// How far it has come.
+    /// The state of the operation.
     pub state: State,
-    /// When it ended, since the Unix epoch; zero while pending.
+    /// When the operation completed, since the Unix epoch; zero while it is pending.
     pub completed: Duration,
-    /// How it ended; `None` while it is pending.
+    /// The result of the operation; `None` while it is pending.
     pub outcome: Option<Outcome>,
 }

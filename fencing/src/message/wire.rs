@@ -28,21 +28,21 @@ const MAX_CLIENT: usize = 255;
 const MAGIC: [u8; 2] = *b"UF";
 const VERSION: u8 = 1;
 
-/// Why bytes are no message.
+/// Why a fencer message could not be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
-    /// Too long to be looked at.
+    /// The message exceeds the size limit.
     #[error("a message of {length} bytes; at most {MAX_MESSAGE} are accepted")]
     TooLong {
         /// The length of the message, in bytes.
         length: usize,
     },
-    /// It ends early.
+    /// The message is truncated.
     #[error("the message ends at byte {at} within {what}")]
     Truncated {
         /// The length of the message, in bytes.
         at: usize,
-        /// What was being read.
+        /// The field that was being decoded.
         what: &'static str,
     },
     /// A value outside its range.
@@ -50,12 +50,12 @@ pub enum WireError {
     Value {
         /// Where the value ends.
         at: usize,
-        /// What was being read.
+        /// The field that was being decoded.
         what: &'static str,
         /// The value that was found, as text.
         value: String,
     },
-    /// Something follows the message.
+    /// Unexpected bytes follow the message.
     #[error("{extra} bytes follow the message, which ends at byte {at}")]
     Trailing {
         /// Where the message ends.

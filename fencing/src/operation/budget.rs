@@ -1,4 +1,4 @@
-//! How long devices, requests and whole operations may take, in whole seconds.
+//! Calculates the timeouts of devices, requests and whole operations, in whole seconds.
 
 use crate::clock::Seconds;
 use crate::message::ActionTerms;

@@ -19,7 +19,8 @@ pub(super) enum Choice {
 }
 
 impl Conduct {
-    /// Takes the answer of a fencer to the query, once. Returns whether to go on now.
+    /// Records a fencer's reply to the device query, ignoring duplicates. Returns whether the operation can proceed
+    /// now.
     pub fn replied(&mut self, view: View<'_>, from: NodeName, reply: QueryReply) -> bool {
         if !self.replied.insert(from.clone()) {
             return false;
@@ -76,7 +77,8 @@ impl Conduct {
         self.unasked.extend(joined.iter().cloned());
     }
 
-    /// The membership has changed. Returns whether to go on now: nobody is left to wait for.
+    /// Handles a membership change. Returns whether the operation can proceed now, because no more replies are
+    /// expected.
     pub fn membership_changed(&self, view: View<'_>) -> bool {
         self.current.is_none() && !self.watchdog_waiting && self.all_replied(view)
     }

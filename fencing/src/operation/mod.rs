@@ -1,6 +1,5 @@
-//! How the owner conducts one cluster-wide operation: whom it asks, with which device, and what
-//! each answer means. These are decisions without input or output; the fencer sends and times what
-//! comes out.
+//! The owner's logic for one cluster-wide fencing operation: which peer to ask, with which device, and how to interpret
+//! each reply. It does no I/O; the fencer sends the messages and runs the timers.
 
 mod budget;
 mod choice;
@@ -22,12 +21,12 @@ use crate::outcome::Outcome;
 use crate::topology::Levels;
 use crate::watchdog::WatchdogPolicy;
 
-/// What an owner knows about the world when it decides.
+/// The cluster state on which an operation's owner bases its decisions.
 #[derive(Debug, Clone, Copy)]
 pub struct View<'a> {
     /// The owner's own node.
     pub local: &'a NodeName,
-    /// Fencers that are there.
+    /// The nodes with an active fencer.
     pub active: &'a BTreeSet<NodeName>,
     /// Which nodes fence themselves by watchdog, and how long that takes.
     pub watchdog: &'a WatchdogPolicy,
@@ -35,7 +34,7 @@ pub struct View<'a> {
     pub devices: &'a Registry,
 }
 
-/// Part of an operation; more than one only where a reboot of several devices is done as all off,
+/// The phase of an operation. There is more than one only when a reboot with several devices is remapped to all off,
 /// then all on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Phase {
@@ -43,7 +42,7 @@ pub enum Phase {
     Requested,
     /// All devices off.
     Off,
-    /// All devices on again; nothing that fails here makes the target less fenced.
+    /// All devices are turned on again. A failure in this phase does not fail the fencing.
     On,
 }
 
@@ -82,7 +81,8 @@ struct Current {
     attempt: u32,
 }
 
-/// The owner's side of one operation.
+/// The state of one fencing operation on the fencer that coordinates it.
+#[doc(alias = "coordinator")]
 #[derive(Debug, Clone)]
 pub struct Conduct {
     operation: OperationId,
@@ -110,18 +110,18 @@ pub struct Conduct {
     log: Vec<LogLine>,
 }
 
-/// What a client wants done.
+/// The parameters of a fencing operation, as requested by a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Task {
     /// The name of the node to be fenced.
     pub target: NodeName,
     /// The action, as requested.
     pub action: Action,
-    /// The client that asked for it.
+    /// The client that requested the operation.
     pub client: String,
-    /// Time for one device if it has none of its own.
+    /// The timeout for each device that has no timeout of its own.
     pub base: Seconds,
-    /// Seconds before the first device; negative for no delay at all.
+    /// The delay in seconds before the first device runs; a negative value disables all delays.
     pub delay: i32,
 }
 
@@ -177,17 +177,17 @@ impl Conduct {
         std::mem::take(&mut self.log)
     }
 
-    /// Time in total, once the first device has been asked for.
+    /// The total timeout of the operation, known once the first device has been requested.
     pub fn total(&self) -> Option<Seconds> {
         self.total
     }
 
-    /// Whether a device has been asked for, or the watchdog is waited for.
+    /// Whether a device has been requested, or the operation is waiting for the target's watchdog.
     pub fn is_executing(&self) -> bool {
         self.executing
     }
 
-    /// Who answered last, or fenced itself.
+    /// The node that replied last, or that fenced itself.
     pub fn delegate(&self) -> Option<&NodeName> {
         self.delegate.as_ref()
     }

@@ -1,4 +1,4 @@
-//! From device to device and from level to level, and what each answer means.
+//! Advances an operation through its devices and topology levels as replies arrive.
 
 use std::collections::BTreeSet;
 
@@ -14,24 +14,23 @@ use crate::operation::choice::Choice;
 use crate::operation::{Conduct, Current, Phase, Route, View};
 use crate::outcome::{ExecutionStatus, Outcome, exit};
 
-/// What the owner does next.
+/// The next step that the owner of a fencing operation must take.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Next {
-    /// Nothing; some answer or timer will go on with it.
+    /// Wait for a reply or a timer.
     Wait,
     /// Ask a peer to run a device.
     Request {
         /// Node of the peer.
         peer: NodeName,
-        /// What to ask it for.
+        /// The request to send.
         request: FenceRequest,
-        /// When it counts as unanswered.
+        /// The timeout for the peer's reply.
         timer: Seconds,
-        /// If set, the target fences itself by watchdog, which is believed after this time, and
-        /// there is no other timer.
+        /// If set, the target self-fences by watchdog and is assumed fenced after this time. No other timer applies.
         watchdog: Option<Seconds>,
     },
-    /// Nobody can; believe the target's watchdog after this time.
+    /// No peer can fence the target; assume that its watchdog has reset it after this time.
     Watchdog {
         /// Time after which the target's watchdog has reset it.
         wait: Seconds,
@@ -47,7 +46,7 @@ enum Step {
 }
 
 impl Conduct {
-    /// Finds the next thing to do; call it when nothing is under way.
+    /// Determines the next step. Call it when no request is in flight.
     pub fn next(&mut self, view: View<'_>) -> Next {
         loop {
             if self.phase() == Phase::On && self.skips_on(view) {
@@ -238,9 +237,9 @@ impl Conduct {
         Next::Watchdog { wait }
     }
 
-    /// Takes a reply to a fence request. A reply to any other than the current request is
-    /// outdated: what it says about the current device is unknown, so it counts for nothing.
-    /// Without topology there is but one thing to achieve, so there a late success still counts.
+    /// Processes a reply to a fence request. A reply to any but the current request is outdated and ignored, because it
+    /// says nothing about the current device. Without a topology any one success suffices, so a late success still
+    /// counts.
     pub fn reply(&mut self, view: View<'_>, from: &NodeName, reply: &FenceReply) -> Next {
         let is_current = self
             .current
@@ -365,8 +364,8 @@ impl Conduct {
         if self.select_level(at) { Step::More } else { Step::NoLevelLeft }
     }
 
-    /// The timer of the current request has expired. The agent may be at work still or may have
-    /// done its work: unknown, so the target is not fenced by it.
+    /// Handles the timeout of the current request. The agent's result is unknown, so the target does not count as
+    /// fenced.
     pub fn request_expired(&mut self, view: View<'_>) -> Next {
         if self.current.take().is_none() {
             return Next::Wait;
@@ -379,8 +378,8 @@ impl Conduct {
         self.next(view)
     }
 
-    /// Who is a member has changed. A target that left while its watchdog is waited for had quorum
-    /// until then, so its time begins anew; one that came has quorum again, and is fed.
+    /// Handles the target joining or leaving the membership during a watchdog wait. A target that left was quorate
+    /// until then, so its watchdog timeout restarts. A target that joined is quorate again and feeds its watchdog.
     pub fn target_moved(
         &mut self,
         view: View<'_>,
@@ -396,7 +395,7 @@ impl Conduct {
         }
     }
 
-    /// The time of the target's watchdog, if it is waited for, begins now.
+    /// Restarts the wait for the target's watchdog, if there is one.
     pub fn wait_anew(&self, view: View<'_>) -> Next {
         match view.watchdog.seconds() {
             Some(wait) if self.watchdog_waiting => Next::Watchdog { wait },
@@ -404,7 +403,7 @@ impl Conduct {
         }
     }
 
-    /// The target's watchdog, if it is waited for, may have been fed all the time.
+    /// Fails the wait for the target's watchdog, if there is one, because the target may have kept feeding it.
     pub fn watchdog_in_doubt(&mut self, view: View<'_>, reason: &str) -> Next {
         if !std::mem::take(&mut self.watchdog_waiting) {
             return Next::Wait;
@@ -416,7 +415,7 @@ impl Conduct {
         }
     }
 
-    /// The watchdog time of the target is over: it has fenced itself, unless it is still a member.
+    /// Handles expiry of the target's watchdog timeout. The target counts as self-fenced unless it is still a member.
     pub fn watchdog_expired(&mut self, view: View<'_>) -> Next {
         if view.active.contains(&self.target) {
             let reason = "The target is still a member after the time of its watchdog";
@@ -440,7 +439,7 @@ impl Conduct {
         if of_device { self.answered(view, &Outcome::ok()) } else { self.succeed() }
     }
 
-    /// The time for answers to the query is over.
+    /// Handles the timeout of the device query.
     pub fn query_expired(&mut self, view: View<'_>) -> Next {
         self.query_expired = true;
         if self.current.is_some() || self.watchdog_waiting {
@@ -454,7 +453,7 @@ impl Conduct {
         self.next(view)
     }
 
-    /// The time for the whole operation is over.
+    /// Handles expiry of the operation's total timeout.
     pub fn total_expired(&mut self) -> Next {
         if self.phase() == Phase::On {
             return self.succeed();
@@ -465,7 +464,7 @@ impl Conduct {
         ))
     }
 
-    /// The peer of the current request is gone; whether it ran the device is unknown.
+    /// Handles the loss of the peer that was executing the current request. Whether it ran the device is unknown.
     pub fn peer_lost(&mut self, view: View<'_>) -> Next {
         let gone =
             self.current.as_ref().is_some_and(|current| !view.active.contains(&current.peer));

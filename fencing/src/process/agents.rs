@@ -29,12 +29,12 @@ const MAX_ERROR_OUTPUT: usize = 16 * 1024;
 /// Time for an agent to print its metadata.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Something a process has to say.
+/// The result of an agent process that has exited.
 #[derive(Debug)]
 pub enum Finished {
     /// An agent run has ended.
     Run(RunId, AgentReport),
-    /// An agent has told about itself, or has not.
+    /// An agent's metadata, or the error in retrieving it.
     Metadata(AgentName, Result<Metadata, String>),
 }
 
@@ -79,7 +79,7 @@ impl ProcessDriver {
         self
     }
 
-    /// Starts an agent; its end comes from [`ProcessDriver::take_finished`].
+    /// Starts an agent. Its result is returned by [`ProcessDriver::take_finished`].
     pub fn run(&mut self, registry: &Registry, now: Duration, run: AgentRun) {
         let prepared = self.secrets.reveal(&run.device, &run.parameters).map_err(|error| {
             log::error!("{}: {error}", run.device);
@@ -148,8 +148,8 @@ impl ProcessDriver {
         }
     }
 
-    /// Reads on where an agent prints faster than one turn takes, and kills those whose time is
-    /// over. Call it after the events of each wait.
+    /// Continues reading from agents with unread output, and kills agents that have timed out. Call it after handling
+    /// the events of each wait.
     pub fn handle_time(&mut self, _: &Registry, now: Duration) {
         for (child, _) in self.children.values_mut() {
             if child.has_more() {
@@ -185,12 +185,12 @@ impl ProcessDriver {
         });
     }
 
-    /// What has ended since the last call.
+    /// Takes the results of the agents that have exited since the last call.
     pub fn take_finished(&mut self) -> Vec<Finished> {
         std::mem::take(&mut self.done)
     }
 
-    /// How many agents run.
+    /// The number of running agents.
     pub fn running(&self) -> usize {
         self.children.len()
     }

@@ -1,4 +1,4 @@
-//! One question to one agent, for tools: metadata, validation.
+//! Runs one fence agent action synchronously, for CLI tools (metadata, validation).
 
 use std::io;
 use std::path::Path;
@@ -17,8 +17,8 @@ use crate::secret::{Parameters, Redactor};
 /// Time for `stonith` to list its plugins.
 const LIST_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Runs an agent of a directory with these parameters, the action among them, and waits for its
-/// end. Nothing is tried twice. Its whole output is in the report, secrets stripped.
+/// Runs an agent from a directory with these parameters, which include the action, and waits for it to exit. There are
+/// no retries. The report contains its whole output, with secrets removed.
 pub fn ask_agent(
     directory: &Path,
     agent: &AgentName,

@@ -12,7 +12,7 @@ use crate::process::program::Program;
 /// Most of what an agent prints that is kept, of each stream; the rest is read and dropped.
 const MAX_CAPTURE: usize = 1024 * 1024;
 
-/// Tokens of one child: its two outputs and its end, in this order after the first.
+/// The number of `mio` tokens per child: one for each of its two outputs and one for its exit, in that order.
 pub const TOKENS_PER_CHILD: usize = 3;
 
 /// A running agent and its pipes.
@@ -23,7 +23,7 @@ pub struct RunningAgent {
     timed_out: bool,
     /// The last turn ended before the data did.
     more: bool,
-    /// When it is killed.
+    /// The time at which the agent is killed.
     pub deadline: Duration,
 }
 
@@ -32,11 +32,11 @@ pub struct RunningAgent {
 pub struct Ended {
     /// Exit status, or the signal that ended it.
     pub end: End,
-    /// Whether it was killed for lack of time.
+    /// Whether the agent was killed because it timed out.
     pub timed_out: bool,
-    /// What it wrote to its standard output.
+    /// The agent's standard output.
     pub stdout: String,
-    /// What it printed as errors.
+    /// The agent's standard error.
     pub stderr: String,
 }
 
@@ -77,8 +77,8 @@ impl RunningAgent {
         self.process.pid()
     }
 
-    /// Something can be read, or the process has ended. What it leaves running in its group ends with
-    /// it. Returns how it has ended, once it has.
+    /// Handles a readiness event: output is available, or the process has exited. Processes that it left in its group
+    /// are killed with it. Returns how it terminated, once it has.
     pub fn ready(&mut self, token: usize) -> Option<End> {
         let stream = match token - self.first_token {
             0 => Stream::Output,
@@ -89,12 +89,13 @@ impl RunningAgent {
         None
     }
 
-    /// Whether a stream has data that did not fit in the last turn; edges are told once only.
+    /// Whether a stream has data left over from the last read. Readiness is edge-triggered, so no further event reports
+    /// it.
     pub fn has_more(&self) -> bool {
         self.more
     }
 
-    /// Reads on from both streams.
+    /// Continues reading from both streams.
     pub fn read_more(&mut self) {
         self.more = false;
         self.read(&[Stream::Output, Stream::Error]);
@@ -107,7 +108,7 @@ impl RunningAgent {
         }
     }
 
-    /// Kills the whole group, for lack of time.
+    /// Kills the agent's process group because it timed out.
     pub fn time_over(&mut self) {
         self.timed_out = true;
         if let Err(error) = self.process.signal_group(Signal::KILL) {
@@ -117,8 +118,8 @@ impl RunningAgent {
         self.deadline = Duration::MAX;
     }
 
-    /// Takes what was printed until the [end](RunningAgent::ready). Daemons that keep the pipes open
-    /// are not waited for.
+    /// Collects the output written until the agent [exited](RunningAgent::ready). Does not wait for daemons that keep
+    /// the pipes open.
     pub fn finish(self, end: End) -> Ended {
         let timed_out = self.timed_out && matches!(end, End::Signaled(_));
         let (stdout, stderr) = self.process.into_output(&mut [0; 16 * 1024]);
@@ -127,7 +128,7 @@ impl RunningAgent {
         Ended { end: (self.exit_convention)(end), timed_out, stdout, stderr }
     }
 
-    /// Ends the process and its group without a result.
+    /// Kills the process and its group, without producing a result.
     pub fn abandon(self) {
         self.process.end();
     }

@@ -19,7 +19,7 @@ pub enum SecretError {
     Read {
         /// Path of the file.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         error: std::io::Error,
     },
     /// A file is too long.
@@ -36,7 +36,7 @@ pub enum SecretError {
         /// Name of the parameter.
         name: String,
     },
-    /// A parameter name that is no file name.
+    /// The parameter name is not a plain file name.
     #[error("`{name}` is no name for a secret; a plain file name is accepted")]
     Name {
         /// Name of the parameter.
@@ -56,8 +56,7 @@ impl SecretStore {
         Self { root: root.into() }
     }
 
-    /// The parameters with every mark replaced by the secret it stands for, and the names of those
-    /// that were replaced.
+    /// Returns the parameters with every placeholder replaced by its secret, and the names of the replaced parameters.
     pub fn reveal(
         &self,
         device: &DeviceId,

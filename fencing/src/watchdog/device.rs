@@ -1,4 +1,4 @@
-//! The drivers: a hardware watchdog, and the ways to take this host down at once.
+//! The hardware watchdog driver, and immediate self-fencing of the local host.
 
 #![allow(unsafe_code)]
 
@@ -10,7 +10,7 @@ use std::time::Duration;
 use rustix::ioctl::{Updater, ioctl};
 use rustix::system::{RebootCommand, reboot};
 
-/// Why the watchdog does not do as it is told.
+/// An error from the watchdog device.
 #[derive(Debug, thiserror::Error)]
 pub enum WatchdogError {
     /// The device cannot be opened.
@@ -18,36 +18,36 @@ pub enum WatchdogError {
     Open {
         /// Path of the device.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         error: io::Error,
     },
-    /// It does not take the time.
+    /// The watchdog rejected the timeout.
     #[error("the watchdog refuses a timeout of {}s: {error}", timeout.as_secs_f64())]
     Timeout {
-        /// The time asked for.
+        /// The requested timeout.
         timeout: Duration,
-        /// What the system said.
+        /// The underlying I/O error.
         error: io::Error,
     },
-    /// It took another time.
+    /// The watchdog set a different timeout than requested.
     #[error("the watchdog set a timeout of {got}s where {wanted}s were asked for")]
     Inexact {
-        /// Seconds asked for.
+        /// The requested timeout, in seconds.
         wanted: u64,
         /// Seconds that the device has set.
         got: u64,
     },
-    /// It cannot be fed.
+    /// Feeding the watchdog failed.
     #[error("cannot feed the watchdog: {0}")]
     Feed(io::Error),
-    /// It cannot be disarmed, so it will reset the host.
+    /// Disarming the watchdog failed, so it will reset the host.
     #[error("cannot disarm the watchdog: {0}")]
     Disarm(io::Error),
 }
 
 /// A timer that resets the host unless it is fed.
 pub trait Watchdog {
-    /// Starts its time again from zero.
+    /// Feeds the watchdog, restarting its timeout.
     fn feed(&mut self) -> Result<(), WatchdogError>;
 
     /// Disarms it. A watchdog that is merely dropped stays armed.
@@ -82,9 +82,9 @@ struct Support {
 const MAGIC_CLOSE: u32 = 0x100;
 
 impl HardwareWatchdog {
-    /// Opens and arms the device with a time of whole seconds. If the time cannot be set exactly, or
-    /// the driver would disarm the device whenever it is closed, also by the end of a program that
-    /// crashes, the device is disarmed again and the error returned.
+    /// Opens and arms the device with a timeout in whole seconds. The device is disarmed again and an error returned if
+    /// the timeout cannot be set exactly, or if its driver would disarm it on every close, including a crash of the
+    /// process.
     pub fn arm(path: &Path, timeout: Duration) -> Result<Self, WatchdogError> {
         let file = OpenOptions::new()
             .write(true)
@@ -153,12 +153,12 @@ impl Watchdog for HardwareWatchdog {
     }
 }
 
-/// How to take the host down.
+/// How the host self-fences (`PCMK_panic_action`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PanicAction {
     /// Reset the host at once.
     Reboot,
-    /// Crash, for a dump.
+    /// Crash the kernel, to produce a dump.
     Crash,
     /// Switch the host off.
     Off,
@@ -179,18 +179,18 @@ pub fn parse_panic_action(text: Option<&str>) -> (PanicAction, bool) {
     }
 }
 
-/// Takes this host down, as fast as it can.
+/// Self-fences the local host as fast as possible.
 pub trait SelfReset {
-    /// Does it; on success it does not return.
+    /// Resets or powers off the host. Does not return on success.
     fn reset(&mut self, reason: &str) -> io::Error;
 }
 
-/// Takes the host down through the kernel: the sysrq trigger, then the reboot system call.
+/// Self-fences the host through the kernel: the sysrq trigger, then the reboot system call.
 #[derive(Debug)]
 pub struct HostReset {
-    /// How the host goes down.
+    /// Whether to reboot, crash or power off the host.
     pub action: PanicAction,
-    /// Whether to write file systems out first.
+    /// Whether to sync file systems first.
     pub sync: bool,
     /// Directory of the kernel's controls, normally `/proc`.
     pub proc: PathBuf,

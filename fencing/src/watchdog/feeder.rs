@@ -1,35 +1,35 @@
-//! When to feed the watchdog: a state machine that stops feeding rather than feed wrongly.
+//! A state machine that decides when to feed the watchdog. When the node's health is unknown, it stops feeding.
 
 use std::time::Duration;
 
-/// What the feeder is told.
+/// An input event for the watchdog feeder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FeederInput {
-    /// The node is well: in the majority, its subsystems answer.
+    /// The node is healthy: it is in the majority, and its subsystems respond.
     Healthy,
-    /// The node must go: nothing feeds the watchdog again.
+    /// The node must self-fence: the watchdog is never fed again.
     MustReset,
-    /// An orderly stop: the watchdog is to be disarmed.
+    /// A clean shutdown: the watchdog is to be disarmed.
     Stop,
-    /// The time given by `poll_timeout` has come.
+    /// The deadline returned by `poll_timeout` has been reached.
     Tick,
 }
 
-/// What the feeder wants done.
+/// An action that the caller must perform on the watchdog.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FeederOutput {
     /// Write to the watchdog, so that it does not reset the host.
     Feed,
-    /// Disarm it, because the host leaves in order.
+    /// Disarm the watchdog, because the node is shutting down cleanly.
     Disarm,
 }
 
-/// Feeds a watchdog of a given time as long as health is confirmed.
+/// Feeds a watchdog as long as the node's health is confirmed.
 ///
-/// The hardware resets the host `timeout` after the last feeding. Feedings come every third of
-/// that, and none is later than `timeout / 3`, or the time given to [`Feeder::trusting`], after the
-/// last confirmation of health. A program that ends without disarming the device feeds it once more
-/// by closing it: [`FeedingPlan`](crate::watchdog::FeedingPlan) counts the longest way to the reset.
+/// The hardware resets the host `timeout` after the last feed. The watchdog is fed every `timeout / 3`, but never later
+/// than `timeout / 3` (or the time given to [`Feeder::trusting`]) after the last health confirmation. A process that
+/// exits without disarming the device feeds it once more by closing it; [`FeedingPlan`](crate::watchdog::FeedingPlan)
+/// accounts for the worst-case time to reset.
 #[derive(Debug, Clone)]
 pub struct Feeder {
     period: Duration,
@@ -40,32 +40,32 @@ pub struct Feeder {
 }
 
 impl Feeder {
-    /// A feeder for a watchdog that resets the host `timeout` after the last feeding. It begins with
-    /// a feeding: nothing that the host could do wrong runs there yet.
+    /// Creates a feeder for a watchdog that resets the host `timeout` after the last feed. It feeds immediately, which
+    /// is safe because the host runs no resources yet.
     pub fn new(now: Duration, timeout: Duration) -> Self {
         let period = timeout / 3;
         Self { period, trust: period, healthy_until: Some(now + period), next: Some(now) }
     }
 
-    /// A feeder on a host that others may have given up already: it does not feed before health is
+    /// Creates a feeder for a host that other nodes may already have declared dead. It does not feed until health is
     /// confirmed.
     pub fn resuming(now: Duration, timeout: Duration) -> Self {
         Self { healthy_until: None, ..Self::new(now, timeout) }
     }
 
-    /// The same with another time for which a confirmation of health counts.
+    /// Sets how long a health confirmation remains valid.
     #[must_use]
     pub fn trusting(self, trust: Duration) -> Self {
         Self { trust, ..self }
     }
 
-    /// Health is confirmed as it was at the time `since`, when it was asked about.
+    /// Confirms that the node was healthy at `since`, the time when the health check started.
     pub fn confirm(&mut self, now: Duration, since: Duration) -> Option<FeederOutput> {
         self.healthy_until = self.healthy_until.max(Some(since + self.trust));
         self.feed(now)
     }
 
-    /// Takes an input and says what to do now.
+    /// Processes an input and returns the action to perform now, if any.
     pub fn handle(&mut self, now: Duration, input: FeederInput) -> Option<FeederOutput> {
         match input {
             FeederInput::Healthy => return self.confirm(now, now),
@@ -89,7 +89,7 @@ impl Feeder {
         Some(FeederOutput::Feed)
     }
 
-    /// When to call again; never once feeding has ended.
+    /// When to call the feeder again; `None` once feeding has stopped.
     pub fn poll_timeout(&self) -> Option<Duration> {
         self.next.filter(|next| Some(*next) <= self.healthy_until)
     }

@@ -1,4 +1,4 @@
-//! Watchdog self-fencing: who does it, how long to wait for it, and the timer that carries it out.
+//! Watchdog self-fencing: which nodes use it, how long to wait for it, and the watchdog device itself.
 
 #[cfg(feature = "driver")]
 mod device;

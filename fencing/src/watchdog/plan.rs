@@ -1,4 +1,4 @@
-//! How a node divides the time that others wait for its watchdog.
+//! Divides the time that other nodes wait for a node's watchdog between the device timeout and health checks.
 
 use std::time::Duration;
 
@@ -6,32 +6,30 @@ use std::time::Duration;
 /// whole seconds, and two of these and a confirmation of health have to fit.
 const LEAST_WAIT: Duration = Duration::from_secs(3);
 
-/// What a node with a watchdog of a given time does so that it is reset within twice that time,
-/// which is how long others wait for it at least.
+/// The watchdog timing that guarantees a reset within twice the watchdog timeout, which is the minimum that other nodes
+/// wait.
 ///
-/// The longest way from the moment at which a node is not well any more, or has lost quorum, to its
-/// reset:
+/// The worst-case time from the node becoming unhealthy or losing quorum to its reset is the sum of:
 ///
 /// | part | why |
 /// |---|---|
-/// | `trust` | the watchdog may be fed for so long after health was last confirmed |
-/// | `device` | then it is due; just before that the program that feeds it may die |
+/// | `trust` | the watchdog may be fed for this long after health was last confirmed |
+/// | `device` | the device timeout then runs; the feeding process may crash just before it expires |
 /// | `device` | Linux feeds a watchdog that is closed without having been disarmed |
 ///
-/// A program that takes over feeds, and so opens the device, only once health is confirmed anew
-/// ([`Feeder::resuming`](crate::watchdog::Feeder::resuming)), so restarts add nothing. What is left
-/// of the time that others wait, a twentieth of the watchdog's time, is for the node to notice that
-/// it has lost quorum and for a feeding to be carried out.
+/// A restarted process opens and feeds the device only after health is confirmed again
+/// ([`Feeder::resuming`](crate::watchdog::Feeder::resuming)), so restarts add no time. The remaining margin, a
+/// twentieth of the watchdog timeout, lets the node detect the loss of quorum and complete a feed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FeedingPlan {
-    /// The time to set on the device: whole seconds, four fifths of the watchdog's time.
+    /// The timeout to set on the device: four fifths of the watchdog timeout, in whole seconds.
     pub device: Duration,
-    /// How long a confirmation of health counts.
+    /// How long a health confirmation remains valid.
     pub trust: Duration,
 }
 
 impl FeedingPlan {
-    /// The plan for a watchdog that is to reset its host after this time, in whole seconds.
+    /// Computes the timing for this watchdog timeout, in whole seconds.
     pub fn new(timeout: Duration) -> Self {
         let device = Duration::from_secs((timeout.as_secs() * 4 / 5).max(1));
         let reserve = timeout / 20;
@@ -39,13 +37,13 @@ impl FeedingPlan {
         Self { device, trust }
     }
 
-    /// The longest way to the reset.
+    /// The worst-case time until the host is reset.
     pub fn longest(&self) -> Duration {
         self.trust + self.device * 2
     }
 }
 
-/// The shortest time after which others may take a node for reset whose watchdog has this time.
+/// The minimum time that other nodes must wait before assuming that a node with this watchdog timeout has been reset.
 pub fn least_wait(timeout: Duration) -> Duration {
     timeout.saturating_mul(2).max(LEAST_WAIT)
 }

@@ -1,4 +1,4 @@
-//! Which nodes fence themselves by watchdog, and the time after which they have.
+//! Which nodes self-fence by watchdog, and the timeout after which they are assumed fenced.
 
 use std::time::Duration;
 
@@ -13,9 +13,9 @@ use crate::watchdog::least_wait;
 pub enum WatchdogOption {
     /// Absent, or zero: no watchdog fencing.
     Off,
-    /// Wait so long.
+    /// Wait this long for a node to self-fence.
     Time(Duration),
-    /// Negative or no interval: the shortest time that works, twice that of the local watchdog.
+    /// Negative or not a valid interval: use the shortest safe timeout, twice that of the local watchdog.
     Automatic,
 }
 
@@ -46,7 +46,7 @@ impl WatchdogOption {
     }
 }
 
-/// Why the configured watchdog time does not fit a node.
+/// Why `fencing-watchdog-timeout` is incompatible with a node's watchdog.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WatchdogMismatch {
     /// Nothing feeds a watchdog here, so this node could never fence itself.
@@ -55,7 +55,7 @@ pub enum WatchdogMismatch {
         /// The option as configured.
         configured: String,
     },
-    /// Others could take this node for fenced before its watchdog resets it.
+    /// The timeout is too short: other nodes could consider this node fenced before its watchdog resets it.
     #[error("fencing-watchdog-timeout ({configured}) too short (must be at least {least_ms}ms)")]
     TooShort {
         /// The option as configured.
@@ -65,9 +65,9 @@ pub enum WatchdogMismatch {
     },
 }
 
-/// Checks the option against the local watchdog, on a node that does watchdog fencing. `own` is the
-/// time after which the local watchdog resets the host; none if no watchdog is active. A value
-/// that is no number counts as zero here, which asks for nothing.
+/// Checks `fencing-watchdog-timeout` against the local watchdog, on a node that uses watchdog fencing. `own` is the
+/// local watchdog's timeout, or `None` if no watchdog is active. A non-numeric value counts as zero here, which imposes
+/// no requirement.
 pub fn check_own_watchdog(
     configured: Option<&str>,
     own: Option<Duration>,
@@ -96,13 +96,13 @@ pub enum WatchdogRefusal {
     /// Watchdog fencing is off.
     #[error("Ignoring watchdog fence device without fencing-watchdog-timeout set")]
     Off,
-    /// The device of this id must use one of the two watchdog agents.
+    /// The device with the id `watchdog` must use one of the two watchdog agents.
     #[error("Ignoring watchdog fence device with unknown agent '{agent}' (must be fence_watchdog)")]
     Agent {
         /// The agent that was configured.
         agent: AgentName,
     },
-    /// The agent works for the device of one id only.
+    /// The watchdog agent may be used only by the device with the id `watchdog`.
     #[error("Ignoring watchdog fence device named '{id}' (must be 'watchdog')")]
     Id {
         /// The id that was configured.
@@ -110,7 +110,7 @@ pub enum WatchdogRefusal {
     },
 }
 
-/// What a fencer knows about watchdog fencing in the cluster.
+/// The cluster's watchdog fencing settings: the timeout, and the nodes that use it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct WatchdogPolicy {
     /// Time after which a node that does watchdog fencing has reset itself; none if it is off.
@@ -125,8 +125,8 @@ impl WatchdogPolicy {
         self.timeout.is_some() && (self.targets.is_empty() || self.targets.contains(node))
     }
 
-    /// The time to wait in place of an agent, where an operation may be left to the watchdog of
-    /// the target.
+    /// The time to wait for the target to self-fence instead of running an agent, if the operation can rely on its
+    /// watchdog.
     pub fn applies(
         &self,
         device: Option<&DeviceId>,
@@ -141,7 +141,7 @@ impl WatchdogPolicy {
         }
     }
 
-    /// The time in whole seconds, rounded up: a node is never taken for fenced early.
+    /// The watchdog fencing timeout in whole seconds, rounded up so that a node is never considered fenced early.
     pub fn seconds(&self) -> Option<Seconds> {
         let millis = self.timeout?.as_millis().div_ceil(1000);
         Some(Seconds(u32::try_from(millis).unwrap_or(u32::MAX)))

@@ -5,7 +5,7 @@ use std::fmt;
 use cluster_types::NodeId;
 use serde::{Deserialize, Serialize};
 
-/// Where resources run.
+/// The node that holds a claim and runs the resource: a cluster node or a remote node.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Holder {
@@ -24,7 +24,7 @@ impl fmt::Display for Holder {
     }
 }
 
-/// What a claim allows.
+/// The role that a claim permits for a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Role {
@@ -46,7 +46,7 @@ impl fmt::Display for Role {
     }
 }
 
-/// A resource in a role.
+/// The right to run a resource in a role.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Claim {
@@ -62,7 +62,7 @@ impl Claim {
         Claim { role, resource: resource.into() }
     }
 
-    /// The claim that a start needs.
+    /// The claim needed to start a resource.
     pub fn active(resource: impl Into<String>) -> Claim {
         Claim::new(resource, Role::Active)
     }
@@ -77,13 +77,13 @@ impl Claim {
     }
 }
 
-/// What a grant requires of absent nodes.
+/// The condition that absent nodes must meet before a claim is granted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Requires {
     /// Every absent node has closed its tenure or was fenced. Only this gives the full guarantee.
     Fencing,
-    /// The same, but a node whose tenure is unknown counts as closed (`startup-fencing=false`).
+    /// Like `Fencing`, but a node whose tenure is unknown counts as closed (`startup-fencing=false`).
     FencingOfKnownNodes,
     /// Absent nodes need no fencing, but the claims that they are known to hold count (`no-quorum-policy=freeze`).
     /// A [`Replica`](crate::Replica) grants it only on nodes that [are current](crate::Replica::is_current).
@@ -102,7 +102,7 @@ pub struct Request {
     pub claim: Claim,
     /// The most holders that the claim may have; `None` for any number.
     pub limit: Option<u32>,
-    /// What is required of absent nodes.
+    /// The condition that absent nodes must meet before the claim is granted.
     pub requires: Requires,
     /// Whether the partition must have quorum. A [`Table`](crate::Table) leaves that check to its caller.
     pub needs_quorum: bool,
@@ -153,12 +153,12 @@ impl Request {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
 #[non_exhaustive]
 pub enum Refusal {
-    /// The resource has its limit of holders. Probe this one, or fence it if it is absent.
+    /// The resource already has its maximum number of holders. Probe the named holder, or fence it if it is absent.
     #[error("{} may still be {} on {holder}", claim.resource, claim.role)]
     Held {
         /// One of the holders.
         holder: Holder,
-        /// What it holds.
+        /// The conflicting claim.
         claim: Claim,
     },
     /// This node is absent, and its tenure is open or unknown. Fence it.

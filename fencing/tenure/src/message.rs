@@ -1,4 +1,4 @@
-//! What replicas send to each other. Variants are encoded by position, so new ones go to the end.
+//! The messages exchanged between replicas. Variants are encoded by position, so new ones must be appended.
 
 use cluster_types::NodeId;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ pub struct Message {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct ViewId {
     pub start: Stamp,
-    /// Tells apart views of equal size that merge within one ring.
+    /// The lowest node id in the view. Distinguishes views of equal size that merge within one ring.
     pub lowest: NodeId,
 }
 

@@ -12,7 +12,8 @@ pub enum Rule {
     Exclusion,
     /// No grant without quorum.
     Quorum,
-    /// Quorum counts once a message sent with it is agreed, which shows that all members were still alive.
+    /// Quorum counts only once a message sent with quorum has been agreed, which proves that all members were still
+    /// alive.
     ConfirmQuorum,
     /// A replica becomes current only with quorum.
     CurrentNeedsQuorum,
@@ -22,7 +23,7 @@ pub enum Rule {
     FenceByTenure,
     /// Members exchange what they know of absent nodes and remote nodes.
     Merge,
-    /// A node states its stored claims again after a restart.
+    /// A node reasserts its stored claims after a restart.
     Restore,
     /// A replica that is not current forgets closed tenures in each new view.
     ForgetInNewView,

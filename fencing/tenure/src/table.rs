@@ -185,7 +185,7 @@ impl Table {
         Ok(())
     }
 
-    /// Records that a probe found a resource. That is a fact, so it is never refused, even beyond the limit.
+    /// Records that a probe found a resource running. This is never refused, even beyond the limit of holders.
     pub fn observe(&mut self, holder: &Holder, claim: Claim) {
         let entry = self.change(holder);
         entry.claims.entry(claim).or_insert(Held { since: entry.version, from: None });
@@ -208,8 +208,8 @@ impl Table {
         }
     }
 
-    /// Removes a claim that was granted no later than `until`, on the word of an administrator or because the grant
-    /// was never used.
+    /// Removes a claim that was granted no later than `until`, at an administrator's request or because the grant was
+    /// never used.
     pub fn revoke(&mut self, holder: &Holder, claim: &Claim, until: Stamp) {
         let is_old = |held: &Held| held.since <= until || !Rule::ReleaseInOrder.applies();
         if self.held(holder, claim).is_some_and(is_old) {

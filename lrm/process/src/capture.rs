@@ -1,4 +1,4 @@
-//! What an agent writes: read without blocking, kept up to a limit.
+//! Captures an agent's output without blocking, up to a size limit.
 
 use std::io::Read;
 
@@ -18,12 +18,12 @@ pub(crate) struct Capture<S> {
     full: bool,
 }
 
-/// Whether a stream has more for now.
+/// Whether an output stream has more data to read now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Turn {
-    /// Drained, or at its end.
+    /// The stream is drained or at end of file.
     Over,
-    /// The turn ended with more to read.
+    /// The read stopped at its per-call limit, and more data is available.
     More,
 }
 

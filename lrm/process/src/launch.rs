@@ -1,9 +1,8 @@
-//! Starts the process of an agent.
+//! Spawns agent processes.
 //!
-//! An ordinary child gets a copy of every file descriptor and has to close it again. With hundreds
-//! of agents running, each with its pipes, this is the greater part of the cost of starting one
-//! more. So the child here shares the table of descriptors at first, and then copies only the
-//! beginning of it, which holds the few that it needs.
+//! An ordinary child gets a copy of every file descriptor and has to close it again. With hundreds of agents running,
+//! each with its pipes, this dominates the cost of starting another. The child therefore shares the descriptor table at
+//! first, and then copies only its low range, which holds the few descriptors that it needs.
 #![allow(unsafe_code)]
 
 use std::collections::BTreeMap;
@@ -46,22 +45,22 @@ pub struct User {
 /// Its debug output shows neither values of variables nor the input, which may be secret.
 #[derive(Clone, Copy)]
 pub struct Command<'a> {
-    /// What to execute.
+    /// The path of the executable.
     pub path: &'a Path,
     /// Arguments after the path.
     pub arguments: &'a [String],
-    /// Variables to set over the inherited ones, in order; without a value: to unset.
+    /// Environment variables to set over the inherited ones, in sequence. `None` unsets a variable.
     pub environment: &'a [(String, Option<OsString>)],
-    /// What it reads from its standard input.
+    /// The data to write to the process's standard input.
     pub input: &'a [u8],
-    /// Whom it runs as; without, as this process does.
+    /// The user to run as; `None` keeps the user of this process.
     pub user: Option<User>,
-    /// Whether a script without an interpreter line is the shell's, as for `execvp`. Else it is refused.
+    /// Whether a script without a `#!` line is run by the shell, as with `execvp`. Otherwise it fails to start.
     pub shell: bool,
 }
 
 impl<'a> Command<'a> {
-    /// Without arguments, variables of its own and input.
+    /// Creates a command without arguments, extra environment variables or input.
     #[must_use]
     pub fn new(path: &'a Path) -> Self {
         Self { path, arguments: &[], environment: &[], input: &[], user: None, shell: false }
@@ -82,7 +81,7 @@ impl fmt::Debug for Command<'_> {
     }
 }
 
-/// Starts agents. The stack on which a child begins is used again for the next one.
+/// Spawns agent processes. The stack on which a child starts is reused for the next one.
 #[derive(Debug)]
 pub struct Launcher {
     null: File,
@@ -92,10 +91,11 @@ pub struct Launcher {
 }
 
 impl Launcher {
-    /// Takes four descriptors. A launcher made early gets low ones, and starts agents faster.
+    /// Creates a launcher, which reserves four file descriptors. Create it early: with low descriptor numbers it starts
+    /// agents faster.
     ///
     /// # Errors
-    /// When there are none left.
+    /// Fails if no file descriptors are available.
     pub fn new() -> io::Result<Self> {
         let null = File::open("/dev/null")?;
         let place = || null.try_clone().map(OwnedFd::from);

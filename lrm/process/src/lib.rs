@@ -1,12 +1,12 @@
-//! Runs agents as processes, for programs with a `mio` loop.
+//! Runs agents as child processes, for applications with a `mio` event loop.
 //!
-//! A [`Launcher`] starts a [`Process`]. It leads a process group of its own and is watched through a
-//! process file descriptor: no signal handler is needed, other children of the program are left
-//! alone, and no process id is signalled after it was reaped. What it prints is read without blocking
-//! and kept up to a limit. What it leaves running in its group can be ended with it.
+//! A [`Launcher`] starts a [`Process`]. The process leads its own process group and is watched through a pidfd: no
+//! signal handler is needed, the application's other children are unaffected, and no process id is signalled after it
+//! was reaped. Its output is read without blocking and captured up to a limit. Processes that it leaves running in its
+//! group can be killed with it.
 //!
-//! [`secrets`] reads the parameters that are not in the configuration. [`scheduling`] lets the
-//! program's own thread run before others.
+//! [`secrets`] reads secret parameters that are stored outside the configuration. [`scheduling`] raises the scheduling
+//! priority of the application's thread.
 //!
 //! ```
 //! use std::time::Duration;

@@ -12,9 +12,9 @@ use rustix::process::{
 
 use crate::capture::{Capture, Turn};
 
-/// A process that leads its own group.
+/// A child process that leads its own process group.
 ///
-/// It has to be [reaped](Process::reap) or [ended](Process::end); else it stays behind.
+/// It must be [reaped](Process::reap) or [killed](Process::end); otherwise it is leaked.
 #[derive(Debug)]
 pub struct Process {
     pid: Pid,
@@ -23,21 +23,22 @@ pub struct Process {
     stderr: Capture<File>,
 }
 
-/// How a process has ended.
+/// How a process terminated.
+#[doc(alias = "ExitStatus")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum End {
-    /// With this exit status.
+    /// The process exited with this status.
     Exited(i32),
     /// Killed by the signal with this number.
     Signaled(i32),
 }
 
-/// What becomes of processes that one leaves running in its group.
+/// What happens to the processes that an agent leaves running in its process group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LeftBehind {
-    /// They run on, as the daemon does that an agent has started.
+    /// They keep running, as a daemon started by an agent must.
     RunsOn,
-    /// They are killed as soon as it has ended.
+    /// They are killed when the agent exits.
     Ends,
 }
 
@@ -63,18 +64,18 @@ impl Process {
         self.pid.as_raw_nonzero().get().unsigned_abs()
     }
 
-    /// Makes the token ready when the process has ended.
+    /// Registers for a readiness event with `token` when the process exits.
     ///
     /// # Errors
-    /// When the kernel takes no further descriptor.
+    /// Fails if the descriptor cannot be registered.
     pub fn watch_end(&self, registry: &Registry, token: Token) -> io::Result<()> {
         register(registry, &self.pidfd, token)
     }
 
-    /// Makes the token ready when there is something to [read](Process::read).
+    /// Registers for a readiness event with `token` when the stream has data to [read](Process::read).
     ///
     /// # Errors
-    /// When the kernel takes no further descriptor.
+    /// Fails if the descriptor cannot be registered.
     pub fn watch(&self, stream: Stream, registry: &Registry, token: Token) -> io::Result<()> {
         let capture = match stream {
             Stream::Output => &self.stdout,
@@ -83,7 +84,7 @@ impl Process {
         capture.stream().map_or(Ok(()), |pipe| register(registry, pipe, token))
     }
 
-    /// Reads one turn's worth into `scratch` and keeps what the limit allows.
+    /// Reads a bounded amount from the stream through `scratch`, and captures it up to the size limit.
     pub fn read(&mut self, stream: Stream, scratch: &mut [u8]) -> Turn {
         match stream {
             Stream::Output => self.stdout.read(scratch),
@@ -105,17 +106,17 @@ impl Process {
         Ok(pidfd_send_signal(&self.pidfd, signal)?)
     }
 
-    /// Sends a signal to the whole group. Not for use after [`reap`](Process::reap) has told the end:
-    /// the group's id may be another's by then.
+    /// Sends a signal to the whole process group. Do not call it after [`reap`](Process::reap) has returned an exit
+    /// status, because the group id may have been reused.
     ///
     /// # Errors
-    /// When nobody is left in the group.
+    /// Fails if the group has no processes left.
     pub fn signal_group(&self, signal: Signal) -> io::Result<()> {
         Ok(kill_process_group(self.pid, signal)?)
     }
 
-    /// How the process has ended, once it has; it is gone then. One that somebody else reaped has
-    /// exit status 1, since its own is lost.
+    /// Reaps the process and returns how it terminated, or `None` if it is still running. If it was reaped elsewhere,
+    /// its status is lost and exit status 1 is returned.
     pub fn reap(&self, left: LeftBehind) -> Option<End> {
         let id = || WaitId::PidFd(self.pidfd.as_fd());
         if left == LeftBehind::Ends {
@@ -137,7 +138,8 @@ impl Process {
         }
     }
 
-    /// Kills the process with its group, and waits until it is gone.
+    /// Kills the process and its process group, and waits for it to exit.
+    #[doc(alias = "kill")]
     pub fn end(self) {
         let _ = self.signal_group(Signal::KILL);
         if let Err(error) = waitid(WaitId::PidFd(self.pidfd.as_fd()), WaitIdOptions::EXITED) {
@@ -145,8 +147,8 @@ impl Process {
         }
     }
 
-    /// What it wrote to standard output and standard error, of each up to the limit. What others that
-    /// have its pipes write from now on is not waited for. `scratch` is what is read into at first.
+    /// Returns the captured standard output and standard error, each up to the size limit. Does not wait for other
+    /// processes that still hold the pipes. `scratch` is used as the read buffer.
     #[must_use]
     pub fn into_output(self, scratch: &mut [u8]) -> (Vec<u8>, Vec<u8>) {
         (self.stdout.finish(scratch), self.stderr.finish(scratch))

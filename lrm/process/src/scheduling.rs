@@ -1,4 +1,4 @@
-//! When the executor's thread runs, and its agents.
+//! Scheduling priority of the executor's thread and of its agents.
 #![allow(unsafe_code)]
 
 use std::ffi::c_int;
@@ -26,24 +26,25 @@ struct Attributes {
     period: u64,
 }
 
-/// How a thread comes first.
+/// The kind of raised scheduling priority that a thread obtained.
+#[doc(alias = "priority")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Precedence {
-    /// Before every ordinary thread of the machine.
+    /// Real-time scheduling, ahead of every ordinary thread on the host.
     RealTime,
-    /// By its nice value, against threads of its own control group.
+    /// A lower nice value, which applies relative to threads in the same cgroup.
     Nice,
-    /// By short turns alone: the process may not have more.
+    /// Only a short time slice, because the process is not permitted a higher priority.
     ShortTurns,
 }
 
-/// Lets the calling thread run before ordinary ones as soon as it has something to do, so that
-/// results are told at once on a busy machine.
+/// Raises the scheduling priority of the calling thread, so that results are reported promptly on a loaded host.
 ///
-/// Threads and processes that the thread makes have normal scheduling, too.
+/// Threads and processes that it creates have normal scheduling.
 ///
 /// # Errors
-/// When the kernel refuses whatever is asked.
+/// Fails if the kernel rejects every method.
+#[doc(alias = "raise_priority")]
 pub fn run_first() -> io::Result<Precedence> {
     // A child begins anew. Were it to go back by itself, what it ran before would count against
     // it by its new weight, and it would wait for long.
@@ -65,13 +66,12 @@ pub fn run_first() -> io::Result<Precedence> {
     set(nice(own)).map(|()| Precedence::ShortTurns)
 }
 
-/// Gives the calling thread this nice value, from -20 for the first to 19 for the last, and normal
-/// scheduling.
+/// Gives the calling thread normal scheduling with this nice value, from -20 (highest priority) to 19 (lowest).
 ///
-/// Threads and processes that the thread makes do not go before others.
+/// Threads and processes that it creates do not inherit a raised priority.
 ///
 /// # Errors
-/// When the process may not go before others.
+/// Fails if the process is not permitted to raise its priority.
 pub fn run_as_nice(nice: i32) -> io::Result<()> {
     let flags = libc::SCHED_FLAG_RESET_ON_FORK as u64;
     set(Attributes { flags, nice, ..Attributes::default() })

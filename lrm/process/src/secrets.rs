@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use cib_text::digest::md5_hex;
 
-/// The value of a parameter that stands for a secret.
+/// The placeholder value that marks a parameter as stored in a secret file.
 pub const PLACEHOLDER: &str = "lrm://";
 
 /// Longest secret read, in bytes.
@@ -23,7 +23,7 @@ pub enum SecretError {
     Read {
         /// Path of the file.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         error: io::Error,
     },
     /// A file is too long.
@@ -35,15 +35,15 @@ pub enum SecretError {
     /// The secret does not match its checksum.
     #[error("the secret does not match its checksum")]
     Checksum,
-    /// The resource or the parameter has a name that is no plain file name.
+    /// The resource or parameter name is not a plain file name.
     #[error("no name for a secret; a plain file name is accepted")]
     Name,
 }
 
-/// Reads a secret of a resource from the directory that holds all secrets.
+/// Reads a resource's secret parameter from the secrets directory.
 ///
 /// # Errors
-/// When it cannot be used.
+/// Fails if a name is invalid, or the secret is unreadable, too long or does not match its checksum.
 pub fn read(directory: &Path, resource: &str, name: &str) -> Result<String, SecretError> {
     let plain = |text: &str| !text.contains(['/', '\0']) && !matches!(text, "" | "." | "..");
     if !plain(resource) || !plain(name) {

@@ -1,4 +1,4 @@
-//! What an agent is called and what its calling convention can do.
+//! Agent specifications, and the standards (classes) of agents.
 
 mod spec;
 mod standard;

@@ -8,9 +8,9 @@ use thiserror::Error;
 
 use super::Standard;
 
-/// Which agent: standard, provider where the standard has providers, and type.
+/// Identifies an agent by standard, provider (if the standard has providers) and type, as in `ocf:heartbeat:IPaddr2`.
 ///
-/// A value always has a non-empty type, and a provider exactly when the standard needs one.
+/// The type is never empty, and a provider is present exactly when the standard needs one.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct AgentSpec {
@@ -19,7 +19,7 @@ pub struct AgentSpec {
     kind: String,
 }
 
-/// Why a text or a triple is not an agent specification.
+/// Why an agent specification is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum AgentSpecError {
     /// No standard before the first colon.
@@ -31,16 +31,16 @@ pub enum AgentSpecError {
     /// The standard needs a provider and there is none.
     #[error("agent `{0}`: standard `{1}` needs a provider; expected {1}:PROVIDER:TYPE")]
     NoProvider(String, Standard),
-    /// A part holds a NUL byte, which no path and no bus name can.
+    /// A part contains a NUL byte, which is not valid in a path or a D-Bus name.
     #[error("agent `{0}`: NUL byte in name")]
     Nul(String),
 }
 
 impl AgentSpec {
-    /// Checks a triple. A provider given for a standard without providers is dropped.
+    /// Creates a specification from standard, provider and type. The provider is dropped if the standard has none.
     ///
     /// # Errors
-    /// When standard or type is empty, or a needed provider is missing.
+    /// Fails if the standard or type is empty, or a required provider is missing.
     pub fn new(standard: &str, provider: Option<&str>, kind: &str) -> Result<Self, AgentSpecError> {
         let text = || match provider {
             Some(provider) => format!("{standard}:{provider}:{kind}"),
@@ -63,7 +63,7 @@ impl AgentSpec {
         Ok(Self { standard: parsed, provider: provider.map(Into::into), kind: kind.into() })
     }
 
-    /// The calling convention, as written; [`Standard::Service`] stands for one of two others.
+    /// The standard as configured. [`Standard::Service`] is not resolved to LSB or systemd here.
     #[must_use]
     pub fn standard(&self) -> &Standard {
         &self.standard
@@ -81,7 +81,7 @@ impl AgentSpec {
         &self.kind
     }
 
-    /// Same agent, comparing all parts without regard to case.
+    /// Whether both specify the same agent, ignoring case.
     #[must_use]
     pub fn same_agent(&self, other: &Self) -> bool {
         let provider = |spec: &Self| spec.provider.as_deref().unwrap_or("").to_ascii_lowercase();

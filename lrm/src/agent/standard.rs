@@ -15,7 +15,8 @@ pub enum Standard {
     Lsb,
     /// systemd units, driven over D-Bus.
     Systemd,
-    /// Whichever of [`Lsb`](Self::Lsb) and [`Systemd`](Self::Systemd) has the name.
+    /// The `service` class: an [`Lsb`](Self::Lsb) script or a [`Systemd`](Self::Systemd) unit, whichever exists under
+    /// the name.
     Service,
     /// Fence devices; monitored here, executed by the fencer.
     Stonith,
@@ -26,7 +27,7 @@ pub enum Standard {
 }
 
 impl Standard {
-    /// The standard of that name.
+    /// Looks up a standard by name.
     #[must_use]
     pub fn from_name(name: &str) -> Self {
         match name.to_ascii_lowercase().as_str() {
@@ -54,31 +55,31 @@ impl Standard {
         }
     }
 
-    /// Agents of this standard live in a provider's name space.
+    /// Whether agents of this standard require a provider.
     #[must_use]
     pub fn needs_provider(&self) -> bool {
         matches!(self, Self::Ocf)
     }
 
-    /// Parameters reach the agent; for other standards they are dropped before it runs.
+    /// Whether agents of this standard accept parameters. If not, parameters are dropped before the agent runs.
     #[must_use]
     pub fn takes_parameters(&self) -> bool {
         matches!(self, Self::Ocf | Self::Stonith)
     }
 
-    /// Clone instances may have identities of their own.
+    /// Whether resources of this standard can be globally unique clones.
     #[must_use]
     pub fn allows_unique_clones(&self) -> bool {
         matches!(self, Self::Ocf | Self::Stonith)
     }
 
-    /// Resources may be promoted.
+    /// Whether resources of this standard can be promoted.
     #[must_use]
     pub fn is_promotable(&self) -> bool {
         matches!(self, Self::Ocf)
     }
 
-    /// `monitor` is called `status`.
+    /// Whether this standard uses the action name `status` for `monitor`.
     #[must_use]
     pub fn says_status(&self) -> bool {
         matches!(self, Self::Lsb | Self::Systemd | Self::Service)

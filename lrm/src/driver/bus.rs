@@ -1,7 +1,7 @@
-//! systemd on D-Bus: the connection, and the actions under way on it.
+//! The D-Bus connection to systemd, and the unit actions in flight on it.
 //!
-//! One thread connects and sends, another reads; the driver gives calls to the first and takes
-//! answers from the second, so that it never waits, not even for a bus that hangs.
+//! One thread connects and sends, and another reads. The driver passes calls to the first and takes replies from the
+//! second, so it never blocks, even if the bus hangs.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -29,12 +29,12 @@ const MANAGER: &str = "org.freedesktop.systemd1.Manager";
 const UNIT: &str = "org.freedesktop.systemd1.Unit";
 const PROPERTIES: &str = "org.freedesktop.DBus.Properties";
 
-/// The bus on which systemd answers.
+/// Settings for running systemd units as resources.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SystemdConfig {
-    /// The bus; the system bus unless an address is given.
+    /// The D-Bus address; `None` for the system bus.
     pub address: Option<String>,
-    /// Where override files go.
+    /// The directory in which unit override files are written.
     pub run_directory: PathBuf,
 }
 
@@ -398,10 +398,11 @@ fn understand(message: &Message) -> Option<Heard> {
     }
 }
 
-/// systemd's agents, asked for and waited for; for tools, not for the executor's loop.
+/// Lists the systemd units that can be used as agents. Blocks, so it is for CLI tools and not for the executor's event
+/// loop.
 ///
 /// # Errors
-/// When there is no bus or systemd does not answer.
+/// Fails if the bus is unavailable or systemd does not reply.
 pub fn list_units(config: &SystemdConfig) -> zbus::Result<Vec<String>> {
     let connection = open(config)?;
     let reply =
@@ -411,10 +412,11 @@ pub fn list_units(config: &SystemdConfig) -> zbus::Result<Vec<String>> {
     Ok(unit_agents(files.iter().map(|(file, _)| file.as_str())))
 }
 
-/// Whether a type is a unit, and its description; asked and waited for, for tools.
+/// Returns the description of the systemd unit for an agent type, or `None` if there is no such unit. Blocks, so it is
+/// for CLI tools.
 ///
 /// # Errors
-/// When there is no bus or systemd does not answer.
+/// Fails if the bus is unavailable or systemd does not reply.
 pub fn describe_unit(config: &SystemdConfig, kind: &str) -> zbus::Result<Option<String>> {
     let connection = open(config)?;
     let name = UnitName::for_existence(kind);

@@ -1,4 +1,4 @@
-//! Where agents are installed, and lists of them.
+//! Locates and lists the installed agents.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -7,10 +7,10 @@ use thiserror::Error;
 
 use crate::agent::{AgentSpec, Standard};
 
-/// Where agents are looked for.
+/// The directories that are searched for agents.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentPaths {
-    /// The OCF root, told to agents as `OCF_ROOT`.
+    /// The OCF root directory, passed to agents as `OCF_ROOT`.
     pub ocf_root: PathBuf,
     /// Directories of providers; the first that has an agent wins.
     pub ocf: Vec<PathBuf>,
@@ -34,7 +34,7 @@ impl Default for AgentPaths {
 }
 
 impl AgentPaths {
-    /// The usual places, with OCF agents below this root.
+    /// The default agent directories, with OCF agents under `ocf_root`.
     #[must_use]
     pub fn below(ocf_root: PathBuf) -> Self {
         Self {
@@ -52,7 +52,7 @@ impl AgentPaths {
         self
     }
 
-    /// The file of an agent that runs as a process. Only its existence is asked.
+    /// The path of an agent that runs as a process. Only the file's existence is checked.
     #[must_use]
     pub fn find(&self, agent: &AgentSpec) -> Option<PathBuf> {
         match agent.standard() {
@@ -75,7 +75,7 @@ impl AgentPaths {
         self.lsb.join(name)
     }
 
-    /// The standards with agents. systemd has, if `units` is not empty.
+    /// The standards that have installed agents. systemd is included if `units` is not empty.
     #[must_use]
     pub fn standards(&self, units: &[String]) -> Vec<&'static str> {
         let mut standards = vec!["ocf", "service", "lsb"];
@@ -95,7 +95,7 @@ impl AgentPaths {
         dirs.flat_map(|dir| listed(dir, |path| path.is_dir())).collect()
     }
 
-    /// The providers that have an agent of that type, in any case.
+    /// The providers that have an agent of this type, ignoring case.
     #[must_use]
     pub fn providers_of(&self, kind: &str) -> Vec<String> {
         let mut providers = self.providers();
@@ -123,7 +123,7 @@ impl AgentPaths {
         listed(&self.lsb, is_executable)
     }
 
-    /// The fence agents: files by that name. Whether they can be executed is not checked.
+    /// The names of the installed fence agents (files named `fence_*`). Whether they are executable is not checked.
     #[must_use]
     pub fn fence_agents(&self) -> Vec<String> {
         let mut agents = listed(&self.fence, Path::is_file);
@@ -131,10 +131,10 @@ impl AgentPaths {
         agents
     }
 
-    /// The agents of a standard, or of all. `units` are those systemd lists.
+    /// Lists the agents of one standard, or of all. `units` is the list of systemd units.
     ///
     /// # Errors
-    /// When there are none.
+    /// Fails if no agents are found.
     pub fn agents(
         &self,
         standard: Option<&Standard>,

@@ -1,8 +1,8 @@
-//! A record of running agents that survives the executor, so that after a crash the next one finds
-//! what the last one left running and ends it before it starts anything.
+//! A journal of running agents that survives an executor crash, so that the next executor can kill orphaned agents
+//! before it starts anything.
 //!
-//! A file of fixed slots in a directory that the host clears at boot. A slot is written before and
-//! after a process is made, and cleared when it was reaped: two small writes to memory per run.
+//! The journal is a file of fixed-size slots in a directory that is cleared at boot. A slot is written before and after
+//! a process is spawned, and cleared when it is reaped: two small in-memory writes per run.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io;
@@ -32,7 +32,7 @@ const LOCK_PATIENCE: Duration = Duration::from_secs(2);
 /// An agent that an earlier executor left running.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Orphan {
-    /// Its process and process group.
+    /// The agent's process id, which is also its process group id.
     pub pid: u32,
     /// The agent and its first argument, separated by a blank.
     pub command: String,

@@ -1,9 +1,8 @@
-//! The executor on real processes, a real clock, D-Bus and a fencer, in one `mio` loop.
+//! Runs the executor with real processes, a real clock, D-Bus and a fencer, in one `mio` loop.
 //!
-//! A program without a loop of its own calls [`Driver::turn`] again and again and takes events with
-//! [`Driver::poll_event`]. A program that has one watches the descriptor of [`Driver`] (it is an
-//! epoll descriptor) together with [`Driver::timeout`], and calls `turn` with no wait when either
-//! says so. Nothing here blocks but `turn`, for as long as it is told to.
+//! An application without its own event loop calls [`Driver::turn`] repeatedly and takes events with
+//! [`Driver::poll_event`]. An application with an event loop waits on the epoll descriptor of [`Driver`] for at most
+//! [`Driver::timeout`], and then calls `turn` with a zero timeout. Only `turn` blocks, and no longer than requested.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
 #[cfg(feature = "dbus")]
@@ -49,14 +48,14 @@ use crate::outcome::{ExecStatus, OcfExit, Outcome, ProcessEnd, StartError, Start
 /// Wakes the loop from another thread.
 const WAKE: Token = Token(usize::MAX);
 
-/// What a driver can be told at its making.
+/// The configuration for creating a [`Driver`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct DriverConfig {
     /// The executor's own settings.
     pub executor: Config,
     /// The directories that hold the agents of each standard.
     pub paths: AgentPaths,
-    /// The bus on which systemd answers.
+    /// The settings for reaching systemd over D-Bus.
     #[cfg(feature = "dbus")]
     pub systemd: SystemdConfig,
     /// Variables for every agent, over the inherited ones; without a value: to unset. See
@@ -64,13 +63,13 @@ pub struct DriverConfig {
     pub environment: Vec<(String, Option<OsString>)>,
     /// The user that alert agents run as, when this process is root's.
     pub alert_user: Option<User>,
-    /// A file, in a directory cleared at boot, from which the next executor learns which agents
-    /// this one left running should it die. Without it they run on unseen. One executor uses a
-    /// journal at a time.
+    /// The journal file from which the next executor learns which agents this one left running after a crash. It must
+    /// be in a directory that is cleared at boot, and be used by one executor at a time. Without it, orphaned agents
+    /// keep running undetected.
     pub journal: Option<PathBuf>,
     /// The agents' directory for temporary files, made if missing: `/run/resource-agents`.
     pub agent_directory: Option<PathBuf>,
-    /// Where secret parameters are; without it their placeholders are passed on.
+    /// The directory of secret parameters. Without it, placeholders are passed to agents unchanged.
     pub secrets: Option<PathBuf>,
 }
 
@@ -98,12 +97,12 @@ impl DriverConfig {
 
 /// Executes fence devices. The executor itself runs no fence agent.
 pub trait Fencer: Send {
-    /// Begins what is asked. An outcome answers at once; without one, the answer is given later to
-    /// [`Driver::fence_answered`].
+    /// Starts a fence device request. Return the outcome if it is known immediately; otherwise pass it to
+    /// [`Driver::fence_answered`] later.
     fn begin(&mut self, request: FenceRequest) -> Option<Outcome>;
 }
 
-/// No fencer: every request fails as a missing connection does.
+/// A stub fencer that fails every request as not connected.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct NoFencer;
 
@@ -113,7 +112,7 @@ impl Fencer for NoFencer {
     }
 }
 
-/// The executor on this machine; see the [module](self).
+/// Runs the executor on the local host; see the [module documentation](self).
 pub struct Driver {
     poll: Poll,
     ready: Events,
@@ -135,11 +134,11 @@ pub struct Driver {
 }
 
 impl Driver {
-    /// Makes a driver, and ends what an earlier one left running if there is a journal.
+    /// Creates a driver. If a journal is configured, kills the agents that a previous executor left running.
     ///
     /// # Errors
-    /// When [`DriverConfig::check`] fails, the kernel gives no epoll descriptor, or the journal
-    /// cannot be opened or is in use.
+    /// Fails if [`DriverConfig::check`] fails, no epoll descriptor can be created, or the journal cannot be opened or
+    /// is in use.
     pub fn new(config: DriverConfig) -> io::Result<Self> {
         config.check()?;
         let poll = Poll::new()?;
@@ -186,14 +185,14 @@ impl Driver {
         self
     }
 
-    /// The next operation for the caller, with its secrets. The caller keeps the timeout, and answers with
-    /// [`Input::Ended`].
+    /// The next operation that the caller must run itself, with secrets resolved. The caller enforces the timeout and
+    /// reports the result with [`Input::Ended`].
     #[doc(hidden)]
     pub fn poll_own_run(&mut self) -> Option<Invocation> {
         self.own_runs.pop_front()
     }
 
-    /// What an earlier executor left running and this one ended.
+    /// The orphaned agents of a previous executor that were killed at startup.
     #[must_use]
     pub fn orphans(&self) -> &[Orphan] {
         &self.orphans
@@ -205,25 +204,25 @@ impl Driver {
         self.waker.clone()
     }
 
-    /// The core, for questions.
+    /// Read-only access to the executor state machine.
     #[must_use]
     pub fn executor(&self) -> &Executor {
         &self.executor
     }
 
-    /// Where agents are looked for.
+    /// The directories that are searched for agents.
     #[must_use]
     pub fn paths(&self) -> &AgentPaths {
         &self.config.paths
     }
 
-    /// How many processes run.
+    /// The number of running agent processes.
     #[must_use]
     pub fn processes(&self) -> usize {
         self.processes.len()
     }
 
-    /// The present, as the executor counts it.
+    /// The current time on the executor's clocks.
     #[must_use]
     pub fn now(&self) -> Now {
         let epoch = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
@@ -233,33 +232,33 @@ impl Driver {
         }
     }
 
-    /// See [`Executor::next_call`].
+    /// Allocates the next call id; see [`Executor::next_call`].
     pub fn next_call(&mut self) -> CallId {
         self.executor.next_call()
     }
 
-    /// See [`Executor::register`].
+    /// Registers a resource; see [`Executor::register`].
     pub fn register(&mut self, resource: Resource) -> CallId {
         self.with_core(|core, now| core.register(now, resource))
     }
 
-    /// See [`Executor::unregister`].
+    /// Unregisters a resource; see [`Executor::unregister`].
     pub fn unregister(&mut self, id: &ResourceId) -> (CallId, Unregistered) {
         self.with_core(|core, now| core.unregister(now, id))
     }
 
-    /// See [`Executor::execute`].
+    /// Queues an operation; see [`Executor::execute`].
     ///
     /// # Errors
-    /// As there.
+    /// Fails if the resource is not registered or its queue is full.
     pub fn execute(&mut self, client: ClientId, request: Request) -> Result<CallId, ExecuteError> {
         self.with_core(|core, now| core.execute(now, client, request))
     }
 
-    /// See [`Executor::cancel`].
+    /// Cancels a queued or recurring operation; see [`Executor::cancel`].
     ///
     /// # Errors
-    /// As there.
+    /// Fails if there is no such operation, or it is a non-recurring operation in flight.
     pub fn cancel(
         &mut self,
         resource: &ResourceId,
@@ -269,28 +268,29 @@ impl Driver {
         self.with_core(|core, now| core.cancel(now, resource, action, interval))
     }
 
-    /// See [`Executor::client_gone`].
+    /// Reports that a client disconnected; see [`Executor::client_gone`].
     pub fn client_gone(&mut self, client: ClientId) {
         self.with_core(|core, now| core.client_gone(now, client));
     }
 
-    /// See [`Executor::remote_clients_gone`].
+    /// Reports that the last remote client disconnected; see [`Executor::remote_clients_gone`].
     pub fn remote_clients_gone(&mut self) {
         self.with_core(Executor::remote_clients_gone);
     }
 
-    /// See [`Executor::alert`].
+    /// Runs an alert agent; see [`Executor::alert`].
     ///
     /// # Errors
-    /// As there.
+    /// Fails if too many alerts and metadata requests are running.
     pub fn alert(&mut self, alert: Alert) -> Result<CallId, ExecuteError> {
         self.with_core(|core, now| core.alert(now, alert))
     }
 
-    /// See [`Executor::metadata`]. Init scripts have theirs made from their comments.
+    /// Requests an agent's metadata; see [`Executor::metadata`]. For init scripts it is generated from their header
+    /// comments.
     ///
     /// # Errors
-    /// As there.
+    /// Fails if too many alerts and metadata requests are running.
     pub fn metadata(
         &mut self,
         client: ClientId,
@@ -299,23 +299,23 @@ impl Driver {
         self.with_core(|core, now| core.metadata(now, client, agent))
     }
 
-    /// The fencer's answer to a request it did not answer at once.
+    /// Passes in the fencer's result for a request that did not complete immediately.
     pub fn fence_answered(&mut self, run: RunId, outcome: Outcome) {
         let end = RunEnd::Answered(outcome);
         self.with_core(|core, now| core.handle(now, Input::Ended { run, end }));
     }
 
-    /// The connection to the fencer is gone.
+    /// Reports that the connection to the fencer was lost.
     pub fn fencer_lost(&mut self) {
         self.with_core(|core, now| core.handle(now, Input::FencerLost));
     }
 
-    /// The next event for clients, until `None`. Events wait without bound: take them every turn.
+    /// The next event for clients, or `None`. The queue is unbounded, so drain it after every turn.
     pub fn poll_event(&mut self) -> Option<Event> {
         self.events.pop_front()
     }
 
-    /// How long a loop may wait before it calls [`turn`](Self::turn); `None` is for ever.
+    /// The longest time that an event loop may wait before calling [`turn`](Self::turn); `None` means no limit.
     #[must_use]
     pub fn timeout(&self) -> Option<Duration> {
         // An edge-triggered loop is not told again of what did not fit into the last turn.
@@ -334,10 +334,10 @@ impl Driver {
         self.timeout()
     }
 
-    /// Waits for something to happen, at most `longest`, and does what there is to do.
+    /// Waits at most `longest` for events, and processes them.
     ///
     /// # Errors
-    /// When waiting fails.
+    /// Fails if polling fails.
     pub fn turn(&mut self, longest: Option<Duration>) -> io::Result<()> {
         let wait = match (self.timeout(), longest) {
             (Some(own), Some(longest)) => Some(own.min(longest)),
@@ -369,8 +369,8 @@ impl Driver {
         self.with_core(|core, now| core.handle(now, Input::Ended { run, end }));
     }
 
-    /// Calls the executor core, as a [`Service`](crate::service::Service) does, and does what it then
-    /// wants done. The methods above are the same for single calls.
+    /// Calls a closure with the executor state machine, as a [`Service`](crate::service::Service) needs, and then
+    /// performs the resulting outputs. The other methods are shortcuts for single calls.
     pub fn with_core<R>(&mut self, call: impl FnOnce(&mut Executor, Now) -> R) -> R {
         let now = self.now();
         let result = call(&mut self.executor, now);

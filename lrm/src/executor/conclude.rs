@@ -1,4 +1,4 @@
-//! The end of a run: its result, who is told, and whether it repeats.
+//! Completes an agent run: derives the result, notifies clients and reschedules recurring operations.
 
 use std::time::Duration;
 

@@ -34,7 +34,7 @@ impl Executor {
     /// Runs an alert agent.
     ///
     /// # Errors
-    /// When too many run already.
+    /// Fails if too many alerts and metadata requests are running.
     pub fn alert(&mut self, now: Now, mut alert: Alert) -> Result<CallId, ExecuteError> {
         let call = self.next_call();
         self.last_alert += 1;
@@ -63,14 +63,14 @@ impl Executor {
         Ok(call)
     }
 
-    /// How many alerts run; before it ends, a daemon waits for none, or until
-    /// [`alerts_deadline`](Self::alerts_deadline).
+    /// The number of running alerts. Before exiting, a daemon waits until it is zero or
+    /// [`alerts_deadline`](Self::alerts_deadline) has passed.
     #[must_use]
     pub fn alerts_running(&self) -> usize {
         self.alerts().count()
     }
 
-    /// How long a daemon that ends waits for its alerts: the largest timeout and five seconds.
+    /// How long an exiting daemon waits for running alerts: their largest timeout plus five seconds.
     #[must_use]
     pub fn alerts_deadline(&self) -> Option<Duration> {
         self.alerts().map(|detached| detached.timeout).max().map(|t| t + Duration::from_secs(5))

@@ -42,24 +42,23 @@ use crate::agent::AgentSpec;
 use crate::operation::{Action, CallId, ClientId, Interval, Request, Resource, ResourceId};
 use crate::outcome::OcfExit;
 
-/// How an agent that takes too long is ended.
+/// How an agent is killed when its operation times out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Termination {
-    /// SIGKILL at once, as Pacemaker does. An agent that exits in the last moment counts as ended
-    /// by itself.
+    /// Send SIGKILL immediately, as Pacemaker does. An agent that exits at the last moment keeps its own result.
     Immediate,
-    /// SIGTERM, and SIGKILL after a grace period. Whatever the agent says once it was asked to end
-    /// is a timeout.
+    /// Send SIGTERM, then SIGKILL after a grace period. Once SIGTERM is sent, the result is a timeout regardless of the
+    /// exit status.
     Graceful {
         /// How long the agent may take to clean up. It delays recovery, so a second or less.
         grace: Duration,
     },
 }
 
-/// What an executor can be told at its making.
+/// The configuration for creating an [`Executor`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
-    /// How agents are ended after their timeout; graceful with one second unless changed.
+    /// How agents are killed on timeout. The default is SIGTERM, then SIGKILL after one second.
     pub termination: Termination,
     /// How many operations of one resource may wait; 1,000 unless changed. A controller queues
     /// a handful.
@@ -84,10 +83,10 @@ pub enum ExecuteError {
     /// The resource is not registered.
     #[error("resource `{0}` is not registered; register it first")]
     NoSuchResource(ResourceId),
-    /// Too many operations wait.
+    /// The resource's operation queue is full.
     #[error("resource `{0}` has {1} operations waiting; no more are accepted")]
     QueueFull(ResourceId, usize),
-    /// Too many alerts or metadata requests run.
+    /// Too many alerts and metadata requests are running.
     #[error("{0} alerts and metadata requests are running; no more are accepted")]
     Busy(usize),
 }
@@ -98,7 +97,7 @@ pub enum CancelError {
     /// The resource is not registered.
     #[error("resource `{0}` is not registered")]
     NoSuchResource(ResourceId),
-    /// There is no such operation, or it is a single run under way.
+    /// There is no such operation, or it is a non-recurring operation in flight.
     #[error("no operation of `{0}` with that action and interval can be cancelled")]
     NoSuchOperation(ResourceId),
 }
@@ -125,12 +124,12 @@ impl CancelError {
     }
 }
 
-/// What became of an unregistration.
+/// The result of unregistering a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Unregistered {
-    /// It is gone, or never was.
+    /// The resource was unregistered, or was not registered.
     Done,
-    /// It is gone, and an operation of it still runs.
+    /// The resource was unregistered, but one of its operations is still running.
     Busy,
 }
 
@@ -154,7 +153,8 @@ enum Runner {
     Detached(usize),
 }
 
-/// The executor core; see the [module](self).
+/// The executor state machine, which queues and times resource operations without I/O; see the [module
+/// documentation](self).
 #[derive(Debug)]
 pub struct Executor {
     config: Config,
@@ -194,21 +194,21 @@ impl Executor {
         }
     }
 
-    /// Takes a number for a request. One counter serves all requests of all clients; the methods
-    /// below take theirs, a server calls this for requests it answers itself.
+    /// Allocates the next call id. One counter serves all requests of all clients. The other methods allocate their own
+    /// ids; a server calls this for requests that it answers itself.
     pub fn next_call(&mut self) -> CallId {
         self.last_call = self.last_call.checked_add(1).filter(|n| *n <= 0x7fff_ffff).unwrap_or(1);
         CallId(self.last_call)
     }
 
-    /// The number of the latest request, refused ones included.
+    /// The call id of the latest request, including rejected ones.
     #[must_use]
     pub fn last_call(&self) -> CallId {
         CallId(self.last_call)
     }
 
-    /// Registers a resource. The same again changes nothing; the same id with another agent
-    /// replaces the registration and cancels what it had.
+    /// Registers a resource. Repeating a registration has no effect. Registering the same id with a different agent
+    /// replaces the registration and cancels its operations.
     pub fn register(&mut self, now: Now, resource: Resource) -> CallId {
         let call = self.next_call();
         let id = resource.id.clone();
@@ -269,10 +269,10 @@ impl Executor {
         Ok(call)
     }
 
-    /// Cancels a waiting or recurring operation.
+    /// Cancels a queued or recurring operation.
     ///
     /// # Errors
-    /// When there is none of that name, or it is a single run under way.
+    /// Fails if there is no such operation, or it is a non-recurring operation in flight.
     pub fn cancel(
         &mut self,
         now: Now,
@@ -298,8 +298,8 @@ impl Executor {
         self.drop_recurring(now, |operation| operation.client == client);
     }
 
-    /// The last remote client left: cancels the recurring operations of all resources registered
-    /// with [`Resource::drop_recurring`], whoever asked.
+    /// Reports that the last remote client disconnected. Cancels the recurring operations of all resources registered
+    /// with [`Resource::drop_recurring`], regardless of which client requested them.
     pub fn remote_clients_gone(&mut self, now: Now) {
         self.drop_recurring(now, |_| true);
     }
@@ -331,7 +331,7 @@ impl Executor {
         Some(list.collect())
     }
 
-    /// Takes a word from the world.
+    /// Processes an input event.
     pub fn handle(&mut self, now: Now, input: Input) {
         match input {
             Input::Started { run, what } => self.started(run, what),
@@ -349,7 +349,7 @@ impl Executor {
         }
     }
 
-    /// Does what is due at `now`.
+    /// Fires the timers that are due at `now`.
     pub fn handle_timeout(&mut self, now: Now) {
         while let Some(owner) = self.timers.take_due(now.monotonic) {
             match owner {
@@ -359,7 +359,7 @@ impl Executor {
         }
     }
 
-    /// The next thing to be done, until `None`.
+    /// The next action for the caller to perform, or `None`.
     #[must_use]
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()

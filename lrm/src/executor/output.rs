@@ -1,4 +1,4 @@
-//! What goes into and comes out of the executor core.
+//! The inputs and outputs of the executor state machine.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::agent::Standard;
 use crate::operation::{Action, CallId, ClientId, Interval, OpKey, Parameters, ResourceId};
 use crate::outcome::{Outcome, ProcessEnd, StartError};
 
-/// The present, on two clocks.
+/// The current time on the monotonic clock and the wall clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Now {
     /// Since any fixed instant; never goes back.
@@ -26,7 +26,7 @@ impl From<cluster_types::Now> for Now {
     }
 }
 
-/// One run of an agent. Never used twice, so a late word about an old run is recognised.
+/// The id of one agent run. Ids are never reused, so late events of an old run can be recognised.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RunId(pub(super) u64);
 
@@ -38,36 +38,37 @@ impl RunId {
     }
 }
 
-/// What the world tells the executor.
+/// An input event for the executor.
 #[derive(Debug)]
 pub enum Input {
-    /// A run that [`Output::Start`] asked for has begun.
+    /// A run requested by [`Output::Start`] has started.
     Started {
-        /// The run that has begun.
+        /// The run that started.
         run: RunId,
-        /// What carries it out.
+        /// Whether a process or a service manager executes the run.
         what: Started,
     },
-    /// A run is over, or could not begin.
+    /// A run has finished, or failed to start.
     Ended {
-        /// The run that is over.
+        /// The run that finished.
         run: RunId,
-        /// How it ended, with its output.
+        /// How the run finished, with its output.
         end: RunEnd,
     },
     /// The connection to the fencer is gone.
     FencerLost,
 }
 
-/// What a run turned out to be.
+/// How a started run is executed: as a process or by a service manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Started {
     /// A process that leads its own process group.
     Process {
-        /// Its id, and the id of its group.
+        /// The process id, which is also the process group id.
         pid: u32,
     },
-    /// Calls to a service manager. It keeps the timeout itself; here a last resort applies.
+    /// The run consists of calls to a service manager, which enforces the timeout. The executor only applies a fallback
+    /// timeout.
     Service,
 }
 
@@ -80,18 +81,18 @@ pub enum RunEnd {
         standard: Standard,
         /// Exit status or signal.
         end: ProcessEnd,
-        /// What it wrote to standard output.
+        /// The process's standard output.
         stdout: Vec<u8>,
-        /// What it wrote to standard error.
+        /// The process's standard error.
         stderr: Vec<u8>,
     },
-    /// It could not be started.
+    /// The agent could not be started.
     NotStarted(StartError),
     /// A service manager or the fencer answered.
     Answered(Outcome),
 }
 
-/// What the executor wants done.
+/// An action that the caller must perform for the executor.
 #[derive(Debug)]
 pub enum Output {
     /// Run an agent. Answer with [`Input::Started`] (when it takes time) and [`Input::Ended`].
@@ -100,7 +101,7 @@ pub enum Output {
     Signal {
         /// The run whose process gets the signal.
         run: RunId,
-        /// A request to end, or an immediate end.
+        /// The signal to send: SIGTERM or SIGKILL.
         signal: Signal,
         /// The process alone, or its whole group.
         scope: Scope,
@@ -109,7 +110,7 @@ pub enum Output {
     Abandon(RunId),
     /// Ask the fencer. Answer with [`Input::Ended`].
     Fence(FenceRequest),
-    /// Tell clients what has happened.
+    /// Send an event to clients.
     Event(Event),
 }
 
@@ -122,7 +123,7 @@ pub enum Signal {
     Kill,
 }
 
-/// Whom a signal reaches.
+/// Whether a signal is sent to the agent's process or to its whole process group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scope {
     /// The process group: the agent and what it started. Whatever of the group outlives the agent
@@ -135,24 +136,24 @@ pub enum Scope {
 /// An agent to run.
 #[derive(Debug, Clone)]
 pub struct Invocation {
-    /// The id that the answers have to carry.
+    /// The run id, which the corresponding inputs must carry.
     pub run: RunId,
-    /// What is to run.
+    /// The resource action, metadata request or alert to run.
     pub task: Task,
-    /// How long it may take; zero is no limit. Kept by the executor, given for information.
+    /// The run's timeout; zero means no limit. For information only, because the executor enforces it.
     pub timeout: Duration,
 }
 
-/// The kinds of things that run.
+/// The kind of an agent run: a resource action, a metadata request or an alert.
 #[derive(Debug, Clone)]
 pub enum Task {
     /// An action of a registered resource.
     Resource {
-        /// The operation's name; for logs, and its resource id for the environment.
+        /// The operation key, used in logs and for the resource id in the agent's environment.
         key: OpKey,
         /// The agent to run.
         agent: Arc<AgentSpec>,
-        /// Its parameters; none for standards that take none.
+        /// The agent's parameters; empty for standards that take none.
         parameters: Arc<Parameters>,
     },
     /// `meta-data` of an agent.
@@ -160,11 +161,11 @@ pub enum Task {
         /// The agent to ask.
         agent: Arc<AgentSpec>,
     },
-    /// A program that is told of an event in the cluster.
+    /// An alert agent, run to report a cluster event.
     Alert(Arc<Alert>),
 }
 
-/// A program to run because of an event in the cluster.
+/// An alert agent to run for a cluster event.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alert {
     /// The alert's id, for logs.
@@ -173,22 +174,22 @@ pub struct Alert {
     pub path: PathBuf,
     /// Environment to set; a key without value is unset.
     pub environment: Vec<(String, Option<String>)>,
-    /// How long it may take.
+    /// The alert agent's timeout.
     pub timeout: Duration,
 }
 
-/// Something to ask of the fencer.
+/// A request from the executor to the fencer for a fence device action.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct FenceRequest {
     /// The run to answer.
     pub run: RunId,
     /// The device's resource id.
     pub device: ResourceId,
-    /// What the fencer has to do with the device.
+    /// The action that the fencer must perform on the device.
     pub action: FenceAction,
 }
 
-/// What the fencer is asked for.
+/// The fence device action requested from the fencer.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum FenceAction {
     /// Register the device, then monitor it; the answer is the monitor's.
@@ -197,7 +198,7 @@ pub enum FenceAction {
         agent: Arc<AgentSpec>,
         /// The parameters of the device.
         parameters: Arc<Parameters>,
-        /// For the monitor, in whole seconds.
+        /// The timeout of the monitor, in whole seconds.
         timeout: Duration,
     },
     /// Remove the device from the fencer's table.
@@ -209,16 +210,16 @@ pub enum FenceAction {
     },
 }
 
-/// Something clients are told.
+/// An event to send to clients, with its recipients.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Event {
-    /// The clients that are told.
+    /// The clients to notify.
     pub to: Recipients,
     /// The event, with its details.
     pub kind: EventKind,
 }
 
-/// Who is told of an event.
+/// The clients that receive an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Recipients {
     /// Every client that is connected.
@@ -227,7 +228,7 @@ pub enum Recipients {
     Client(ClientId),
 }
 
-/// The events that clients are told of.
+/// The kinds of events sent to clients.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum EventKind {
     /// A resource was registered.
@@ -254,14 +255,14 @@ pub enum EventKind {
         call: CallId,
         /// The agent it describes.
         agent: Arc<AgentSpec>,
-        /// What it printed, or why there is none.
+        /// The metadata that the agent printed, or an error message.
         result: Result<String, String>,
     },
-    /// An alert agent ended.
+    /// An alert agent finished.
     Alerted {
         /// The alert as it was requested.
         alert: Arc<Alert>,
-        /// How its program ended.
+        /// The result of the alert agent.
         outcome: Outcome,
     },
 }
@@ -269,7 +270,7 @@ pub enum EventKind {
 /// The result of one run of an operation, or of its cancellation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperationResult {
-    /// The resource that it acted on.
+    /// The resource that the operation acted on.
     pub resource: ResourceId,
     /// The agent that implements the resource.
     pub agent: Arc<AgentSpec>,
@@ -281,9 +282,9 @@ pub struct OperationResult {
     pub timeout: Duration,
     /// The start delay requested.
     pub start_delay: Duration,
-    /// The request it answers.
+    /// The call id of the operation's request.
     pub call: CallId,
-    /// What the request carried along.
+    /// The opaque user data from the request.
     pub user_data: Arc<str>,
     /// The parameters requested, including those a standard does not take.
     pub parameters: Arc<Parameters>,
@@ -291,20 +292,20 @@ pub struct OperationResult {
     pub outcome: Outcome,
     /// Standard error if the agent wrote any, else standard output if any.
     pub output: Option<String>,
-    /// The registration is gone.
+    /// Whether the resource was unregistered while the operation ran.
     pub deleted: bool,
-    /// When the latest run from the queue began, seconds since 1970; 0 for a repetition.
+    /// When the latest queued run started, in seconds since the Unix epoch; 0 for a repeat of a recurring operation.
     pub last_run: i64,
     /// When the exit status last changed, seconds since 1970; 0 if it never did.
     pub last_change: i64,
-    /// How long the run took; zero for a repetition.
+    /// The execution time; zero for a repeat of a recurring operation.
     pub exec_time: Duration,
-    /// How long it waited in the queue; zero for a repetition.
+    /// The time spent in the queue; zero for a repeat of a recurring operation.
     pub queue_time: Duration,
 }
 
 impl OperationResult {
-    /// The name of the operation, as history writes it.
+    /// The operation key, as used in the resource history.
     #[must_use]
     pub fn key(&self) -> OpKey {
         OpKey {

@@ -1,4 +1,4 @@
-//! What runs next: the queue of a resource, its due repetitions, and starting.
+//! Selects and starts a resource's next operation, from its queue or its due recurring operations.
 
 use std::time::Duration;
 

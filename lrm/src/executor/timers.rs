@@ -1,4 +1,4 @@
-//! The timer table: at most one instant per owner.
+//! The executor's timers, with at most one deadline per owner.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

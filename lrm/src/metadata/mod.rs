@@ -1,5 +1,4 @@
-//! What agents say about themselves: read from OCF agents, generated for init scripts and systemd
-//! units.
+//! Agent metadata: parsed for OCF agents, and generated for init scripts and systemd units.
 
 mod ocf;
 mod synthesis;

@@ -9,16 +9,16 @@ use thiserror::Error;
 const MOST_BYTES: usize = 4 * 1024 * 1024;
 const MOST_NODES: u32 = 100_000;
 
-/// Why a text is not metadata.
+/// Why agent metadata could not be parsed.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum MetadataError {
-    /// It has more bytes than are read; the number is its size.
+    /// The metadata exceeds the size limit. The value is its size in bytes.
     #[error("metadata of {0} bytes; at most 4 MiB are read")]
     TooLarge(usize),
-    /// It is not well-formed.
+    /// The metadata is not well-formed XML.
     #[error("metadata is not well-formed XML: {0}")]
     Xml(String),
-    /// Its root is something else.
+    /// The root element is not `resource-agent`.
     #[error("line {line}: metadata has root `{found}`; expected `resource-agent`")]
     Root {
         /// Line of the element, from 1.
@@ -46,7 +46,7 @@ pub struct OcfVersion {
 }
 
 impl OcfVersion {
-    /// Promoted roles, agent reload and reloadable parameters came with this one.
+    /// OCF 1.1, which introduced the promoted role, `reload-agent` and reloadable parameters.
     pub const V1_1: Self = Self { major: 1, minor: 1 };
 
     fn from_text(text: &str) -> Option<Self> {
@@ -56,7 +56,7 @@ impl OcfVersion {
     }
 }
 
-/// How an agent takes changed parameters without a restart.
+/// How an agent applies changed parameters without a restart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reload {
     /// Every change needs a restart.
@@ -67,16 +67,16 @@ pub enum Reload {
     Agent,
 }
 
-/// What an agent says about itself.
+/// The parsed metadata of a resource agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentMetadata {
     /// The name that the agent gives itself.
     pub name: String,
     /// Version of the agent itself, not of the standard.
     pub agent_version: Option<String>,
-    /// The OCF version it follows, if it says so.
+    /// The OCF version that the agent declares, if any.
     pub ocf_version: Option<OcfVersion>,
-    /// One line that describes it.
+    /// The one-line description (`shortdesc`).
     pub short: String,
     /// The description in full, which can have several lines.
     pub long: String,
@@ -89,48 +89,48 @@ pub struct AgentMetadata {
 /// A parameter that an agent accepts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Parameter {
-    /// Its name, without `OCF_RESKEY_`.
+    /// The parameter name, without the `OCF_RESKEY_` prefix.
     pub name: String,
-    /// Two resources must not share its value.
+    /// Whether the value must be unique among resources.
     pub unique: bool,
     /// The resource can take a new value without a restart.
     pub reloadable: bool,
-    /// Its value is secret.
+    /// Whether the value is secret.
     pub private: bool,
-    /// It must have a value.
+    /// Whether the parameter is required.
     pub required: bool,
-    /// One line that describes it.
+    /// The one-line description (`shortdesc`).
     pub short: String,
     /// The description in full, which can have several lines.
     pub long: String,
     /// The type of its value: `string`, `integer`, `boolean`, `select`, ...
     pub content: Option<String>,
-    /// Its value if none is given.
+    /// The default value.
     pub default: Option<String>,
 }
 
-/// An action of an agent, with the values it advises.
+/// An action that an agent advertises, with its recommended timeout and interval.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ActionAdvice {
     /// Name of the action.
     pub name: String,
     /// The shortest timeout that the agent advises.
     pub timeout: Option<Duration>,
-    /// How often to repeat it.
+    /// The recommended interval.
     pub interval: Option<Duration>,
     /// How long to wait before the first run.
     pub start_delay: Option<Duration>,
-    /// In which role it applies.
+    /// The role to which the action applies.
     pub role: Option<String>,
     /// How thorough a monitor it is (`OCF_CHECK_LEVEL`).
     pub depth: Option<u32>,
 }
 
 impl AgentMetadata {
-    /// Reads what an agent printed.
+    /// Parses an agent's metadata XML.
     ///
     /// # Errors
-    /// When it is not well-formed, has another root, or names are missing.
+    /// Fails if the XML is malformed, has the wrong root element, or lacks a required name.
     pub fn from_xml(text: &str) -> Result<Self, MetadataError> {
         if text.len() > MOST_BYTES {
             return Err(MetadataError::TooLarge(text.len()));
@@ -156,7 +156,7 @@ impl AgentMetadata {
         })
     }
 
-    /// How the agent takes changed parameters.
+    /// How the agent applies changed parameters without a restart.
     #[must_use]
     pub fn reload(&self) -> Reload {
         let has = |name: &str| self.actions.iter().any(|action| action.name == name);
@@ -169,7 +169,7 @@ impl AgentMetadata {
         }
     }
 
-    /// The parameters whose change forces a restart, last first; `None` if every change does.
+    /// The parameters whose change forces a restart, in reverse order of appearance; `None` if every change does.
     #[must_use]
     pub fn restart_parameters(&self) -> Option<Vec<&str>> {
         let forces: fn(&Parameter) -> bool = match self.reload() {
@@ -180,8 +180,8 @@ impl AgentMetadata {
         Some(self.names_where(forces))
     }
 
-    /// The parameters whose values are secret, last first. If none is marked so, those named
-    /// `password`, `passwd` or `user` are.
+    /// The private parameters, in reverse order of appearance. If none is marked private, those named `password`,
+    /// `passwd` or `user` are treated as private.
     #[must_use]
     pub fn private_parameters(&self) -> Vec<&str> {
         let marked = self.names_where(|parameter| parameter.private);

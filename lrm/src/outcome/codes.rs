@@ -1,9 +1,9 @@
-//! The two numbers of a result and their texts.
+//! OCF exit codes and execution statuses, with their display texts.
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-/// A number that is no code of its kind.
+/// A number that is not a valid OCF exit code or execution status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("{0} is no {1}")]
 pub struct NoSuchCode(i32, &'static str);
@@ -29,7 +29,7 @@ macro_rules! as_number {
 
 as_number!(OcfExit: "OCF exit code", ExecStatus: "execution status");
 
-/// What the agent said, as an OCF exit code.
+/// The OCF exit code returned by an agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "i32", into = "i32")]
 #[repr(u8)]
@@ -88,13 +88,13 @@ impl OcfExit {
         i32::from(self as u8)
     }
 
-    /// The code of that number, if it is one.
+    /// Converts a number to an exit code; `None` if it is not a known code.
     #[must_use]
     pub fn from_code(code: i32) -> Option<Self> {
         Self::ALL.into_iter().find(|exit| exit.code() == code)
     }
 
-    /// The code to compare with an expected one: degraded counts as its healthy form.
+    /// Maps a degraded code to its healthy equivalent, for comparison with the expected code.
     #[must_use]
     pub fn healthy(self) -> Self {
         match self {
@@ -104,7 +104,7 @@ impl OcfExit {
         }
     }
 
-    /// The text of events and logs.
+    /// The description used in events and logs.
     #[must_use]
     pub fn text(self) -> &'static str {
         exit_status_text(self.code())
@@ -158,7 +158,7 @@ pub fn exit_status_text(code: i32) -> &'static str {
     }
 }
 
-/// Whether the operation could be run at all.
+/// The execution status of an operation: whether the agent could be run to completion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "i32", into = "i32")]
 #[repr(i8)]
@@ -169,7 +169,7 @@ pub enum ExecStatus {
     Done = 0,
     /// Cancelled on request.
     Cancelled = 1,
-    /// Did not end in time.
+    /// The operation timed out.
     Timeout = 2,
     /// The action is not supported.
     NotSupported = 3,
@@ -214,13 +214,13 @@ impl ExecStatus {
         i32::from(self as i8)
     }
 
-    /// The status of that number, if it is one.
+    /// Converts a number to an execution status; `None` if it is not a known status.
     #[must_use]
     pub fn from_code(code: i32) -> Option<Self> {
         Self::ALL.into_iter().find(|status| status.code() == code)
     }
 
-    /// The text of events and logs.
+    /// The description used in events and logs.
     #[must_use]
     pub fn text(self) -> &'static str {
         match self {

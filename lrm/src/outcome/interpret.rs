@@ -1,4 +1,4 @@
-//! Derives a result from the end of a run.
+//! Derives an operation's result from how its process terminated.
 
 use std::time::Duration;
 
@@ -11,36 +11,36 @@ use crate::agent::Standard;
 /// The result of one run: exit code, execution status, and a line that explains it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome {
-    /// What the agent said.
+    /// The agent's OCF exit code.
     pub exit: OcfExit,
-    /// Whether it could be run at all.
+    /// The execution status: whether the agent could be run to completion.
     pub status: ExecStatus,
     /// One line of explanation.
     pub reason: Option<String>,
 }
 
-/// How a process ended.
+/// How a process terminated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProcessEnd {
-    /// It exited with this status, 0 to 255.
+    /// The process exited with this status, 0 to 255.
     Exited(i32),
     /// This signal killed it.
     Signaled(i32),
 }
 
-/// What a process is called in texts.
+/// The kind of agent process, as named in exit reasons.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProcessKind {
-    /// The agent of a resource that is no fence device.
+    /// A resource agent other than a fence agent.
     ResourceAgent,
     /// The agent of a fence device.
     FenceAgent,
-    /// The program of an alert.
+    /// An alert agent.
     AlertAgent,
 }
 
 impl ProcessKind {
-    /// The name used in reasons.
+    /// The name used in exit reasons.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -65,24 +65,24 @@ impl ProcessKind {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{text}")]
 pub struct StartError {
-    /// What it means for the cluster.
+    /// The category of the failure, which determines the exit code and execution status.
     pub kind: StartErrorKind,
     /// The whole explanation, with the path where that matters.
     pub text: String,
 }
 
-/// What a failure to start means for the cluster.
+/// The category of a failure to start an agent, which determines the exit code and execution status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StartErrorKind {
-    /// There is no such agent here.
+    /// The agent is not installed on this node.
     NotInstalled,
-    /// The executor may not run it.
+    /// The executor lacks permission to run the agent.
     Privileges,
     /// Anything else: no memory, no descriptors.
     Other,
-    /// It exists, but the child could not execute it.
+    /// The agent exists, but the child process could not execute it.
     NotExecutable(OcfExit),
-    /// Its secret parameters could not be read.
+    /// The resource's secret parameters could not be read.
     Secrets,
 }
 
@@ -130,13 +130,13 @@ impl Outcome {
         Self { exit, status, reason: Some(reason.into()) }
     }
 
-    /// Ran, and ended with success.
+    /// Whether the agent ran to completion and returned success.
     #[must_use]
     pub fn is_ok(&self) -> bool {
         self.status == ExecStatus::Done && self.exit == OcfExit::Ok
     }
 
-    /// Ended in its own time.
+    /// The result of an agent process that terminated before its timeout.
     #[must_use]
     pub fn of_process(standard: &Standard, action: &str, end: ProcessEnd, stderr: &[u8]) -> Self {
         match end {
@@ -157,7 +157,7 @@ impl Outcome {
         }
     }
 
-    /// Killed after its timeout.
+    /// The result of an agent that was killed after its timeout.
     #[must_use]
     pub fn timed_out(kind: ProcessKind, timeout: Duration) -> Self {
         Self::new(
@@ -211,8 +211,8 @@ pub fn ocf_exit_of(standard: &Standard, action: &str, code: i32) -> OcfExit {
     }
 }
 
-/// The exit reason in what an agent wrote to standard error: what follows the last
-/// `ocf-exit-reason:`, up to the end of the line. An empty one is none.
+/// Extracts the exit reason from an agent's standard error: the text after the last `ocf-exit-reason:`, up to the end
+/// of the line. Returns `None` if it is missing or empty.
 #[must_use]
 pub fn exit_reason(stderr: &[u8]) -> Option<String> {
     const PREFIX: &[u8] = b"ocf-exit-reason:";
@@ -221,7 +221,7 @@ pub fn exit_reason(stderr: &[u8]) -> Option<String> {
     (!line.is_empty()).then(|| String::from_utf8_lossy(line).into_owned())
 }
 
-/// A duration as it stands in reasons: `2s`, `1m30s`, `1.500s`, `20ms`, `0s`.
+/// Formats a duration for exit reasons: `2s`, `1m30s`, `1.500s`, `20ms`, `0s`.
 #[must_use]
 pub fn duration_text(duration: Duration) -> String {
     let (seconds, ms) = (duration.as_secs(), duration.subsec_millis());

@@ -1,4 +1,4 @@
-//! Results: OCF exit codes, execution status, and how the end of a run becomes them.
+//! Operation results: OCF exit codes and execution statuses, and how they are derived from an agent run.
 
 mod codes;
 mod interpret;

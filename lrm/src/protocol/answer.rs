@@ -1,4 +1,4 @@
-//! What an executor tells its clients: replies and events.
+//! Messages from an executor to its clients: replies and event notifications.
 
 use std::time::Duration;
 
@@ -14,11 +14,11 @@ use crate::operation::{CallId, Interval, ResourceId};
 /// A message from an executor to a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ServerMessage {
-    /// Answers a command, or acknowledges a message for a program on the executor's node.
+    /// The reply to a command, or the acknowledgement of a proxied message.
     Reply(Reply),
-    /// Tells of an event that the client has not asked for.
+    /// An unsolicited event notification.
     Notification(Notification),
-    /// From a program on the executor's node, for a cluster node.
+    /// A proxied IPC message from a client on the executor's node, for a cluster node.
     Proxy(ProxyMessage),
 }
 
@@ -28,24 +28,24 @@ pub struct Reply {
     /// 0 or positive for success, else a negative error number. The call id, for an operation that
     /// was accepted.
     pub code: i32,
-    /// The command's number at the executor, counted over all its clients.
+    /// The command's call id, counted over all clients of the executor.
     pub call: CallId,
-    /// What was asked for.
+    /// The data that the command requested.
     pub body: ReplyBody,
 }
 
-/// What a reply carries besides its code.
+/// The data in a reply besides its return code.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReplyBody {
-    /// Nothing. Also the answer to a list of recurring operations when no resource is registered.
+    /// No data. Also the reply to a request for recurring operations when no resource is registered.
     Empty,
-    /// The answer to an introduction.
+    /// The reply to a client's `Hello`.
     Hello {
-        /// What the executor calls this client.
+        /// The id that the executor assigned to this client.
         client: String,
-        /// The version it speaks.
+        /// The executor's protocol version.
         version: ProtocolVersion,
-        /// How long the executor has been running, in whole seconds; not all say it.
+        /// The executor's uptime in whole seconds, if it reports one.
         uptime: Option<Duration>,
         /// The state its node is to start in (`PCMK_node_start_state`), if that is configured.
         start_state: Option<String>,
@@ -56,7 +56,7 @@ pub enum ReplyBody {
     Recurring(Vec<(ResourceId, Vec<Recurring>)>),
 }
 
-/// An event that clients are told of.
+/// An event notification for clients.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Notification {
     /// A resource was registered.
@@ -77,9 +77,9 @@ pub enum Notification {
     },
     /// An operation has a result.
     Completed(Box<Completion>),
-    /// A client asked whether the executor is there.
+    /// A client sent a poke (liveness check) to the executor.
     Poked(CallId),
-    /// Another client introduced itself.
+    /// Another client has connected and sent its `Hello`.
     NewClient,
 }
 
@@ -87,7 +87,7 @@ pub enum Notification {
 pub(super) const IN_PROGRESS: i32 = -115;
 
 impl Reply {
-    /// A reply that is its code alone.
+    /// A reply with a return code and no data.
     #[must_use]
     pub fn plain(code: i32, call: CallId) -> Self {
         Self { code, call, body: ReplyBody::Empty }

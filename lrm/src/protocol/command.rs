@@ -1,4 +1,4 @@
-//! What a client asks of an executor.
+//! Messages from a client to an executor.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -26,16 +26,16 @@ const CHANGES_ONLY: u32 = 4;
 pub enum ClientMessage {
     /// A command to the executor.
     Command(Command),
-    /// For a program on the executor's node, from a cluster node.
+    /// A proxied IPC message from a cluster node, for a client on the executor's node.
     Proxy(ProxyMessage),
 }
 
 /// A version of the protocol, such as 1.2.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ProtocolVersion {
-    /// Changes when older peers cannot follow.
+    /// The major version, which changes with incompatible changes.
     pub major: u32,
-    /// Changes with every addition.
+    /// The minor version, which changes with compatible additions.
     pub minor: u32,
 }
 
@@ -61,31 +61,32 @@ impl FromStr for ProtocolVersion {
     }
 }
 
-/// How a client introduces itself; its first message.
+/// A client's first message, with its name and protocol version.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hello {
-    /// Its name, for logs. A client without one hears of no events.
+    /// The client's name, for logs. A client without a name receives no events.
     pub name: String,
-    /// The version it speaks.
+    /// The client's protocol version.
     pub version: ProtocolVersion,
-    /// It is a cluster node that connects programs on the executor's node with the cluster.
+    /// Whether the client is a cluster node that proxies IPC for clients on the executor's node.
     pub is_provider: bool,
 }
 
-/// What a client asks for. Each command but [`CheckWatchdog`](Self::CheckWatchdog) has a reply.
+/// A client command. Every command except [`CheckWatchdog`](Self::CheckWatchdog) gets a reply.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Command {
     /// The first command of a connection.
     Hello(Hello),
-    /// Make a resource known. Its event goes to all clients.
+    /// Register a resource. All clients are notified.
     Register(Resource),
-    /// Forget a resource. Its event goes to all clients.
+    /// Unregister a resource. All clients are notified.
     Unregister(ResourceId),
-    /// Is it registered, and with which agent?
+    /// Query whether a resource is registered, and with which agent.
+    #[doc(alias = "rsc_info")]
     Look(ResourceId),
     /// Run an operation. The reply's code is the call id, which the results carry.
     Execute(Request),
-    /// Cancel a waiting or recurring operation. Its result tells of it.
+    /// Cancel a queued or recurring operation. The operation then reports a cancelled result.
     Cancel {
         /// The resource of the operation.
         resource: ResourceId,
@@ -96,10 +97,10 @@ pub enum Command {
     },
     /// List the recurring operations, of all resources or of one.
     ListRecurring(Option<ResourceId>),
-    /// Are you there? Answered with an event, too.
+    /// A liveness check. It is answered with a reply and a notification.
     Poke,
-    /// Does the cluster's `fencing-watchdog-timeout` fit this node? An executor whose watchdog does
-    /// not fit ends.
+    /// Check that the cluster's `fencing-watchdog-timeout` is compatible with this node's watchdog. If it is not, the
+    /// executor exits.
     CheckWatchdog(Option<String>),
     /// Run an alert agent.
     Alert(Alert),

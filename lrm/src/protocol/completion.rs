@@ -1,4 +1,4 @@
-//! The result of an operation as the protocol tells it.
+//! The result of an operation, as sent in the executor protocol.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,25 +26,25 @@ pub struct Completion {
     pub timeout: Duration,
     /// The start delay requested.
     pub start_delay: Duration,
-    /// The request it answers: the code of that request's reply.
+    /// The operation's call id, which was the return code in the reply to its request.
     pub call: CallId,
-    /// What the request carried along.
+    /// The opaque user data from the request.
     pub user_data: Arc<str>,
     /// The parameters as they were requested.
     pub parameters: Arc<Parameters>,
     /// Exit code, execution status and reason.
     pub outcome: Outcome,
-    /// What the agent wrote.
+    /// The agent's output.
     pub output: Option<String>,
-    /// The registration is gone.
+    /// Whether the resource was unregistered while the operation ran.
     pub deleted: bool,
-    /// When the latest run from the queue began, seconds since 1970; 0 for a repetition.
+    /// When the latest queued run started, in seconds since the Unix epoch; 0 for a repeat of a recurring operation.
     pub last_run: i64,
     /// When the exit status last changed, seconds since 1970; 0 if it never did.
     pub last_change: i64,
-    /// How long the run took; zero for a repetition.
+    /// The execution time; zero for a repeat of a recurring operation.
     pub exec_time: Duration,
-    /// How long it waited in the queue; zero for a repetition.
+    /// The time spent in the queue; zero for a repeat of a recurring operation.
     pub queue_time: Duration,
 }
 

@@ -20,15 +20,15 @@ pub(super) fn parse(text: &str) -> Result<Document<'_>, ProtocolError> {
         .map_err(|error| ProtocolError::Xml(error.to_string()))
 }
 
-/// One well-formed element in a message, as its text; at least and at most one.
+/// Exactly one well-formed XML element, carried as text inside a message.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Payload(Arc<str>);
 
 impl Payload {
-    /// Checks that a text is one element; what stands around it is dropped.
+    /// Checks that the text is one XML element, and drops anything around it.
     ///
     /// # Errors
-    /// When it is not.
+    /// Fails if the text is not one well-formed element.
     pub fn new(text: &str) -> Result<Self, ProtocolError> {
         let document = parse(text)?;
         Ok(Self::of(document.root_element()))

@@ -1,5 +1,5 @@
-//! Frames around messages between machines: a header, then the text and a NUL byte. The CIB's remote
-//! access has the same.
+//! Framing of Pacemaker Remote messages: a header, then the XML text and a NUL byte. Remote CIB access uses the same
+//! framing.
 //!
 //! | offset | type | meaning |
 //! |---|---|---|
@@ -21,28 +21,28 @@ const MAGIC: u32 = 0xBADA_DBBD;
 /// Bytes before the text.
 pub(crate) const HEADER: usize = 40;
 
-/// Why bytes are no frame. Where the next one begins is not known then: the connection is over.
+/// An invalid frame. The start of the next frame is unknown after this, so the connection must be closed.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum FrameError {
-    /// The first bytes are none of a frame.
+    /// The frame does not start with the magic number.
     #[error(
         "a frame begins with {0:#010x} instead of {MAGIC:#010x}; does the peer speak this protocol?"
     )]
     Magic(u32),
-    /// The version is another one.
+    /// The frame version is not supported.
     #[error("frame version {0}; version 1 is spoken here")]
     Version(u32),
-    /// The text is compressed.
+    /// The payload is compressed, which is not supported.
     #[error("a compressed frame; only plain ones are read")]
     Compressed,
-    /// The sizes do not fit each other, or are too large.
+    /// The sizes in the header are inconsistent or too large.
     #[error(
         "a frame of {total} bytes, text from byte {offset} on; at most {MAX_TEXT} bytes of text are read"
     )]
     Size {
         /// The length that the header gives, in bytes.
         total: u32,
-        /// Where the text begins.
+        /// The offset of the payload.
         offset: u32,
     },
     /// The text is not UTF-8.
@@ -50,7 +50,7 @@ pub enum FrameError {
     Encoding,
 }
 
-/// Encodes a message for a connection between machines: a header and the text.
+/// Encodes a message for a remote connection: a header and the text.
 #[must_use]
 pub fn frame(number: u64, text: &str) -> Vec<u8> {
     let size = |bytes: usize| u32::try_from(bytes).unwrap_or(u32::MAX).to_ne_bytes();
@@ -68,8 +68,7 @@ pub fn frame(number: u64, text: &str) -> Vec<u8> {
     bytes
 }
 
-/// Puts frames together from the bytes of a stream. It keeps what has come of one frame, and what
-/// was given after it.
+/// Reassembles frames from a byte stream. Buffers one partial frame and any data pushed after it.
 #[derive(Debug, Default)]
 pub struct Frames {
     bytes: Vec<u8>,
@@ -82,22 +81,21 @@ struct Header {
 }
 
 impl Frames {
-    /// Starts before the first byte of a connection.
+    /// Creates an empty decoder for a new connection.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Takes what the stream brought. Take the texts before the next bytes: it is they that bound
-    /// the memory.
+    /// Appends received bytes. Drain the complete frames before pushing more, to keep memory bounded.
     pub fn push(&mut self, bytes: &[u8]) {
         self.bytes.extend_from_slice(bytes);
     }
 
-    /// The text of the next frame that is complete.
+    /// Returns the text of the next complete frame.
     ///
     /// # Errors
-    /// When the bytes are no frame; every later call has the same error.
+    /// Fails if the data is not a valid frame; every later call returns the same error.
     pub fn next_text(&mut self) -> Result<Option<String>, FrameError> {
         let Some(first) = self.bytes.first_chunk::<HEADER>() else { return Ok(None) };
         let Header { offset, total } = read(first)?;

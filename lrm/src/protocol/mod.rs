@@ -1,10 +1,9 @@
-//! The executor's protocol, as classic clients and Pacemaker Remote speak it: typed messages and
-//! their XML form. It does no I/O.
+//! The executor protocol of Pacemaker's clients and Pacemaker Remote: typed messages and their XML form, without I/O.
 //!
-//! A client sends [`ClientMessage`]s, an executor [`ServerMessage`]s. On a connection between
-//! machines every message is [`Numbered`], and both sides may also send [`ProxyMessage`]s: programs
-//! on a remote node reach the cluster's daemons through the cluster node that is connected. On a
-//! local connection the number is left out, since the frames have one.
+//! A client sends [`ClientMessage`]s, and an executor sends [`ServerMessage`]s. On a remote connection every message is
+//! [`Numbered`], and both sides may also send [`ProxyMessage`]s, by which clients on a remote node reach the cluster's
+//! daemons through the connected cluster node. On a local connection the number is omitted, because the IPC frames
+//! carry one.
 //!
 //! ```
 //! use std::time::Duration;
@@ -49,8 +48,8 @@ pub use proxy::{ProxyMessage, Service};
 
 use element::{Writer, parse};
 
-/// The version of the protocol spoken here. Since 1.2 a remote daemon asks the node that connects
-/// for newer CIB schemas, which this one neither does nor answers.
+/// The supported protocol version. From version 1.2, a remote daemon requests newer CIB schemas from the connecting
+/// node; this implementation neither sends nor answers such requests.
 pub const VERSION: ProtocolVersion = ProtocolVersion { major: 1, minor: 1 };
 
 /// The port of Pacemaker Remote.
@@ -69,21 +68,21 @@ const NO_DEVICE: i32 = -19;
 /// `EOPNOTSUPP`: no such operation.
 const NOT_SUPPORTED: i32 = -95;
 
-/// Why a text is no message.
+/// Why an executor protocol message could not be parsed.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ProtocolError {
-    /// It has more bytes than are read; the number is its size.
+    /// The message exceeds the size limit. The value is its size in bytes.
     #[error("a message of {0} bytes; at most {MAX_TEXT} are read")]
     TooLong(usize),
-    /// It is no XML, or has too many nodes.
+    /// The message is not well-formed XML, or has too many XML nodes.
     #[error("not XML: {0}")]
     Xml(String),
-    /// Another element is expected here.
+    /// The message has an unexpected element.
     #[error("element `{found}`; expected {expected}")]
     Element {
         /// The name of the element that was found.
         found: String,
-        /// Those that are known here.
+        /// The names of the expected elements.
         expected: &'static str,
     },
     /// The element lacks an attribute.
@@ -101,19 +100,19 @@ pub enum ProtocolError {
         attribute: &'static str,
         /// The value that was refused.
         value: String,
-        /// What it could be.
+        /// A description of the valid values.
         expected: &'static str,
     },
     /// The operation is not known.
     #[error("operation `{0}` is not known")]
     Operation(String),
-    /// A resource is asked for without an id.
+    /// A request for a resource has no resource id.
     #[error("no resource id")]
     NoResource,
 }
 
 impl ProtocolError {
-    /// The code to answer a command with that could not be read, a negative error number.
+    /// The negative error number with which to reply to a command that could not be parsed.
     #[must_use]
     pub fn errno(&self) -> i32 {
         match self {
@@ -124,10 +123,10 @@ impl ProtocolError {
     }
 }
 
-/// A message with its number on a connection between machines.
+/// A message with its sequence number on a remote connection.
 ///
-/// A request has a number of its sender's choice, above 0, and its reply the same. What was not
-/// asked for has number 0. `None` on a local connection.
+/// The sender of a request chooses a number above 0, and the reply repeats it. Unsolicited messages have number 0. On a
+/// local connection the number is `None`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Numbered<M> {
     /// The number, or `None` on a local connection.
@@ -137,7 +136,7 @@ pub struct Numbered<M> {
 }
 
 impl<M> Numbered<M> {
-    /// A message on a connection between machines.
+    /// A numbered message for a remote connection.
     pub fn with(number: u32, message: M) -> Self {
         Self { number: Some(number), message }
     }
@@ -161,11 +160,11 @@ impl Numbered<ClientMessage> {
         text.finish()
     }
 
-    /// Reads a message of a client.
+    /// Parses a client message.
     ///
     /// # Errors
-    /// When it is none. A server answers with [`ProtocolError::errno`], under the number that
-    /// [`number_of`] finds.
+    /// Fails if the text is not a valid client message. A server replies with [`ProtocolError::errno`], using the
+    /// number that [`number_of`] finds.
     pub fn from_xml(text: &str) -> Result<Self, ProtocolError> {
         let document = parse(text)?;
         let root = document.root_element();
@@ -191,10 +190,10 @@ impl Numbered<ServerMessage> {
         text.finish()
     }
 
-    /// Reads a message of an executor.
+    /// Parses an executor message.
     ///
     /// # Errors
-    /// When it is none.
+    /// Fails if the text is not a valid executor message.
     pub fn from_xml(text: &str) -> Result<Self, ProtocolError> {
         let document = parse(text)?;
         let root = document.root_element();
@@ -213,7 +212,7 @@ impl Numbered<ServerMessage> {
     }
 }
 
-/// The number of a message that is well-formed but not understood, for the refusal.
+/// Extracts the sequence number from a well-formed but invalid message, for the error reply.
 #[must_use]
 pub fn number_of(text: &str) -> Option<u32> {
     element::message_number(parse(text).ok()?.root_element())

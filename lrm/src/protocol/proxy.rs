@@ -1,8 +1,8 @@
-//! Messages between programs on a remote node and the daemons of the cluster.
+//! IPC proxy messages between clients on a remote node and the cluster's daemons.
 //!
-//! A program on the remote node connects to a local service as it would on a cluster node. The
-//! remote daemon opens a *session* with the cluster node that is connected, its *provider*, which
-//! opens a connection to its own service and passes messages on, both ways.
+//! A client on the remote node connects to a local IPC endpoint as it would on a cluster node. The remote daemon opens
+//! a *session* with the connected cluster node, its *provider*, which connects to its own daemon and relays messages in
+//! both directions.
 
 use std::fmt;
 use std::str::FromStr;
@@ -12,7 +12,7 @@ use roxmltree::Node;
 use super::element::{Writer, child, needed, number};
 use super::{Payload, ProtocolError};
 
-/// A service of the cluster that programs on a remote node can reach.
+/// A cluster daemon that clients on a remote node can reach through the IPC proxy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Service {
     /// The CIB, for queries.
@@ -65,57 +65,58 @@ impl FromStr for Service {
     }
 }
 
-/// A message for the other side's end of a session, or about the remote node's shutdown.
+/// An IPC proxy message: traffic of a proxied session, or a step of the remote node's shutdown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProxyMessage {
-    /// A program connected. From the remote node.
+    /// A local client connected. Sent by the remote node.
     Open {
         /// A name for the session that is never used again.
         session: String,
-        /// What it wants to reach.
+        /// The cluster daemon that the client wants to reach.
         service: Service,
     },
-    /// A program sent a message. From the remote node.
+    /// A local client sent a request. Sent by the remote node.
     Request {
         /// Id of the session.
         session: String,
-        /// A name for the program, for logs.
+        /// The client's name, for logs.
         client: String,
-        /// The user it runs as, on the remote node.
+        /// The user that the client runs as on the remote node.
         user: String,
-        /// Its number of the message; the response has the same.
+        /// The client's message id, which the response repeats.
         id: u32,
         /// The flags of its frame, such as [`WANTS_RESPONSE`](Self::WANTS_RESPONSE).
         flags: u32,
-        /// What the program sent.
+        /// The client's request.
         payload: Payload,
     },
-    /// The service answered a request. From the cluster.
+    /// The daemon's response to a request. Sent by the cluster node.
     Response {
         /// Id of the session.
         session: String,
         /// The number that came with the request.
         id: u32,
-        /// What the service answered.
+        /// The daemon's response.
         payload: Payload,
     },
-    /// The service tells something. From the cluster.
+    /// An event from the daemon. Sent by the cluster node.
     Event {
         /// The id of the session.
         session: String,
         /// The message of the service.
         payload: Payload,
     },
-    /// The program or the service is gone. From both sides; the answer to it is the same again.
+    /// The client or the daemon disconnected. Sent by either side, and acknowledged with the same message.
     Close {
         /// Id of the session.
         session: String,
     },
-    /// The remote daemon wants to end. From the remote node.
+    /// The remote daemon requests a shutdown. Sent by the remote node.
     ShutdownRequest,
     /// The cluster stops the node's resources, then disconnects. From the cluster.
     ShutdownAccepted,
-    /// Nobody will stop them: end at once. From the cluster.
+    /// The cluster will not stop the node's resources, so the remote daemon should exit immediately. Sent by the
+    /// cluster node.
     ShutdownRefused,
 }
 
@@ -125,7 +126,7 @@ impl ProxyMessage {
     /// Flag of every request: it came through a remote node.
     pub const PROXIED: u32 = 0x100;
 
-    /// The session, if it is about one.
+    /// The id of the session that the message belongs to, if any.
     #[must_use]
     pub fn session(&self) -> Option<&str> {
         match self {

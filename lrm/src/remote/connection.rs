@@ -22,16 +22,16 @@ pub const HANDSHAKE_TIME: Duration = Duration::from_secs(10);
 /// How many bytes may wait to be sent: one message of the greatest size, and as much again.
 const MAX_WAITING: usize = 2 * MAX_TEXT;
 
-/// Why a connection is over, or never was.
+/// Why a remote connection failed or was lost.
 #[derive(Debug, Error)]
 pub enum ConnectionError {
-    /// The network failed; the error of the system says how.
+    /// A network I/O error.
     #[error("{0}")]
     Io(#[from] io::Error),
-    /// TLS failed. With a wrong key, it says so or that a record could not be decrypted.
+    /// TLS failed. A wrong key is reported as such, or as a record that could not be decrypted.
     #[error("{0}")]
     Tls(#[from] TlsError),
-    /// What came is no frame.
+    /// The peer sent an invalid frame.
     #[error("{0}")]
     Frame(#[from] FrameError),
     /// Connecting and the handshake took more than [`HANDSHAKE_TIME`].
@@ -40,7 +40,7 @@ pub enum ConnectionError {
     /// The peer reads too slowly, or not at all.
     #[error("{0} bytes wait to be sent and the peer does not read them")]
     Overloaded(usize),
-    /// The peer closed it.
+    /// The peer closed the connection.
     #[error("the peer closed the connection")]
     Closed,
 }
@@ -52,11 +52,11 @@ enum Phase {
     Open,
 }
 
-/// A connection that carries texts, each in a frame, over TLS.
+/// A TLS connection that carries framed text messages.
 ///
-/// Register it with a `mio` registry. Whenever it is ready or [`wait_time`](Self::wait_time) is
-/// over, take texts with [`receive`](Self::receive) until there are none: that also connects, shakes
-/// hands and sends what waits. After an error it is over; drop it.
+/// Register it with a `mio` registry. Whenever it is ready or [`wait_time`](Self::wait_time) has passed, call
+/// [`receive`](Self::receive) until it returns `None`. That also completes the connection and the handshake, and
+/// flushes queued messages. After an error the connection is unusable; drop it.
 pub struct Connection {
     // The session uses the socket: it is dropped first.
     session: Session,
@@ -73,10 +73,10 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// Connects to a remote executor.
+    /// Starts connecting to a remote executor.
     ///
     /// # Errors
-    /// When there is no socket, or no TLS library. All else comes later.
+    /// Fails if no socket can be created or the TLS library is missing. Other errors are reported later.
     pub fn connect(to: SocketAddr, key: &Arc<PresharedKey>) -> Result<Self, ConnectionError> {
         Self::new(TcpStream::connect(to)?, End::Client, Phase::Connecting, key)
     }
@@ -108,7 +108,7 @@ impl Connection {
         })
     }
 
-    /// The handshake is done: the peer has the key.
+    /// Whether the TLS handshake has completed, which proves that the peer has the key.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.phase == Phase::Open
@@ -122,17 +122,17 @@ impl Connection {
         self.socket.peer_addr()
     }
 
-    /// How long to wait for readiness at most; `None` for any time.
+    /// The longest time to wait for readiness; `None` means no limit.
     #[must_use]
     pub fn wait_time(&self) -> Option<Duration> {
         let left = || self.deadline.saturating_duration_since(Instant::now());
         (!self.is_open()).then(left)
     }
 
-    /// Sends a text, or keeps it until the connection takes it.
+    /// Sends a message, or queues it until the connection is writable.
     ///
     /// # Errors
-    /// When too much waits already, or the connection is over.
+    /// Fails if the send queue is full or the connection has failed.
     pub fn send(&mut self, text: &str) -> Result<(), ConnectionError> {
         if self.size + text.len() > MAX_WAITING {
             return Err(ConnectionError::Overloaded(self.size));
@@ -148,10 +148,10 @@ impl Connection {
         Ok(())
     }
 
-    /// The next text; `None` until the connection is ready again.
+    /// Returns the next message, or `None` until the connection is ready again.
     ///
     /// # Errors
-    /// When the connection is over.
+    /// Fails if the connection has failed or was closed.
     pub fn receive(&mut self) -> Result<Option<String>, ConnectionError> {
         if !self.advance()? {
             return Ok(None);

@@ -1,4 +1,4 @@
-//! The key that a cluster and its remote nodes share.
+//! The pre-shared key of a cluster and its Pacemaker Remote nodes.
 
 use std::ffi::CString;
 use std::fmt;
@@ -25,16 +25,16 @@ pub struct PresharedKey {
     priorities: CString,
 }
 
-/// Why there is no key.
+/// Why the pre-shared key could not be loaded.
 #[derive(Debug, Error)]
 pub enum KeyError {
     /// The file cannot be read.
     #[error("key file {0}: {1}")]
     File(PathBuf, io::Error),
-    /// Others can read or change it.
+    /// Other users can read or modify the key file.
     #[error("key file {0} has mode {1:04o}: others could read or change it; chmod 0640 {0}")]
     Exposed(PathBuf, u32),
-    /// It is empty or too long.
+    /// The key is empty or too long.
     #[error("a key of {0} bytes; expected 1 to {MAX_KEY}")]
     Size(usize),
     /// The priorities hold a NUL byte.
@@ -43,10 +43,10 @@ pub enum KeyError {
 }
 
 impl PresharedKey {
-    /// A key.
+    /// Creates a pre-shared key from its bytes.
     ///
     /// # Errors
-    /// When it is empty or too long.
+    /// Fails if the key is empty or too long.
     pub fn new(bytes: Vec<u8>) -> Result<Self, KeyError> {
         if bytes.is_empty() || bytes.len() > MAX_KEY {
             return Err(KeyError::Size(bytes.len()));
@@ -78,11 +78,10 @@ impl PresharedKey {
         Self::new(bytes)
     }
 
-    /// The same, with other ciphers, as GnuTLS names them (`PCMK_tls_priorities`). Key exchanges
-    /// with a shared key are always allowed.
+    /// Sets the GnuTLS cipher priorities (`PCMK_tls_priorities`). Pre-shared key exchanges are always allowed.
     ///
     /// # Errors
-    /// When there is a NUL byte in it.
+    /// Fails if the string contains a NUL byte.
     pub fn with_priorities(mut self, priorities: &str) -> Result<Self, KeyError> {
         self.priorities = CString::new(format!("{priorities}{EXCHANGES}"))
             .map_err(|_| KeyError::Priorities(priorities.into()))?;

@@ -1,11 +1,10 @@
-//! Executors on other machines: the protocol over TLS with a shared key, as Pacemaker Remote has
-//! it.
+//! Pacemaker Remote: the executor protocol over TLS with a pre-shared key.
 //!
-//! A cluster node is the client: [`RemoteExecutor`]. The remote daemon listens ([`listen`]) and
-//! serves each [`Connection`]. Both sides prove that they have the [`PresharedKey`] before a single
-//! byte of theirs is looked at. Nothing here blocks; connections are sources for `mio`.
+//! A cluster node is the client: [`RemoteExecutor`]. The remote daemon listens ([`listen`]) and serves each
+//! [`Connection`]. Both sides prove that they have the [`PresharedKey`] before any of their data is processed. Nothing
+//! here blocks; connections are `mio` event sources.
 //!
-//! TLS is GnuTLS, loaded from the system when the first connection is made.
+//! TLS is provided by GnuTLS, which is loaded from the system when the first connection is made.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod connection;
@@ -27,21 +26,21 @@ pub use key::{KEY_FILE, KeyError, PresharedKey};
 
 use crate::protocol::{ClientMessage, Numbered, ProtocolError, ServerMessage};
 
-/// Why there is no TLS.
+/// A TLS error.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum TlsError {
     /// GnuTLS is not installed.
     #[error("GnuTLS is needed and cannot be loaded ({0}); install libgnutls30")]
     NoLibrary(String),
-    /// It says what is wrong.
+    /// GnuTLS reported this error.
     #[error("TLS: {0}")]
     Refused(String),
 }
 
-/// Listens for cluster nodes: on one address, or on all of the machine.
+/// Listens for connections from cluster nodes, on one address or on all local addresses.
 ///
 /// # Errors
-/// When the address or port cannot be had.
+/// Fails if the address or port cannot be bound.
 pub fn listen(address: Option<IpAddr>, port: u16) -> io::Result<TcpListener> {
     let bind = |address| TcpListener::bind(SocketAddr::new(address, port));
     match address {
@@ -51,10 +50,9 @@ pub fn listen(address: Option<IpAddr>, port: u16) -> io::Result<TcpListener> {
     }
 }
 
-/// An executor on another machine, as a cluster node sees it.
+/// A cluster node's connection to the executor on a remote node.
 ///
-/// Use it like a [`Connection`]: register it, and take messages until there are none whenever it is
-/// ready or its wait time is over.
+/// Use it like a [`Connection`]: register it, and drain its messages whenever it is ready or its wait time has passed.
 pub struct RemoteExecutor {
     connection: Connection,
     last: u32,
@@ -69,33 +67,33 @@ impl RemoteExecutor {
         Ok(Self { connection: Connection::connect(to, key)?, last: 0 })
     }
 
-    /// The handshake is done: the peer has the key.
+    /// Whether the TLS handshake has completed, which proves that the peer has the key.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.connection.is_open()
     }
 
-    /// How long to wait for readiness at most; `None` for any time.
+    /// The longest time to wait for readiness; `None` means no limit.
     #[must_use]
     pub fn wait_time(&self) -> Option<Duration> {
         self.connection.wait_time()
     }
 
-    /// Sends a message; its reply will have the number returned.
+    /// Sends a message and returns its sequence number, which the reply repeats.
     ///
     /// # Errors
-    /// When the connection is over.
+    /// Fails if the connection has failed or was closed.
     pub fn send(&mut self, message: ClientMessage) -> Result<u32, ConnectionError> {
         self.last = self.last.checked_add(1).filter(|n| *n <= 0x7fff_ffff).unwrap_or(1);
         self.connection.send(&Numbered::with(self.last, message).to_xml())?;
         Ok(self.last)
     }
 
-    /// The next message; `None` until the connection is ready again. One that is not understood is
-    /// an error of its own, after which the next may be taken.
+    /// Returns the next message, or `None` until the connection is ready again. A message that cannot be parsed is
+    /// returned as an inner error, and the connection stays usable.
     ///
     /// # Errors
-    /// When the connection is over.
+    /// Fails if the connection has failed or was closed.
     pub fn receive(
         &mut self,
     ) -> Result<Option<Result<Numbered<ServerMessage>, ProtocolError>>, ConnectionError> {

@@ -1,4 +1,4 @@
-//! One action of a unit: what to ask systemd, and what its answers mean.
+//! One action on a systemd unit: the D-Bus calls to make, and the interpretation of their replies.
 
 use std::collections::VecDeque;
 
@@ -18,7 +18,7 @@ pub enum Call {
         /// Name of the property.
         name: &'static str,
     },
-    /// Read unit files again; no answer is awaited.
+    /// Reload the unit files (`daemon-reload`). No reply is awaited.
     Reload,
     /// Queue a start job.
     Start(UnitName),
@@ -28,7 +28,7 @@ pub enum Call {
     Restart(UnitName),
 }
 
-/// What to do next for an action.
+/// The next step of a systemd unit action.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
     /// Send a call. All but [`Call::Reload`] are answered with [`UnitAction::reply`].
@@ -50,23 +50,23 @@ pub enum Reply {
     Error {
         /// Name of the D-Bus error.
         name: String,
-        /// Its explanation, for people.
+        /// The human-readable error message.
         message: String,
     },
-    /// An answer of another type.
+    /// A reply of an unexpected type.
     Unexpected,
     /// The call could not be sent.
     NotSent,
 }
 
-/// How far an action is.
+/// The progress of a unit action.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Progress {
-    /// Do this, in order, then wait for answers.
+    /// Perform these steps in sequence, then wait for replies.
     Steps(Vec<Step>),
     /// The action has ended with this outcome.
     Over(Outcome),
-    /// The type is no unit: for the `service` standard, run it as an init script.
+    /// No systemd unit has this name. For the `service` standard, run it as an init script instead.
     NoSuchUnit,
 }
 
@@ -116,11 +116,11 @@ pub struct UnitAction {
 }
 
 impl UnitAction {
-    /// An action of the agent type, and its first step. `may_be_script` asks first whether the type
-    /// is a unit.
+    /// Starts an action on the unit for an agent type, and returns its first step. With `may_be_script`, it first
+    /// checks whether such a unit exists.
     ///
     /// # Errors
-    /// The result, when systemd has no such action.
+    /// Returns the operation's result if systemd does not support the action.
     pub fn begin(
         action: &str,
         agent: &str,
@@ -194,7 +194,7 @@ impl UnitAction {
         }
     }
 
-    /// The override file was written, or why not.
+    /// Reports the result of writing the override file.
     pub fn override_written(&mut self, written: Result<(), OcfExit>) -> Progress {
         if let Err(exit) = written {
             return Progress::Over(Outcome::new(
@@ -206,18 +206,19 @@ impl UnitAction {
         self.queue(true, Call::Start(self.unit.clone()))
     }
 
-    /// The override file is gone; it was there if `existed`.
+    /// Reports that the override file was removed; `existed` is whether there was one.
     pub fn override_removed(&mut self, existed: bool) -> Progress {
         self.queue(existed, Call::Stop(self.unit.clone()))
     }
 
-    /// A job is over. Tell every action; it knows its own. The outcome is what the job's result says: that the unit is
-    /// in the state it was to reach is known from [`job_ended`](Self::job_ended) alone.
+    /// Reports that a systemd job finished. Call it on every action; each ignores other actions' jobs. The outcome
+    /// reflects only the job's result; use [`job_ended`](Self::job_ended) to verify that the unit reached its target
+    /// state.
     pub fn job_removed(&mut self, path: &str, result: &str) -> Option<Outcome> {
         self.is_over(path, result).then(|| self.job_outcome(result))
     }
 
-    /// A job is over. Tell every action; for its own it says how it goes on.
+    /// Reports that a systemd job finished. Call it on every action; the one that owns the job returns its next step.
     pub fn job_ended(&mut self, path: &str, result: &str) -> Option<Progress> {
         self.is_over(path, result).then(|| self.judge(result))
     }

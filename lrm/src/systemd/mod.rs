@@ -1,5 +1,5 @@
-//! systemd units as resources: names, and the conversation with systemd that one action takes.
-//! There is no I/O here; the driver has the connection to the bus.
+//! systemd units as resources: unit names, and the sequence of D-Bus calls for each action. This module does no I/O;
+//! the driver owns the bus connection.
 
 mod action;
 mod state;

@@ -23,7 +23,7 @@ impl UnitName {
         }
     }
 
-    /// The unit that tells whether the type exists: of a template, an instance.
+    /// The unit to query to check that the agent type exists. For a template, this is an instance of it.
     #[must_use]
     pub fn for_existence(kind: &str) -> Self {
         if kind.ends_with('@') {
@@ -39,7 +39,7 @@ impl UnitName {
         &self.0
     }
 
-    /// The name cannot lead out of a directory.
+    /// Whether the name is safe to use in a path, with no directory traversal.
     #[must_use]
     pub fn is_plain(&self) -> bool {
         !self.0.contains('/') && !self.0.starts_with('.')
@@ -74,13 +74,14 @@ pub fn override_directory(run: &Path, unit: &UnitName) -> PathBuf {
 /// The units that may run the cluster on this machine.
 const CLUSTER: [&str; 3] = ["pacemaker.service", "pacemaker_remote.service", "understudy.service"];
 
-/// The override file: systemd stops the cluster before the unit, and never restarts a service.
+/// The content of the override file, which makes systemd stop the cluster before the unit and never restart a service
+/// by itself.
 #[must_use]
 pub fn override_text(unit: &UnitName) -> String {
     override_text_for(unit, None)
 }
 
-/// The same where the cluster runs in the unit `own`, if that is known.
+/// The content of the override file for a cluster that runs in the unit `own`, if that is known.
 #[must_use]
 pub fn override_text_for(unit: &UnitName, own: Option<&str>) -> String {
     let own = own.filter(|own| !CLUSTER.contains(own) && *own != unit.as_str());

@@ -13,18 +13,18 @@ use crate::{Error, ErrorKind, Node, Result, TIMEOUT};
 pub struct Attributes(Client);
 
 impl Attributes {
-    /// Connects.
+    /// Connects to the attribute manager.
     ///
     /// # Errors
-    /// When nobody answers there.
+    /// When the connection fails.
     pub fn connect(place: &Place) -> Result<Attributes, ClientError> {
         Client::connect(place, Endpoint::Attributes).map(Attributes)
     }
 
-    /// Sends a request, an element `attrd_op`; gives the answer.
+    /// Sends a request, which is an `attrd_op` element, and returns the answer.
     ///
     /// # Errors
-    /// When it does not answer.
+    /// When the attribute manager does not answer.
     pub fn ask(&mut self, request: &Document) -> Result<Document, ClientError> {
         let answer = self.0.ask(&request.root().to_xml_compact(), TIMEOUT)?;
         Ok(Document::parse(&answer).unwrap_or_else(|_| Document::new("ack")))
@@ -33,7 +33,7 @@ impl Attributes {
     /// The values of an attribute, with the names of the nodes that have it.
     ///
     /// # Errors
-    /// When it does not answer.
+    /// When the attribute manager does not answer.
     pub fn values(&mut self, name: &str) -> Result<Vec<(String, String)>, ClientError> {
         let answer = self.ask(&request([("task", Some("query")), ("attr_name", Some(name))]))?;
         Ok(values(&answer).map(|(node, value)| (node.to_owned(), value.to_owned())).collect())
@@ -140,7 +140,7 @@ pub struct Update<'a> {
     pub utilization: bool,
     pub dampening: Option<&'a str>,
     pub private: bool,
-    /// Who must have applied it before the answer: `local` or `cluster`.
+    /// Where the update must be applied before it is acknowledged: `local` or `cluster`.
     pub sync_point: Option<&'a str>,
 }
 
@@ -177,7 +177,7 @@ pub fn request<'f>(fields: impl IntoIterator<Item = (&'f str, Option<&'f str>)>)
     request
 }
 
-/// What the answer to a query has of each node that has the attribute: the node's name, and the value.
+/// The node names and values in the answer to a query.
 pub fn values(answer: &Document) -> impl Iterator<Item = (&str, &str)> {
     answer.root().children_named("node").filter_map(|node| {
         Some((node.attribute("attr_host").unwrap_or_default(), node.attribute("attr_value")?))

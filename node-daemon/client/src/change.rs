@@ -35,7 +35,7 @@ pub enum Change {
 }
 
 impl Status {
-    /// What differs from an earlier status.
+    /// The changes since an earlier status.
     pub fn changes_since(&self, earlier: &Status) -> Vec<Change> {
         let mut changes = Vec::new();
         if self.version().fields()[..2] != earlier.version().fields()[..2] {

@@ -15,21 +15,21 @@ use crate::fencer::element;
 /// How many schema violations an error message names.
 const NAMED_FINDINGS: usize = 3;
 
-/// A change or a question.
+/// A request to the CIB manager: an update or a query.
 #[derive(Debug, Clone, Default)]
 pub struct Call<'c> {
     /// Section or XPath expression.
     pub section: Option<&'c str>,
-    /// Sum of the option bits of [`CallOptions`].
+    /// The bitwise OR of the option bits of [`CallOptions`].
     pub options: u32,
-    /// The element that goes with the request.
+    /// The XML input of the request.
     pub data: Option<Document>,
 }
 
 /// Why a call failed.
 #[derive(Debug, thiserror::Error)]
 pub enum CibError {
-    /// The CIB manager cannot be asked, or does not answer.
+    /// The CIB manager is unreachable, or does not answer.
     #[error(transparent)]
     Connection(#[from] ClientError),
     /// It refused the request. The message explains the code, and names any schema violations.
@@ -37,12 +37,12 @@ pub enum CibError {
     Refused {
         /// Negative code of the CIB manager, as [`cib_model::operation::OperationError::code`] gives them.
         code: i32,
-        /// In words, from a manager that says it.
+        /// The reason as text, if the CIB manager provides one.
         reason: Option<String>,
-        /// What came with the refusal.
+        /// The XML output that came with the refusal.
         output: Option<Box<Document>>,
     },
-    /// The answer makes no sense.
+    /// The answer is malformed.
     #[error("malformed answer from the CIB manager")]
     Senseless,
 }
@@ -92,10 +92,10 @@ fn command(attributes: &[(&str, &str)]) -> Document {
 }
 
 impl Cib {
-    /// Connects under the name of a program.
+    /// Connects to the CIB manager with `program` as the client name.
     ///
     /// # Errors
-    /// When nobody answers there.
+    /// When the connection fails.
     pub fn connect(place: &Place, program: &str) -> Result<Cib, CibError> {
         let mut client = Client::connect(place, Endpoint::CibWrite)?;
         let register = command(&[
@@ -117,10 +117,10 @@ impl Cib {
         self.user = user.map(str::to_owned);
     }
 
-    /// Makes a call; gives what it returns.
+    /// Sends a request and returns its output.
     ///
     /// # Errors
-    /// When the CIB manager refuses, or does not answer.
+    /// When the CIB manager refuses the request, or does not answer.
     pub fn call(
         &mut self,
         operation: Operation,
@@ -183,10 +183,10 @@ impl Cib {
         self.call(Operation::CommitTransaction, &commit).map(drop)
     }
 
-    /// The whole CIB, or what the caller may see of it.
+    /// The whole CIB, filtered by the caller's ACLs.
     ///
     /// # Errors
-    /// When the CIB manager refuses, or does not answer.
+    /// When the CIB manager refuses the request, or does not answer.
     pub fn query(&mut self) -> Result<Document, CibError> {
         self.call(Operation::Query, &Call::default())?.ok_or(CibError::Senseless)
     }
@@ -197,10 +197,10 @@ impl Cib {
 pub struct Changes(Client);
 
 impl Changes {
-    /// Asks to be told of changes, under the name of a program.
+    /// Subscribes to CIB changes with `program` as the client name.
     ///
     /// # Errors
-    /// When nobody answers there.
+    /// When the connection fails.
     pub fn subscribe(place: &Place, program: &str) -> Result<Changes, ClientError> {
         let mut client = Client::connect(place, Endpoint::CibRead)?;
         for attributes in [
@@ -216,10 +216,10 @@ impl Changes {
         Ok(Changes(client))
     }
 
-    /// Waits for the next change; the text is a `notify` element with the difference.
+    /// Waits for the next change, and returns a `notify` element with the diff.
     ///
     /// # Errors
-    /// When there is none in this time, or the connection has ended.
+    /// When the timeout `patience` expires, or the connection is closed.
     pub fn next(&mut self, patience: Duration) -> Result<String, ClientError> {
         self.0.event(patience)
     }

@@ -28,7 +28,8 @@ pub struct Cleaned {
     pub resource: String,
     /// The name of the node.
     pub node: String,
-    /// Its history was to be erased, so that it is probed again; otherwise only its fail counts.
+    /// Whether its operation history was to be erased, so that it is probed again; otherwise only its fail counts were
+    /// reset.
     pub erased: bool,
 }
 
@@ -43,7 +44,7 @@ impl Cleanup {
         Cleanup { resource: Some(resource.to_owned()), ..Cleanup::all() }
     }
 
-    /// Only on this node.
+    /// Restricts the cleanup to this node.
     pub fn on(self, node: &str) -> Cleanup {
         Cleanup { node: Some(node.to_owned()), ..self }
     }

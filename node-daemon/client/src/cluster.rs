@@ -1,4 +1,4 @@
-//! The entry type.
+//! [`Cluster`], the main entry point of this crate.
 
 use std::time::Duration;
 
@@ -46,12 +46,12 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Through the node on this host, or the one that `UNDERSTUDY_IPC_DIRECTORY` names.
+    /// Accesses the cluster through the node on this host, or the one that `UNDERSTUDY_IPC_DIRECTORY` names.
     pub fn local() -> Cluster {
         Cluster::at(Place::from_environment())
     }
 
-    /// Through the node whose sockets are at this place.
+    /// Accesses the cluster through the node whose sockets are at `place`.
     pub fn at(place: Place) -> Cluster {
         Cluster { place, name: env!("CARGO_PKG_NAME").to_owned() }
     }

@@ -1,4 +1,4 @@
-//! The controller of a node: what it knows of nodes, and what it is to forget.
+//! The controller's client protocol: node queries, resource cleanup and node removal.
 
 use std::time::Duration;
 
@@ -17,24 +17,24 @@ pub struct Controller {
     patience: Duration,
 }
 
-/// A request to the controller, besides its envelope.
+/// The addressing and contents of a request to the controller.
 #[derive(Debug, Clone, Default)]
 pub struct Request<'r> {
     /// Attributes of the message itself.
     pub attributes: &'r [(&'r str, &'r str)],
     /// The addressee: `crmd` for the controller of a node, `dc` for that of the DC.
     pub system: &'r str,
-    /// Node it is for.
+    /// The name of the target node.
     pub host: Option<&'r str>,
-    /// What goes with it.
+    /// The XML payload of the request.
     pub payload: Option<&'r Document>,
 }
 
 impl Controller {
-    /// Connects under the name of a program.
+    /// Connects to the controller with `program` as the client name.
     ///
     /// # Errors
-    /// When nobody answers there.
+    /// When the connection fails.
     pub fn connect(place: &Place, program: &str) -> Result<Controller, ClientError> {
         let client = Client::connect(place, Endpoint::Controller)?;
         let pid = std::process::id();
@@ -58,7 +58,8 @@ impl Controller {
         Ok(controller)
     }
 
-    /// Answers may take so long.
+    /// Sets the timeout for answers.
+    #[doc(alias = "timeout")]
     pub fn with_patience(self, patience: Duration) -> Controller {
         Controller { patience, ..self }
     }
@@ -69,10 +70,10 @@ impl Controller {
         self.client.send(&message, false, TIMEOUT).map(drop)
     }
 
-    /// Asks, and waits for the answer.
+    /// Sends a request and waits for the answer.
     ///
     /// # Errors
-    /// When it does not answer.
+    /// When the controller does not answer.
     pub fn ask(&mut self, task: &str, request: &Request<'_>) -> Result<Document, ClientError> {
         self.send(task, request)?;
         loop {
@@ -83,10 +84,11 @@ impl Controller {
         }
     }
 
-    /// The name of the node with this id, or of the node that is asked; `None` if it does not know.
+    /// The name of the node with this id, or of the local node if `id` is `None`. Returns `None` if the controller does
+    /// not know the node.
     ///
     /// # Errors
-    /// When it does not answer.
+    /// When the controller does not answer.
     pub fn name_of(&mut self, id: Option<&str>) -> Result<Option<String>, ClientError> {
         let id = id.map(|id| ("id", id));
         let request = Request { attributes: id.as_slice(), system: "crmd", ..Request::default() };
@@ -94,25 +96,25 @@ impl Controller {
         Ok(payload(&answer).and_then(|node| node.attribute("uname")).map(str::to_owned))
     }
 
-    /// The name of the designated controller's node, once there is one.
+    /// The name of the DC, once one is elected.
     ///
     /// # Errors
-    /// When nobody answers.
+    /// When no controller answers.
     pub fn dc(&mut self) -> Result<Option<String>, ClientError> {
         let answer = self.ask("ping", &Request { system: "dc", ..Request::default() })?;
         Ok(answer.root().attribute("src").map(str::to_owned))
     }
 
-    /// Tells, without an answer.
+    /// Sends a request without waiting for an answer.
     ///
     /// # Errors
-    /// When it is gone.
+    /// When the connection is closed.
     pub fn tell(&mut self, task: &str, request: &Request<'_>) -> Result<(), ClientError> {
         self.send(task, request)
     }
 }
 
-/// A message in its envelope.
+/// Wraps a request in the XML envelope of the controller protocol.
 pub fn envelope(sender: &str, task: &str, count: u32, request: &Request<'_>) -> String {
     let mut message = Document::new("message");
     let root = message.root_id();
@@ -139,7 +141,7 @@ pub fn envelope(sender: &str, task: &str, count: u32, request: &Request<'_>) -> 
     message.root().to_xml_compact()
 }
 
-/// What came in an envelope.
+/// The payload inside the XML envelope of an answer.
 pub fn payload(answer: &Document) -> Option<cib_model::Element<'_>> {
     answer.root().child("crm_xml")?.children().next()
 }

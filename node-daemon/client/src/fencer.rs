@@ -1,4 +1,4 @@
-//! The fencer: devices, levels, orders to fence, and what became of them.
+//! The fencer's client protocol: devices, topology levels, fencing requests and their history.
 
 use std::time::Duration;
 
@@ -20,14 +20,15 @@ pub struct Fencer {
     patience: Duration,
 }
 
-/// How an operation ended.
+/// The result of a request to the fencer.
+#[doc(alias = "FenceResult")]
 #[derive(Debug)]
 pub struct Ended {
     /// The answer as the fencer sent it.
     pub document: Document,
     exit: i32,
     status: i32,
-    /// In the words of who failed.
+    /// The exit reason, as reported by the component that failed.
     pub reason: Option<String>,
 }
 
@@ -41,18 +42,18 @@ impl Ended {
         Ended { exit, status, reason, document }
     }
 
-    /// Whether it was a success.
+    /// Whether the request succeeded.
     pub fn is_ok(&self) -> bool {
         self.exit == 0 && self.status == 0
     }
 
-    /// The negative error number of the result, as the system numbers errors.
+    /// The result as a negative errno.
     pub fn error_number(&self) -> i32 {
         let root = self.document.root();
         root.attribute("st_rc").and_then(|v| v.parse::<i32>().ok()).unwrap_or(-61)
     }
 
-    /// The error in words.
+    /// A description of the error code.
     pub fn error(&self) -> &'static str {
         match self.error_number() {
             -2 => "No such file or directory",
@@ -69,13 +70,13 @@ impl Ended {
         }
     }
 
-    /// The reason, or the error if there is none.
+    /// The exit reason, or else the description of the error code.
     pub fn why(&self) -> &str {
         self.reason.as_deref().unwrap_or_else(|| self.error())
     }
 }
 
-/// An element of a request.
+/// Builds an XML element for a request.
 pub fn element(name: &str, attributes: &[(&str, &str)]) -> Document {
     let mut element = Document::new(name);
     let root = element.root_id();
@@ -86,7 +87,7 @@ pub fn element(name: &str, attributes: &[(&str, &str)]) -> Document {
 }
 
 impl Fencer {
-    /// Connects under a name; calls may take so many seconds.
+    /// Connects to the fencer with this client name, and a timeout for calls in seconds.
     ///
     /// # Errors
     /// When the fencer does not answer.
@@ -102,12 +103,12 @@ impl Fencer {
         Ok(Fencer { client, call: 1, timeout, patience })
     }
 
-    /// Answers may take so long.
+    /// Sets how long to wait for answers.
     pub fn with_patience(self, patience: Duration) -> Fencer {
         Fencer { patience, ..self }
     }
 
-    /// Seconds a call may take.
+    /// The timeout for calls, in seconds.
     pub fn timeout(&self) -> u32 {
         self.timeout
     }
@@ -132,7 +133,7 @@ impl Fencer {
         message.root().to_xml_compact()
     }
 
-    /// Asks, and waits for the answer.
+    /// Sends a request and waits for the answer.
     ///
     /// # Errors
     /// When the fencer does not answer.
@@ -146,7 +147,7 @@ impl Fencer {
         self.client.ask(&message, self.patience).map(|text| Ended::read(&text))
     }
 
-    /// Orders that a node be fenced, and waits until it is, or is not, for as long as the fencer says.
+    /// Requests fencing of a node and waits for the result, with the timeout that the fencer reports.
     ///
     /// # Errors
     /// When the fencer does not answer.

@@ -85,7 +85,7 @@ pub struct Resource {
     pub parents: Vec<String>,
     /// `class[:provider]:type`.
     pub agent: String,
-    /// What it is doing.
+    /// Its current role, or the operation in flight that changes it.
     pub role: Role,
     /// The nodes on which it is active: more than one only during a migration or after a fault.
     pub nodes: Vec<String>,

@@ -1,4 +1,4 @@
-//! The supervisor: whether the daemons of a node run, and their end.
+//! The supervisor's client protocol: the state of a node's daemons, and shutdown.
 
 use std::time::{Duration, Instant};
 
@@ -17,10 +17,10 @@ pub struct Supervisor {
 }
 
 impl Supervisor {
-    /// Connects under the name of a program.
+    /// Connects to the supervisor with `program` as the client name.
     ///
     /// # Errors
-    /// When nobody answers there.
+    /// When the connection fails.
     pub fn connect(place: &Place, program: &str) -> Result<Supervisor, ClientError> {
         let client = Client::connect(place, Endpoint::Supervisor)?;
         Ok(Supervisor { client, name: format!("{}_{program}", std::process::id()) })
@@ -31,10 +31,10 @@ impl Supervisor {
         self.client.ask(&envelope(&self.name, task, 1, &request), TIMEOUT).map(drop)
     }
 
-    /// The state of the daemons, such as `running`, and when it was seen to be so, in seconds since 1970.
+    /// The state of the daemons, such as `running`, and when it was observed, in epoch seconds.
     ///
     /// # Errors
-    /// When it does not answer.
+    /// When the supervisor does not answer.
     pub fn state(&mut self) -> Result<(String, i64), ClientError> {
         self.order("ping")?;
         let event = self.client.event(TIMEOUT)?;
@@ -44,10 +44,10 @@ impl Supervisor {
         Ok((text("pacemakerd_state").to_owned(), text("crm-timestamp").parse().unwrap_or(0)))
     }
 
-    /// Has the node leave the cluster and stop, and waits until it does not answer any more.
+    /// Makes the node leave the cluster and shut down, and waits until it stops responding.
     ///
     /// # Errors
-    /// When it does not answer, or still runs after this time.
+    /// When the supervisor does not answer, or is still running after the timeout `patience`.
     pub fn shut_down(mut self, patience: Duration) -> Result<(), ClientError> {
         self.order("quit")?;
         let end = Instant::now() + patience;

@@ -1,6 +1,8 @@
-//! Tells what a node would make of a `corosync.conf`: who is in the cluster, and with how many votes.
+//! Prints the nodes and their votes as a node would read them from a `corosync.conf`.
 //!
-//!     cargo run -p cluster-configuration --example votes -- node-daemon/examples/corosync.conf anna
+//! ```text
+//! cargo run -p cluster-configuration --example votes -- node-daemon/examples/corosync.conf anna
+//! ```
 
 use std::error::Error;
 use std::path::PathBuf;

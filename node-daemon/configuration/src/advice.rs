@@ -1,4 +1,4 @@
-//! What somebody can do about a configuration with which no node starts.
+//! Suggested fixes for configuration errors that prevent a node from starting.
 
 use std::io::ErrorKind;
 
@@ -8,7 +8,7 @@ use cpg::driver::{KeyFileError, LoadError};
 use crate::SettingsError;
 use crate::program;
 
-/// The next step, as a sentence for people, where one follows from the error.
+/// A suggested fix for the error, as a sentence for the administrator, if one is known.
 pub fn next_step(error: &SettingsError) -> Option<String> {
     match error {
         SettingsError::Read { path, source } if source.kind() == ErrorKind::NotFound => {

@@ -1,5 +1,5 @@
-//! Where a node keeps the CIB and the inputs of its plans: where tools and people look for them, which is where
-//! the classic stack has them. So a machine keeps them when it changes sides.
+//! Locations of the CIB and the scheduler inputs. The defaults are Pacemaker's directories, where tools and
+//! administrators expect them, so a host keeps its data when it migrates between the two stacks.
 
 use std::fs::{self, DirBuilder};
 use std::io;
@@ -18,7 +18,7 @@ const CLASSIC: &str = "/var/lib/pacemaker";
 /// What the classic stack has left is renamed to this, if this node has kept something of its own.
 const SET_ASIDE: &str = "before-understudy";
 
-/// A directory of a node: below its state directory, but for the usual one in the place of the classic stack.
+/// The path of a node's data directory: below `state`, or Pacemaker's location if `state` is the default.
 pub fn directory(state: &Path, name: &str) -> PathBuf {
     let own = state.join(name);
     if state != default_state() {

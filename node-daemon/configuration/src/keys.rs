@@ -1,8 +1,7 @@
-//! The configuration map of a running node, as an administrator changes it key by key.
+//! Run-time changes to single keys of the configuration map (cmap).
 //!
-//! Keys that `corosync.conf` can have are taken over as a reload would, at this node alone and
-//! until the next reload. All others that nobody else writes are the administrator's own: they are
-//! kept and shown.
+//! A key that `corosync.conf` can contain is applied as in a reload, but only on this node and only until the next
+//! reload. Any other key that the daemon does not write itself is user-defined: it is stored and displayed.
 
 use std::collections::BTreeMap;
 
@@ -50,33 +49,33 @@ const READ_ONLY_TOTEM: [&str; 10] = [
     "threads",
 ];
 
-/// What a change is to something that runs.
+/// The action that a key change requires of the running node.
 #[derive(Debug)]
 pub enum Effect {
-    /// It was kept; nothing else follows.
+    /// The value was stored; no action is needed.
     Kept,
-    /// The configuration is another one now.
+    /// The node must apply these new settings.
     Configuration(Box<NodeSettings>, Answer),
-    /// Nobody is to wait for all nodes any longer.
+    /// Cancel `wait_for_all`.
     CancelWaiting,
-    /// The ring is to be formed anew.
+    /// Force the ring into the gather state to form a new membership.
     ForceGather,
 }
 
-/// The administrator's own keys: type and value by name.
+/// User-defined cmap keys: type and value by name.
 #[derive(Debug, Default)]
 pub struct OwnKeys(BTreeMap<String, (String, String)>);
 
 impl OwnKeys {
-    /// The administrator's keys, each with type and value.
+    /// Iterates over the user-defined keys with their types and values.
     pub fn iter(&self) -> impl Iterator<Item = (&String, &(String, String))> {
         self.0.iter()
     }
 
-    /// Makes the change, or says what has to be done for it.
+    /// Applies a key change, or returns the action that the caller must take for it.
     ///
     /// # Errors
-    /// When the key cannot be written or does not take the value.
+    /// When the key is not writable or the value is invalid for it.
     pub fn change(&mut self, node: &NodeSettings, change: &KeyChange) -> Result<Effect, Answer> {
         let KeyChange { key, value } = change;
         check_name(key, value.is_some())?;

@@ -1,12 +1,12 @@
-//! What a cluster node is configured with: its `corosync.conf`, where its things are, and what an administrator may
-//! change while it runs.
+//! A cluster node's configuration: its `corosync.conf`, its paths, and the changes that an administrator can make at
+//! run time.
 //!
 //! **Internal to `node-daemon`.** Released items keep working, but none is supported for new programs.
 //!
-//! `settings` reads the file, `preflight` checks whether a node can start, and `advice` says what to do if not.
-//! `reload` reads it again, `keys` change one by one, and `candidate` validates the result of either. `orders` is
-//! the socket at which a running node is told to, built on `desk`.
-//! `directories` has the node's paths, and `understood` the feature set and schema that the installed CLI tools accept.
+//! `settings` reads the file, `preflight` checks whether a node can start, and `advice` suggests fixes if not. `reload`
+//! rereads the file, `keys` changes single cmap keys, and `candidate` validates the result of either. `orders` is the
+//! control socket for these requests, built on `desk`. `directories` has the node's paths, and `understood` the feature
+//! set and schema that the installed CLI tools accept.
 //!
 //! # Example
 //! `examples/votes.rs` tells who has how many votes.

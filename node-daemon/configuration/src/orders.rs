@@ -1,9 +1,8 @@
-//! What an administrator may order of a running node: to read its configuration again, to change votes and
-//! keys of its map, to stop, and to end another node.
+//! The control socket of a running node: reload the configuration, change votes and cmap keys, shut down, or kill
+//! another node.
 //!
-//! Whoever may open the node's state directory can: at a socket beside the ring's state, which takes one
-//! order as JSON per connection, up to the end of what the other side writes, and answers with an
-//! [`Answer`].
+//! Access to the node's state directory grants access to the socket, which is next to the ring's state. Each connection
+//! carries one JSON request, terminated by the end of the client's stream, and one [`Answer`].
 
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
@@ -22,31 +21,31 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// Longest answer that is read.
 const MAX_ANSWER: u64 = 1 << 20;
 
-/// What an administrator can order.
+/// An administrative request to a running node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Order {
-    /// All nodes read their `corosync.conf` again.
+    /// Reload `corosync.conf` on all nodes.
     Reload,
-    /// The expected votes of the running cluster.
+    /// Set the expected votes of the running cluster.
     Expected(u32),
-    /// A node gets another number of votes.
+    /// Set the votes of a node.
     Votes {
         /// The node's name or id.
         node: String,
-        /// How many votes it has from now on.
+        /// The node's new number of votes.
         votes: u32,
     },
-    /// Nobody waits for all nodes any longer.
+    /// Cancel `wait_for_all`.
     CancelWaiting,
-    /// This node stops in order.
+    /// Shut this node down cleanly.
     ShutDown,
-    /// A node ends at once, and the others find it gone.
+    /// Make the node with this id exit immediately; its peers see a node failure.
     Kill(u32),
-    /// The files of the log are opened anew.
+    /// Reopen the log files.
     ReopenLogs,
-    /// A key of the configuration map changes at this node.
+    /// Change a cmap key on this node.
     Key(KeyChange),
-    /// The counters begin anew.
+    /// Reset statistics counters.
     ClearCounters(Counters),
 }
 
@@ -55,39 +54,39 @@ pub enum Order {
 pub struct KeyChange {
     /// Name of the key.
     pub key: String,
-    /// Its new type, by the name it has in the map, and its value as the map shows it; `None` deletes it.
+    /// The new cmap type name and value, both as text; `None` deletes the key.
     pub value: Option<(String, String)>,
 }
 
 /// Counters that can be cleared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Counters {
-    /// Those of the ring protocol.
+    /// Ring protocol counters.
     Ring,
-    /// Those of the links.
+    /// Link counters.
     Links,
-    /// Times in which messaging did not run when it should have.
+    /// Scheduling pauses of the messaging subsystem (`schedmiss`).
     Misses,
     /// All of the above.
     All,
 }
 
-/// The kinds of refusal, by the names that the reference's tools print.
+/// Error codes for a rejected request, named after corosync's `CS_ERR_*` codes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Code {
-    /// It cannot be done as asked.
+    /// A parameter is invalid.
     InvalidParam,
     /// There is no such node.
     NameNotFound,
-    /// It can be done another time.
+    /// Temporary failure; retry later.
     TryAgain,
-    /// Nobody may do that.
+    /// The operation is not permitted.
     Access,
-    /// There is nothing of that name.
+    /// The named object does not exist.
     NotExist,
-    /// There can be nothing of that name.
+    /// The name is too long or otherwise invalid.
     NameTooLong,
-    /// There is no room for more.
+    /// A capacity limit is reached.
     NoMemory,
 }
 
@@ -120,30 +119,30 @@ impl std::fmt::Display for Code {
     }
 }
 
-/// Why nothing was changed.
+/// The reason why a request was rejected without changing anything.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refused {
-    /// The kind of refusal.
+    /// The error code.
     pub code: Code,
-    /// What is wrong.
+    /// The error message.
     pub reason: String,
 }
 
-/// What came of it at the node that was asked.
+/// The result of a request on the node that received it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answer {
-    /// Why nothing was changed.
+    /// The error, if the request was rejected.
     pub refused: Option<Refused>,
-    /// Keys whose value changed, came or went in a reload.
+    /// Keys that a reload changed, added or removed.
     pub changed: Vec<String>,
     /// Warnings, such as a member whose `config_version` differs.
     pub notices: Vec<String>,
-    /// What should have changed and could not.
+    /// Errors for changes that could not be applied.
     pub errors: Vec<String>,
 }
 
 impl Answer {
-    /// Nothing was changed.
+    /// An answer that rejects the request.
     pub fn refused(code: Code, reason: &dyn std::fmt::Display) -> Answer {
         Answer { refused: Some(Refused { code, reason: reason.to_string() }), ..Answer::default() }
     }
@@ -161,7 +160,7 @@ impl From<Result<(), Refusal>> for Answer {
     }
 }
 
-/// Who ordered something.
+/// Identifies the client connection that sent a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Caller(pub u64);
 
@@ -169,20 +168,19 @@ fn socket_of(state: &Path) -> PathBuf {
     state.join("ring").join("orders")
 }
 
-/// Where orders are taken.
+/// The server side of the control socket.
 pub struct OrderDesk(Desk);
 
 impl OrderDesk {
-    /// Opens the socket; what an earlier run left is removed. Tokens from `door` up to and with
-    /// `door + 16` are its own.
+    /// Opens the socket, replacing a stale one. Reserves the poll tokens `door..=door + 16`.
     ///
     /// # Errors
-    /// When there can be no socket.
+    /// When the socket cannot be created.
     pub fn open(state: &Path, registry: &Registry, door: Token) -> io::Result<OrderDesk> {
         Desk::open(&socket_of(state), Framing::EndOfFile, registry, door).map(OrderDesk)
     }
 
-    /// Lets callers in and reads what they order; to be told which tokens are ready.
+    /// Accepts connections and returns their complete requests. `ready` lists the ready poll tokens.
     pub fn take(&mut self, ready: &[Token]) -> Vec<(Caller, Order)> {
         let mut orders = Vec::new();
         for (caller, json) in self.0.take(ready) {
@@ -198,16 +196,16 @@ impl OrderDesk {
         orders
     }
 
-    /// Answers. The ring waits for nobody: who does not read misses it.
+    /// Sends the answer without blocking the ring; a client that is not reading misses it.
     pub fn answer(&mut self, caller: Caller, answer: &Answer) {
         self.0.answer(caller, &serde_json::to_vec(answer).unwrap_or_default());
     }
 }
 
-/// Orders something of the node whose state is there.
+/// Sends a request to the node with this state directory and waits for the answer.
 ///
 /// # Errors
-/// When no node runs with that state, it may not be ordered anything, or no answer comes.
+/// When no node runs with that state directory, access is denied, or no answer arrives.
 pub fn give(state: &Path, order: &Order) -> io::Result<Answer> {
     let mut stream = Stream::connect(socket_of(state))?;
     stream.write_all(&serde_json::to_vec(order).map_err(io::Error::other)?)?;

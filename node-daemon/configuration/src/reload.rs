@@ -13,10 +13,10 @@ use crate::orders::Answer;
 use crate::settings::{NodeSettings, SettingsError, parse, resolve};
 
 impl NodeSettings {
-    /// Reads the file again. What cannot change while the node runs stays and is named.
+    /// Rereads the file. Settings that cannot change at run time keep their values and are reported in the answer.
     ///
     /// # Errors
-    /// When the file cannot be read or used, or asks for what only a restart can do.
+    /// When the file is unreadable or invalid, or contains a change that requires a restart.
     pub fn reread(&self) -> Result<(NodeSettings, Answer), SettingsError> {
         let merged = merge_keys(&self.map, &parse(&self.path)?);
         let mut notices = merged.notices;
@@ -90,10 +90,10 @@ fn staying(old: &ClusterConfiguration, new: &ClusterConfiguration) -> BTreeSet<u
     links.filter(same).collect()
 }
 
-/// Whoever is reached now has to be reached over a link that stays.
+/// Checks that every connected node remains reachable over a link that the reload leaves unchanged.
 ///
 /// # Errors
-/// When a node would be out of reach.
+/// When a node would become unreachable.
 pub fn check_reach(
     endpoint: &Endpoint,
     old: &ClusterConfiguration,

@@ -1,4 +1,4 @@
-//! What a node is configured with: `corosync.conf`, and where its things are.
+//! A node's settings: `corosync.conf` and the paths given on the command line.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -24,7 +24,7 @@ use crate::known_keys;
 /// Bytes of each socket buffer asked of the kernel.
 const SOCKET_BUFFER: usize = 1 << 20;
 
-/// Why a node cannot be configured.
+/// An error in loading a node's settings.
 #[derive(Debug, thiserror::Error)]
 pub enum SettingsError {
     /// The file cannot be read.
@@ -32,91 +32,91 @@ pub enum SettingsError {
     Read {
         /// Path of the file.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
     /// The file is wrong.
     #[error(transparent)]
     Configuration(#[from] ConfigurationError),
-    /// The `quorum` section is wrong.
+    /// The `quorum` section is invalid.
     #[error("{place}: {error}")]
     Quorum {
-        /// File, and line where one is to blame.
+        /// The file, and the line if known.
         place: String,
-        /// What is wrong.
+        /// The error message.
         error: String,
     },
     /// There is no usable key.
     #[error(transparent)]
     Key(#[from] LoadError),
-    /// A reload asks for what only a restart can do.
+    /// A reload contains a change that requires a restart.
     #[error("{0}")]
     Reload(String),
 }
 
-/// The watchdog of the machine, if the node is to use one.
+/// Settings of the host's watchdog device.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WatchdogSettings {
     /// Path of its device.
     pub device: PathBuf,
-    /// How long after the last feeding it resets the machine; whole seconds.
+    /// Time from the last keepalive to the reset of the host, in whole seconds.
     pub timeout: Duration,
 }
 
-/// Where a node logs; its agents shall do the same.
+/// Logging options of a node, which also apply to its agents.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LogSettings {
-    /// The facility of the system's log that was asked for.
+    /// The requested syslog facility.
     pub facility: Option<String>,
-    /// The file, by an absolute path.
+    /// Absolute path of the log file.
     pub file: Option<PathBuf>,
-    /// Whether what only helps to find faults is logged too, if that was said.
+    /// Whether debug messages are logged, if specified.
     pub debug: Option<bool>,
 }
 
-/// Where a node's things are.
+/// A node's paths and other command-line settings.
 #[derive(Debug, Clone)]
 pub struct Places {
     /// Directory of `corosync.conf`, or such a file itself.
     pub config: PathBuf,
-    /// The node's name, if it is not this machine's.
+    /// The node's name, if it differs from the host name.
     pub name: Option<String>,
-    /// Directory for everything that the node keeps.
+    /// Directory for the node's persistent state.
     pub state: PathBuf,
     /// Root of OCF agents.
     pub ocf_root: PathBuf,
     /// Directory of fence agents.
     pub fence_agents: PathBuf,
-    /// Directory of the sockets for local clients; abstract addresses without.
+    /// Directory for the IPC sockets of local clients; `None` uses abstract sockets.
     pub ipc_directory: Option<PathBuf>,
-    /// Schema of a CIB that is made anew.
+    /// Schema version of a newly created CIB.
     pub schema: String,
-    /// The watchdog to be fed, if there is one.
+    /// The watchdog device to use, if any.
     pub watchdog: Option<WatchdogSettings>,
-    /// The log that was asked for on the command line.
+    /// Logging options from the command line.
     pub log: LogSettings,
 }
 
-/// What a node reads from its configuration and its options before it starts.
+/// A node's settings, loaded from `corosync.conf` and the command line before it starts.
 #[derive(Debug, Clone)]
 pub struct NodeSettings {
     /// Id in the node list.
     pub id: NodeId,
     /// Name in the node list.
     pub name: String,
-    /// Directory for everything that the node keeps.
+    /// Directory for the node's persistent state.
     pub state: PathBuf,
     /// Root of OCF agents.
     pub ocf_root: PathBuf,
     /// Directory of fence agents.
     pub fence_agents: PathBuf,
-    /// Schema of a CIB that is made anew.
+    /// Schema version of a newly created CIB.
     pub schema: String,
-    /// Where local clients connect.
+    /// Location of the IPC sockets for local clients.
     pub ipc: Place,
-    /// The watchdog to be fed, if there is one.
+    /// The watchdog device to use, if any.
     pub watchdog: Option<WatchdogSettings>,
-    /// Variables for every agent.
+    /// Environment variables for every agent.
     pub environment: Vec<(String, Option<OsString>)>,
     pub(crate) path: PathBuf,
     pub(crate) given_name: Option<String>,
@@ -124,17 +124,17 @@ pub struct NodeSettings {
     pub(crate) map: ConfigurationMap,
 }
 
-/// What the `system` section of `corosync.conf` says of scheduling.
+/// Process scheduling options from the `system` section of `corosync.conf`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Scheduling<'c> {
     /// `sched_rr` is not `no`.
     pub real_time: bool,
-    /// `priority`, which counts only without it.
+    /// `priority`, which applies only with `sched_rr: no`.
     pub priority: Option<&'c str>,
 }
 
 impl Scheduling<'_> {
-    /// The nice value that is asked for; nothing if there is none or it is no such value.
+    /// The requested nice value; `None` if `priority` is unset or invalid.
     pub fn nice(self) -> Option<i32> {
         match self.priority? {
             "max" => Some(-20),
@@ -232,7 +232,7 @@ impl NodeSettings {
         self.cluster.nodes.iter().map(named).collect()
     }
 
-    /// The nodes that the configuration gives no name, and this node's if it is one of them.
+    /// This node's name if the nodelist does not name it, and the ids of all unnamed nodes.
     pub fn nameless(&self) -> (Option<String>, BTreeSet<NodeId>) {
         let nodes = self.cluster.nodes.iter().filter(|node| name_of(node).is_none());
         let nodes: BTreeSet<NodeId> = nodes.map(|node| node.id.into()).collect();
@@ -244,12 +244,12 @@ impl NodeSettings {
         &self.cluster
     }
 
-    /// The keys of the file, and what was made of them.
+    /// The configuration map (cmap): the keys of the file and the values derived from them.
     pub fn map(&self) -> &ConfigurationMap {
         &self.map
     }
 
-    /// Whether the thread of the ring runs before ordinary ones: unless `system.sched_rr` says no.
+    /// Whether the ring thread uses real-time scheduling: true unless `system.sched_rr` is `no`.
     pub fn ring_goes_first(&self) -> bool {
         self.map.text("system.sched_rr") != Some("no")
     }
@@ -300,7 +300,7 @@ impl NodeSettings {
         Ok(Logging::read(&parse(&self.path)?).map_err(ConfigurationError::from)?)
     }
 
-    /// What the votes run with, and the quorum device if one is configured.
+    /// The settings of the quorum service, and of the quorum device if one is configured.
     ///
     /// # Errors
     /// When the `quorum` section is wrong.
@@ -312,10 +312,10 @@ impl NodeSettings {
         Ok((settings, device))
     }
 
-    /// The quorum device, if these settings of the votes have one.
+    /// The quorum device, if the given quorum settings include one.
     ///
     /// # Errors
-    /// When it cannot be used.
+    /// When the device's configuration is invalid.
     pub fn device(
         &self,
         section: &Section,
@@ -327,7 +327,7 @@ impl NodeSettings {
             .map_err(|error| self.wrong(error.key(), &error))
     }
 
-    /// What ring, links and sockets run with; the ring's state is kept in this directory.
+    /// The settings for the ring, its links and sockets. The ring's state is persisted in `state_directory`.
     ///
     /// # Errors
     /// When there is no usable key.
@@ -336,10 +336,10 @@ impl NodeSettings {
         Ok(DriverConfiguration { state_directory, socket_buffer: SOCKET_BUFFER, ..configuration })
     }
 
-    /// The key for datagrams, read anew; `None` when encryption is off.
+    /// Rereads the cluster's encryption key; `None` when encryption is off.
     ///
     /// # Errors
-    /// When it cannot be used.
+    /// When the key is unreadable or invalid.
     pub fn key(&self) -> Result<Option<Key>, SettingsError> {
         Ok(read_key(&self.cluster)?)
     }
@@ -351,13 +351,13 @@ fn name_of(node: &ConfiguredNode) -> Option<String> {
     node.name.as_deref().or(host).map(str::to_owned)
 }
 
-/// The usual state directory.
+/// The default state directory.
 pub fn default_state() -> &'static Path {
     Path::new("/var/lib/understudy")
 }
 
-/// Where secret parameters of resources are: for a node with the usual state directory where the classic stack
-/// has them, so that a machine keeps them when it changes sides.
+/// The directory of secret resource parameters. With the default state directory this is Pacemaker's location, so a
+/// host keeps its secrets when it migrates between the two stacks.
 pub fn secrets_of(state: &Path) -> PathBuf {
     match state == default_state() {
         true => fencing::process::SECRETS_DIRECTORY.into(),

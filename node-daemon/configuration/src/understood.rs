@@ -1,6 +1,6 @@
-//! What the command lines that are installed on this machine understand.
+//! The CIB schema and feature set that the CLI tools installed on this host support.
 //!
-//! They refuse a CIB that claims a later schema or feature set than their own. `cibadmin --empty` prints both.
+//! The tools reject a CIB with a newer schema or feature set than their own. `cibadmin --empty` prints both.
 
 use std::io::Read;
 use std::os::fd::AsFd;
@@ -14,7 +14,8 @@ use cib_model::schema::{Schema, claimed};
 use policy_engine::transition::FEATURE_SET;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
-/// Overrides what `cibadmin` says, as `FEATURE-SET SCHEMA`. The supervisor sets it for its subsystems.
+/// Environment variable that overrides the output of `cibadmin`, as `FEATURE-SET SCHEMA`. The supervisor sets it for
+/// its subsystems.
 pub const VARIABLE: &str = "UNDERSTUDY_CLIENTS";
 /// Schema of a new CIB unless another one is asked for.
 pub const USUAL_SCHEMA: &str = "pacemaker-3.9";
@@ -28,7 +29,7 @@ const LONGEST: usize = 1 << 16;
 pub struct Understood {
     /// The feature set, such as `3.20.5`.
     pub feature_set: String,
-    /// The newest that is understood.
+    /// The newest supported schema.
     pub schema: Schema,
 }
 
@@ -40,7 +41,7 @@ impl Default for Understood {
 }
 
 impl Understood {
-    /// By the command lines here, at most what this program does. It is found out once.
+    /// The versions that the installed CLI tools support, capped at the daemon's own. Detected once and cached.
     pub fn here() -> &'static Understood {
         static HERE: OnceLock<Understood> = OnceLock::new();
         HERE.get_or_init(|| match std::env::var(VARIABLE) {
@@ -81,7 +82,7 @@ impl Understood {
         Understood::new(empty.root().attribute("crm_feature_set")?, schema)
     }
 
-    /// The schema of a new CIB: the one that a node was told, but the usual one only if it is understood.
+    /// The schema for a new CIB: `told`, except that the default schema is used only if the CLI tools support it.
     pub fn schema_of_new<'s>(&self, told: &'s str) -> &'s str {
         match told.parse::<Schema>() {
             Ok(usual) if told == USUAL_SCHEMA => usual.min(self.schema).name(),

@@ -1,4 +1,4 @@
-//! Alerts: programs of the administrator that are told of events in the cluster.
+//! Runs the configured alert agents for cluster events.
 
 use std::time::Duration;
 
@@ -63,7 +63,7 @@ fn request(
     ExecutorRequest::Alert(run)
 }
 
-/// Tells of values that this node's attribute manager has written.
+/// Sends alerts for the values that this node's attribute manager has written.
 pub fn attributes(cx: &mut Context, values: &[WrittenValue]) {
     for WrittenValue { node, node_id, name, value } in values {
         let variables = [
@@ -88,7 +88,7 @@ pub fn node(cx: &mut Context, node: NodeId, is_member: bool) {
     member(cx, &name, &node.to_string(), is_member);
 }
 
-/// Tells that a node of any kind came or went.
+/// Sends alerts for a cluster node or remote node that joined or left.
 pub fn member(cx: &mut Context, node: &str, id: &str, member: bool) {
     let state = if member { "member" } else { "lost" };
     let variables =

@@ -1,4 +1,4 @@
-//! What a controller asks of the attribute manager.
+//! The controller's requests to the attribute manager.
 
 use cib_model::Document;
 use cluster_mailbox::{ActionRequest, AttributesRequest, Room};
@@ -15,7 +15,7 @@ pub fn set_remote(cx: &mut Context, node: &str, name: &str, value: &str) {
     tell(cx, &[&update(node, name, value)[..], &[IS_REMOTE]].concat());
 }
 
-/// Sets several attributes of a node of any kind, so that they come to the CIB together.
+/// Sets several attributes of a cluster node or remote node, so that they reach the CIB in one update.
 pub fn set_together(cx: &mut Context, node: &str, values: &[(&str, &str)]) {
     let mut message = message(&[("task", "update")]);
     let kind = cx.remotes.is_up(node).map(|_| IS_REMOTE);
@@ -28,12 +28,12 @@ pub fn set_together(cx: &mut Context, node: &str, values: &[(&str, &str)]) {
     send(cx, message);
 }
 
-/// Has the attribute managers drop what the node has.
+/// Asks the attribute managers to delete all attributes of a node.
 pub fn drop_all(cx: &mut Context, node: &str) {
     tell(cx, &[("task", "peer-remove"), ("attr_host", node), ("reap", "0")]);
 }
 
-/// Tells the attribute managers what kind of node it is: without that they do not know its id in the CIB.
+/// Marks a node as a remote node for the attribute managers, which need this to derive its id in the CIB.
 pub fn mark_remote(cx: &mut Context, node: &str) {
     let nothing = ("attr_name", "probe_complete");
     tell(cx, &[("task", "update"), nothing, ("attr_host", node), IS_REMOTE]);
@@ -44,7 +44,7 @@ pub fn write_anew(cx: &mut Context) {
     tell(cx, &[("task", "refresh")]);
 }
 
-/// Drops the counts of failures that an action names.
+/// Clears the fail counts that an action specifies.
 pub fn clear_failures(cx: &mut Context, action: &ActionRequest, resource: &str) {
     let mut pairs = vec![
         ("task", "clear-failure"),

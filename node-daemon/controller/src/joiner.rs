@@ -1,5 +1,5 @@
-//! A node's side of the join: it accepts the offer of a DC, says how new its CIB is, and once
-//! admitted reports what it runs.
+//! A node's side of the join protocol: it accepts the DC's offer, reports its CIB version, and once admitted reports
+//! its operation history.
 
 use cib_model::model::CibVersion;
 use cluster_mailbox::tenure::TenureRequest;
@@ -16,7 +16,7 @@ use crate::{attributes, older_release};
 pub(crate) struct Offer {
     pub dc: NodeId,
     pub round: u32,
-    /// It takes a summary in place of the history.
+    /// Whether the DC accepts a digest instead of the history.
     pub takes_summary: bool,
 }
 
@@ -25,7 +25,7 @@ pub(crate) struct Offer {
 pub(crate) struct Joiner {
     /// The DC that has let this node in and in which round, until it is told what runs here.
     let_in: Option<(NodeId, u32)>,
-    /// The CIB may have all that this node has to tell.
+    /// Whether the CIB may already have this node's complete history.
     pub summarises: bool,
 }
 
@@ -38,7 +38,7 @@ impl Joiner {
         cx.cib(CibOperation::Generation, Some(Call::Generation { dc, round }));
     }
 
-    /// Let in, or not.
+    /// Handles the DC's acceptance or rejection of the join request.
     pub fn join_result(&mut self, cx: &mut Context, from: NodeId, round: u32, accepted: bool) {
         if cx.dc != Some(from) {
             return;
@@ -60,7 +60,8 @@ impl Joiner {
         cx.out.here(Room::Executor, ExecutorRequest::Echo(round));
     }
 
-    /// The executor has accepted all that was ordered before this round. Gives the DC that waits for a confirmation.
+    /// Handles the executor's confirmation that it has accepted all operations from before this round. Returns the DC
+    /// that waits for a join confirmation.
     pub fn echoed(&mut self, cx: &Context, round: u32) -> Option<NodeId> {
         let (dc, _) = self.let_in.take_if(|(_, of)| *of == round)?;
         cx.dc.filter(|followed| *followed == dc)

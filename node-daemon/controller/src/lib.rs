@@ -1,10 +1,12 @@
-//! The controller of a cluster: it elects a DC, joins nodes, and carries out what the scheduler plans.
+//! The cluster controller (Pacemaker's controld): it elects a DC, joins nodes, and executes the scheduler's
+//! transitions.
 //!
-//! A [`Controller`] is a state machine without I/O. Every node runs one. What it has to know of the ring, the CIB, the
-//! executor and the fencer comes in envelopes, and so goes out what it wants of them; the crate `cluster-mailbox` has
-//! their types and the drain contract. Whoever has other such subsystems can use it with those.
+//! A [`Controller`] is a state machine without I/O. Every node runs one. It communicates with the membership layer, the
+//! CIB manager, the executor and the fencer through envelopes; the crate `cluster-mailbox` defines their types and the
+//! drain contract. It works with any subsystems that implement those messages.
 //!
-//! A controller has one role at a time, and the DC one phase. Each holds its own data and time-outs, which end with it:
+//! A controller has one role at a time, and the DC one phase. Each owns its data and timeouts, which are dropped with
+//! it:
 //!
 //! ```text
 //! Starting ──► Pending ──► Follower          any role ──► Stopping ──► Ended
@@ -16,20 +18,19 @@
 //! Leader: Integration ──► Finalization ──► Planning ──► Executing ──► Idle
 //! ```
 //!
-//! `controller` hands each input to the role and changes roles. `context` has what all roles know, and `resources`
-//! carries out the DC's orders in any of them.
+//! `controller` dispatches each input to the role and switches roles. `context` holds the state that all roles share,
+//! and `resources` executes the DC's actions in any role.
 //!
-//! The classic controller waits for fixed times where this one waits for events. It elects a DC at
-//! once when all configured nodes are there and none of them has one; `dc-deadtime` applies
-//! otherwise. It plans as soon as its own changes of the CIB are applied. It starts nothing between
-//! the news of a changed ring and the result of the votes on it.
+//! Where Pacemaker's controller waits for fixed times, this one waits for events. It elects a DC immediately when all
+//! configured nodes are present and none has a DC; otherwise `dc-deadtime` applies. It runs the scheduler as soon as
+//! its own CIB changes are applied. It starts no action after a membership change until quorum has been recalculated.
 //!
-//! At a join the highest version does not decide alone which CIB wins: that of a node that was more
-//! recently in a partition with quorum has precedence. So a minority that changed more does not
-//! undo what a majority has acknowledged.
+//! In a join, the highest version alone does not decide which CIB wins: the CIB of a node that was in a quorate
+//! partition more recently takes precedence. So after a split brain, a minority that made more changes does not undo
+//! changes that a majority acknowledged.
 //!
 //! # Example
-//! What a controller wants first. `examples/one_node.rs` gives it all it wants, until a service runs.
+//! A controller's first requests. `examples/one_node.rs` answers all its requests until a resource is running.
 //!
 //! ```
 //! use cluster_controller::{Controller, State};

@@ -1,4 +1,5 @@
-//! Nodes of release 0.1.0 have no tenures. Their greetings stand in for them, in both directions.
+//! Compatibility with nodes of release 0.1.0, which have no tenures. Hello messages substitute for tenures, in both
+//! directions.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +24,7 @@ impl OlderNodes {
         self.leaving.remove(&node);
     }
 
-    /// Such a node greets a last time when it shuts down.
+    /// Handles a hello message from a 0.1.0 node, which sends a last one when it shuts down.
     pub fn greeted(&self, cx: &mut Context, from: NodeId, services: Services) {
         if !cx.tenures.is_upgraded(from) {
             cx.vouch(from, !self.leaving.contains(&from) || services == Services::Abandoned);

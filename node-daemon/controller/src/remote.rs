@@ -1,9 +1,9 @@
-//! Pacemaker Remote nodes, guest nodes among them: machines without a cluster stack, on which a
-//! cluster node runs agents through a connection.
+//! Pacemaker Remote nodes, including guest nodes: hosts without a cluster stack, on which a cluster node runs agents
+//! over a connection.
 //!
-//! The connection is a resource, `ocf:pacemaker:remote`, whose agent is a part of the executor.
-//! This module tells the CIB, the attribute manager and the other controllers how such a node stands, and takes
-//! their news. The node that has the connection follows it in `resources::connection`.
+//! The connection is a resource, `ocf:pacemaker:remote`, whose agent is built into the executor. This module reports
+//! the state of such nodes to the CIB, the attribute manager and the other controllers, and handles their reports. The
+//! node that hosts the connection tracks it in `resources::connection`.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ pub enum Presence {
     Lost,
 }
 
-/// A node tells of a Pacemaker Remote node.
+/// Handles another controller's report about a Pacemaker Remote node.
 pub fn told(cx: &mut Context, from: NodeId, node: &str, state: RemoteState) -> Option<Presence> {
     let remote = cx.remotes.entry(node);
     let told = remote.told;
@@ -63,8 +63,8 @@ pub fn told(cx: &mut Context, from: NodeId, node: &str, state: RemoteState) -> O
     }
 }
 
-/// A Pacemaker Remote node is connected to for the first time, or again after its connection was stopped or
-/// lost: what was known of it counts no longer.
+/// Handles a new connection to a Pacemaker Remote node, first or after a stop or loss, and discards the node's earlier
+/// state.
 pub fn come_up(cx: &mut Context, node: &str, uptime: Option<Duration>, start_state: Option<&str>) {
     let orphaned = cx.remotes.entry(node).orphaned;
     let has_stayed = orphaned.is_some_and(|since| {
@@ -77,7 +77,7 @@ pub fn come_up(cx: &mut Context, node: &str, uptime: Option<Duration>, start_sta
     write_up(cx, node, start_state);
 }
 
-/// Nobody is connected to a Pacemaker Remote node any more, and nothing is wrong with that.
+/// Handles a clean disconnection from a Pacemaker Remote node.
 pub fn bring_down(cx: &mut Context, node: &str) {
     let remote = cx.remotes.entry(node);
     (remote.up, remote.host, remote.orphaned) = (false, None, None);
@@ -90,7 +90,7 @@ pub fn tell(cx: &mut Context, node: String, state: RemoteState) {
     cx.tell_all(ControllerPeer::RemoteState { node, state });
 }
 
-/// Tells nodes that are new of this node's connections.
+/// Reports this node's remote connections to nodes that have just joined.
 pub fn tell_connections(cx: &mut Context) {
     for node in &cx.remotes.connected_to(cx.me) {
         attributes::mark_remote(cx, node);

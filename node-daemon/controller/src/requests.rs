@@ -1,4 +1,4 @@
-//! What clients ask of a controller.
+//! Client requests to the controller.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

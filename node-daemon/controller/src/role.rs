@@ -135,7 +135,7 @@ impl Pending {
         self.announce_at = cx.now.elapsed + announce_period(cx);
     }
 
-    /// This node is to leave. If nobody is there who could lead it out, it has to lead.
+    /// Starts this node's shutdown. If no DC is available to shut it down, it must become the DC itself.
     pub fn shut_down(&mut self, cx: &Context) {
         if cx.peers.active().len() <= 1 {
             self.elect_at = cx.now.elapsed + Duration::from_millis(1);

@@ -5,27 +5,27 @@ use std::fmt;
 /// The state of a controller. The names are those that tools and logs show.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum State {
-    /// Waits for membership, its group and the configuration.
+    /// Waiting for the membership, the process group and the configuration.
     Starting,
-    /// Waits for a DC to let it in.
+    /// Waiting to be admitted by a DC.
     Pending,
-    /// In, under another node's lead.
+    /// Joined, while another node is the DC.
     NotDc,
     /// A DC is being elected.
     Election,
-    /// Leads, and collects requests to join.
+    /// This node is the DC and is collecting join requests.
     Integration,
-    /// Leads, and waits for those it let in to confirm.
+    /// This node is the DC and is waiting for admitted nodes to confirm their join.
     FinalizeJoin,
-    /// Leads, and waits for the scheduler.
+    /// This node is the DC and is waiting for the scheduler.
     PolicyEngine,
-    /// Leads, and carries out a transition.
+    /// This node is the DC and is executing a transition.
     TransitionEngine,
-    /// Leads, with nothing to do.
+    /// This node is the DC and is idle.
     Idle,
-    /// On its way out.
+    /// The controller is shutting down.
     Stopping,
-    /// It has left the cluster, and the process may end.
+    /// The controller has left the cluster, and the process may exit.
     Terminate,
 }
 
@@ -47,7 +47,7 @@ impl State {
         }
     }
 
-    /// Whether resources may be acted upon.
+    /// Whether resource actions may be executed in this state.
     pub const fn may_act(self) -> bool {
         matches!(
             self,

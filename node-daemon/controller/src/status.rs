@@ -1,4 +1,4 @@
-//! Changes of the CIB that tell how cluster nodes stand.
+//! CIB updates that record the state of cluster nodes.
 
 use cib_model::{Document, Element};
 use cluster_mailbox::{CibUpdate, NodeId, Scope, SharedDocument};
@@ -12,8 +12,8 @@ pub fn write_node_state(cx: &mut Context, node: NodeId) {
     }
 }
 
-/// How a node stands, for the CIB. Once it is out of the ring it no longer wants to leave: what was expected of it
-/// tells whether it did so in order.
+/// The `node_state` to write for a node. Once it has left the membership its shutdown request is dropped; `expected`
+/// shows whether it left cleanly.
 pub fn node_state(cx: &Context, node: NodeId) -> Vec<CibUpdate> {
     let mut updates: Vec<CibUpdate> =
         cx.peers.node_state(node).map(modify_status).into_iter().collect();
@@ -41,7 +41,7 @@ pub fn state_of(cib: &Document, node: NodeId) -> Option<Element<'_>> {
     cib.root().child("status")?.children_named("node_state").find(|it| it.xml_id() == Some(&id))
 }
 
-/// Removes a node's history; resources that wait for it go on doing so.
+/// Removes a node's operation history, except for resources with a shutdown lock.
 pub fn history_removal(cx: &Context, name: &str) -> Vec<CibUpdate> {
     let state = format!("/cib/status/node_state[@uname='{name}']");
     if !cx.options.shutdown_lock {

@@ -1,7 +1,8 @@
-//! What a member of a large cluster tells a new DC in place of its history, which the CIB most likely has.
+//! The history digest that a member of a large cluster sends to a new DC instead of its operation history, which the
+//! CIB most likely has already.
 //!
-//! The DC compares the summary with its CIB. If they differ it makes another offer in the same round, which the node
-//! answers with the history.
+//! The DC compares the digest with its CIB. If they differ, it sends another offer in the same round, which the node
+//! answers with the full history.
 
 use cib_model::digest::md5_hex;
 use cib_model::{Document, Element};

@@ -1,4 +1,4 @@
-//! What the actions of a transition do.
+//! The tasks of transition actions, such as start, stop and fence.
 
 /// The task of an action, as far as the controller treats it in a way of its own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,7 +1,7 @@
-//! A failover daemon: it plans from a CIB, runs agents, and fences a node that is lost.
+//! A failover daemon that schedules from a CIB, runs agents, and fences lost nodes.
 //!
-//! `cargo run -p cluster-failover --example failover -- 1`, and 2 and 3 in other terminals. Each stands for a machine;
-//! the fence agent ends the processes that are listed in its directory.
+//! Run `cargo run -p cluster-failover --example failover -- 1`, and 2 and 3 in other terminals. Each process stands for
+//! a node; the fence agent kills the processes that are listed in its directory.
 #![allow(deprecated)]
 
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Carries out orders with resource agents and fence agents.
+//! Executes actions with resource agents and fence agents.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
@@ -116,10 +116,10 @@ impl Agents {
         Ok(agents)
     }
 
-    /// Takes the fence devices and topology from a changed CIB.
+    /// Updates the fence devices and topology from a changed CIB.
     ///
     /// # Errors
-    /// When they cannot work.
+    /// When the fencing configuration is invalid.
     pub fn configure(&mut self, cib: &Document) -> Result<(), Error> {
         let fencing = configuration::fencing(cib, &self.node)?;
         self.devices.clone_from(&fencing.devices);
@@ -132,7 +132,7 @@ impl Agents {
         self.workers.register(name, Box::new(move || Box::new(new())));
     }
 
-    /// For how long to wait at most for the descriptor before the next [`Agents::turn`].
+    /// The longest time to wait for the descriptor before the next [`Agents::turn`].
     pub fn timeout(&self) -> Option<Duration> {
         let unread = (!self.endings.is_empty()).then_some(Duration::ZERO);
         let drivers = [self.executor.timeout(), self.fencer.timeout(), self.workers.timeout()];
@@ -150,7 +150,7 @@ impl Agents {
         self.collect()
     }
 
-    /// Begins an order; its end comes from [`Agents::next_report`].
+    /// Starts executing an action. Its result comes from [`Agents::next_report`].
     pub fn begin(&mut self, order: Order) -> Result<(), Error> {
         let Order { key, work, .. } = order;
         match work {

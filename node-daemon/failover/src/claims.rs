@@ -1,4 +1,4 @@
-//! The claim that an order needs, and the effect of a result on claims.
+//! The claim that an action needs, and the effect of a result on claims.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! One node's part in the ledger, on either kind of log: it joins, takes its orders, and as the leader gives them.
+//! One node's use of the shared state, on either kind of log: it joins, receives its actions, and as the leader issues
+//! them.
 
 use std::ops::Deref;
 use std::time::{Duration, Instant};

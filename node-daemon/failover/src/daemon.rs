@@ -15,7 +15,7 @@ use crate::{Agents, DurableCib, Error, Order, Report, Resource, now};
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub enum Event {
-    /// This node has begun an order.
+    /// This node has started an action.
     Order(Order),
     /// This node has a result; see [`Report::failure`].
     Report(Report),

@@ -1,4 +1,4 @@
-//! The ledger on disk, in a durable log.
+//! The shared cluster state, persisted in a durable log.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -171,10 +171,11 @@ impl DurableCib {
         self.coordinator.log.node.timeout().min(self.coordinator.timeout())
     }
 
-    /// Handles what has arrived, and blocks only to sync the log. The leader also records lost nodes and gives orders.
+    /// Handles received messages, and blocks only to sync the log. The leader also records lost nodes and issues
+    /// actions.
     ///
     /// # Errors
-    /// When the log fails, or this node was removed. End the process then.
+    /// When the log fails, or this node was removed. The process must then exit.
     pub fn turn(&mut self) -> Result<(), Error> {
         self.node().turn(Some(Duration::ZERO))?;
         self.coordinator.log.collect()?;
@@ -204,7 +205,7 @@ impl DurableCib {
         Ok(())
     }
 
-    /// The next order for this node. Each is handed out once, and must be answered with a report.
+    /// The next action for this node. Each is returned once, and must be answered with a report.
     pub fn next_order(&mut self) -> Option<Order> {
         self.coordinator.next_order()
     }
@@ -212,12 +213,13 @@ impl DurableCib {
     /// Records a result or an attribute on all nodes.
     ///
     /// # Errors
-    /// When 4,096 are waiting for quorum.
+    /// When 4,096 reports are already waiting for quorum.
     pub fn report(&mut self, report: Report) -> Result<(), Error> {
         self.coordinator.report(report)
     }
 
-    /// Whether this node leads, nothing is in flight, and the last plan is out of date.
+    /// Whether a new transition is needed: this node is the leader, no action is in flight, and the last transition is
+    /// out of date.
     pub fn wants_plan(&self) -> bool {
         self.coordinator.wants_plan()
     }
@@ -231,7 +233,7 @@ impl DurableCib {
         self.coordinator.carry_out(transition)
     }
 
-    /// Makes the leader plan again, once the orders in flight have ended. Any node may ask.
+    /// Makes the leader calculate a new transition once the actions in flight have completed. Any node may request it.
     ///
     /// # Errors
     /// As [`DurableCib::report`].

@@ -1,28 +1,28 @@
-//! Why a daemon cannot start or go on.
+//! The errors of a failover daemon.
 
-/// Why a daemon cannot start or go on. After one, end the process: the others will fence the node.
+/// Why a daemon failed to start or cannot continue. The process must then exit; the other nodes will fence this one.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
     /// The CIB is invalid, does not match the cluster, or asks for what only `node-daemon` does.
     #[error("the CIB: {0}")]
     Cib(String),
-    /// Fence devices or topology cannot work.
+    /// The configuration of fence devices or topology is invalid.
     #[error(transparent)]
     Fencing(#[from] fencing::fencer::ConfigurationError),
     /// A node or a fence device has a name that the fencer does not take.
     #[error(transparent)]
     Name(#[from] fencing::name::NameError),
-    /// The member cannot start or go on.
+    /// The cluster member failed to start or cannot continue.
     #[error(transparent)]
     Member(#[from] cluster_member::Error),
     /// The durable log cannot be opened or written.
     #[error(transparent)]
     Log(#[from] cluster_member::durable::Error),
-    /// A result or order could not be recorded, or this node was removed.
+    /// A result or action could not be recorded, or this node was removed.
     #[error(transparent)]
     Request(#[from] cluster_member::durable::RequestError),
-    /// A hand-made order has an invalid name or parameter.
+    /// A manually created action has an invalid name or parameter.
     #[error("invalid order: {0}")]
     Order(String),
     /// An operation was not queued.
@@ -40,7 +40,7 @@ pub enum ConfigureError {
     /// The CIB is invalid or asks for what only `node-daemon` does, or the resource does not exist.
     #[error("invalid change: {0}")]
     Invalid(String),
-    /// Another change came first.
+    /// Another change to the configuration was committed first.
     #[error("the configuration has changed in the meantime")]
     Conflict,
     /// A node can be removed, renamed or replaced only once it has been fenced.

@@ -1,8 +1,8 @@
 //! A small failover daemon, and its parts.
 //!
-//! [`Daemon`] runs resources, written in Rust ([`Resource`]) or as OCF agents, and fences lost nodes. It is this loop
-//! around a [`DurableCib`], which turns the leader's transition into an [`Order`] for each step, and [`Agents`], which
-//! carries out this node's orders and gives a [`Report`] on each. Write the loop yourself to replace a part.
+//! [`Daemon`] runs resources, written in Rust ([`Resource`]) or as OCF agents, and fences lost nodes. It is the loop
+//! below around two parts. A [`DurableCib`] turns the leader's transition into one [`Order`] per action. [`Agents`]
+//! executes this node's actions and returns a [`Report`] for each. Write the loop yourself to replace a part.
 //!
 //! ```
 //! use cluster_failover::policy_engine::{Options, plan};

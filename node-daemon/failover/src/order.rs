@@ -1,4 +1,4 @@
-//! One step of a transition, for one node.
+//! One action of a transition, for one node.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,7 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 
-/// One step of a transition, for [`Agents::begin`](crate::Agents::begin). It is displayed without parameters.
+/// One action of a transition, to be passed to [`Agents::begin`](crate::Agents::begin). Its `Display` form omits the
+/// parameters.
+#[doc(alias = "action")]
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Order {
     /// The transition key, by which a report names its order.
@@ -30,7 +32,7 @@ pub(crate) enum Work {
     Fence { target: u32, name: String, task: FenceTask, timeout: Duration },
 }
 
-/// What an [`Order`] asks for.
+/// The kind of action that an [`Order`] requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum OrderKind<'o> {
@@ -40,8 +42,8 @@ pub enum OrderKind<'o> {
     Stop,
     /// Check the resource once.
     Probe,
-    /// Check the resource now and then at this interval. Report the first result and each different one, until any
-    /// order other than a check or `notify` arrives for the resource.
+    /// Monitor the resource immediately and then at this interval. Report the first result and each change of result,
+    /// until an action other than a probe, monitor or `notify` arrives for the resource.
     Monitor(Duration),
     /// Promote the resource.
     Promote,
@@ -49,11 +51,11 @@ pub enum OrderKind<'o> {
     Demote,
     /// Run another action of the agent, such as `migrate_to` or `notify`.
     Action(&'o str),
-    /// End the recurring operation with this interval.
+    /// Cancel the recurring operation with this interval.
     Cancel(Duration),
-    /// Nothing but the report, which clears the resource's failures.
+    /// Clear the resource's failures. No agent runs; sending the report has that effect.
     ClearFailures,
-    /// End the resource's recurring operations; the report deletes its history.
+    /// Cancel the resource's recurring operations; the report deletes its history.
     DeleteHistory,
     /// Reboot the node with this name.
     Reboot(&'o str),
@@ -62,9 +64,10 @@ pub enum OrderKind<'o> {
 }
 
 impl Order {
-    /// An order that no transition gave, for testing a [`Resource`](crate::Resource) or an executor of your own.
+    /// Creates an action outside any transition, for testing a [`Resource`](crate::Resource) or an executor of your
+    /// own.
     ///
-    /// It has no claim, and a timeout of 20 s. `agent` is written like `ocf:rust:Web`, and fence orders ignore it and
+    /// It has no claim, and a timeout of 20 s. `agent` is written like `ocf:rust:Web`; fencing actions ignore it and
     /// `resource`.
     ///
     /// # Errors
@@ -80,7 +83,7 @@ impl Order {
         Ok(Order { key: String::new(), node: 0, work })
     }
 
-    /// What is to be done.
+    /// The kind of action.
     pub fn kind(&self) -> OrderKind<'_> {
         match &self.work {
             Work::Run { request, .. } => match request.action.as_str() {
@@ -113,7 +116,7 @@ impl Order {
         }
     }
 
-    /// The agent to run, if the order runs one.
+    /// The agent to run, if the action runs one.
     pub fn agent(&self) -> Option<&AgentSpec> {
         let Work::Run { resource, .. } = &self.work else { return None };
         Some(&resource.agent)

@@ -1,4 +1,4 @@
-//! What a node reports: the results of orders and monitors, and its attributes.
+//! A node's reports: the results of actions and monitors, and its attributes.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ pub(crate) fn failure(reason: &str) -> Outcome {
     Outcome::new(OcfExit::Error, ExecStatus::Done, line.collect::<String>())
 }
 
-/// The end of an order or a new result of a monitor, for [`DurableCib::report`](crate::DurableCib::report).
+/// The result of an action or a changed result of a monitor, for [`DurableCib::report`](crate::DurableCib::report).
 #[derive(Debug, Clone)]
 pub struct Report(pub(crate) Ending);
 
@@ -46,17 +46,17 @@ pub(crate) enum Ending {
 }
 
 impl Report {
-    /// The order was carried out. For a probe or monitor, that means [`Activity::Running`].
+    /// Reports that an action succeeded. For a probe or monitor, that means [`Activity::Running`].
     pub fn succeeded(order: &Order) -> Report {
         Report::ended(order, Outcome::new(OcfExit::Ok, ExecStatus::Done, ""))
     }
 
-    /// What a probe or monitor has found.
+    /// Reports the resource state that a probe or monitor has found.
     pub fn monitored(order: &Order, activity: Activity) -> Report {
         Report::ended(order, Outcome::new(activity.exit(), ExecStatus::Done, ""))
     }
 
-    /// The order failed. Orders that run no agent and fence nobody cannot fail, and count as done.
+    /// Reports that an action failed. Actions that neither run an agent nor fence cannot fail, and count as complete.
     pub fn failed(order: &Order, reason: &str) -> Report {
         Report::ended(order, failure(reason))
     }
@@ -115,14 +115,14 @@ impl Report {
         }
     }
 
-    /// What a probe or monitor has found; `None` if it failed, and for other reports.
+    /// The resource state that a probe or monitor has found; `None` if it failed, and for other reports.
     pub fn activity(&self) -> Option<Activity> {
         let outcome = &self.result().filter(|result| result.action.is("monitor"))?.outcome;
         let all = [Activity::Stopped, Activity::Running, Activity::Promoted];
         all.into_iter().find(|one| outcome.status == ExecStatus::Done && one.exit() == outcome.exit)
     }
 
-    /// What went wrong, if the result is not the planned one.
+    /// A description of the failure, if the result is not the expected one.
     pub fn failure(&self) -> Option<String> {
         match &self.0 {
             Ending::Ran(result) if is_failure(result) => {

@@ -10,7 +10,7 @@ use crate::report::Ending;
 /// Any error. Its text is recorded as the reason of the failure.
 pub type Failure = Box<dyn std::error::Error + Send + Sync>;
 
-/// What a monitor has found.
+/// The state of a resource, as found by a monitor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Activity {

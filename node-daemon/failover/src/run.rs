@@ -1,4 +1,4 @@
-//! The leader's transition under way: which orders are due. No I/O.
+//! The leader's current transition, and which of its actions are ready. No I/O.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

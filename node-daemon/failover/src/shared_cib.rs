@@ -1,4 +1,4 @@
-//! The ledger in memory, on a member of the ring.
+//! The shared cluster state in memory, replicated over the ring.
 
 use std::io;
 use std::ops::Deref;
@@ -80,7 +80,7 @@ impl SharedCib {
         self.0.log.replica.state().names.get(&self.0.me).map_or("", String::as_str)
     }
 
-    /// The member below: who is there, who leads.
+    /// The underlying member, for membership and leadership.
     pub fn member(&self) -> &Member {
         self.0.log.replica.member()
     }
@@ -90,12 +90,13 @@ impl SharedCib {
         self.0.log.replica.take_trouble()
     }
 
-    /// For how long to wait at most for the descriptor before the next [`SharedCib::turn`].
+    /// The longest time to wait for the descriptor before the next [`SharedCib::turn`].
     pub fn timeout(&self) -> Option<Duration> {
         self.0.log.replica.timeout().into_iter().chain([self.0.timeout()]).min()
     }
 
-    /// Handles what has arrived, without blocking. The leader also records lost nodes and gives the orders that are due.
+    /// Handles received messages without blocking. The leader also records lost nodes and issues the actions that are
+    /// ready.
     pub fn turn(&mut self) -> Result<(), Error> {
         self.0.log.replica.turn(Some(Duration::ZERO))?;
         if self.name().is_empty() {
@@ -106,7 +107,7 @@ impl SharedCib {
         self.0.turn()
     }
 
-    /// The next order for this node. Each is handed out once, and must be answered with a report.
+    /// The next action for this node. Each is returned once, and must be answered with a report.
     pub fn next_order(&mut self) -> Option<Order> {
         self.0.next_order()
     }
@@ -119,7 +120,8 @@ impl SharedCib {
         self.0.report(report)
     }
 
-    /// Whether this member leads, nothing is under way, and the last plan is out of date.
+    /// Whether a new transition is needed: this member is the leader, no action is in flight, and the last transition
+    /// is out of date.
     pub fn wants_plan(&self) -> bool {
         self.0.wants_plan()
     }

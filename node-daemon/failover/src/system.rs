@@ -15,7 +15,7 @@ pub fn now() -> DateTime {
     DateTime::from_epoch(UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().cast_signed(), 0)
 }
 
-/// Blocks until one of the two needs a turn, or a signal arrives.
+/// Blocks until `cib` or `agents` needs a turn, or a signal arrives.
 pub fn wait(cib: &SharedCib, agents: &Agents) -> io::Result<()> {
     wait_for(cib, agents, cib.timeout())
 }

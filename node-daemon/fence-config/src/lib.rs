@@ -22,16 +22,16 @@ use fencing::topology::read_levels;
 use fencing::watchdog::WatchdogOption;
 use policy_engine::fence_devices::FenceDevice;
 
-/// What a CIB says at some time.
+/// The fencing configuration that a CIB yields at a given time.
 pub struct Reading {
-    /// What the fencer needs of the CIB.
+    /// The fencer's configuration.
     pub configuration: Configuration,
-    /// Epoch seconds at which rules may give another answer.
+    /// When date-based rules may evaluate differently, in epoch seconds.
     pub recheck_by: Option<i64>,
 }
 
-/// Reads a CIB, or its `configuration`, for the node of this name. `own_watchdog` is the time after which
-/// its watchdog resets it, if it has one.
+/// Reads the fencing configuration for the named node from a CIB or its `configuration` element. `own_watchdog` is the
+/// timeout of the node's watchdog, if it has one.
 pub fn read(
     document: &Document,
     node: &str,
@@ -75,7 +75,7 @@ fn definition(device: FenceDevice) -> Option<DeviceDefinition> {
 /// The names of the time for watchdog fencing, the one that counts first.
 const WATCHDOG_OPTIONS: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];
 
-/// The time for watchdog fencing as it is configured: the first value of that name, whatever rules say.
+/// The configured watchdog fencing timeout: the first value of the cluster option, ignoring rules.
 pub fn watchdog_option(document: &Document) -> Option<&str> {
     WATCHDOG_OPTIONS.iter().find_map(|name| {
         let mut pairs = document.root().descendants().filter(|pair| pair.name() == "nvpair");

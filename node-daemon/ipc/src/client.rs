@@ -1,4 +1,4 @@
-//! The other end: how our own command lines speak to a node.
+//! The client side of a connection, as our CLI tools use it.
 
 use std::io::{self, Read, Write};
 use std::os::fd::AsRawFd;
@@ -19,7 +19,7 @@ use crate::parts::{Assembly, Message, MessageError, frames};
 /// How long a server may take to answer a handshake.
 pub(crate) const HANDSHAKE: Duration = Duration::from_secs(5);
 
-/// Why there is no connection, or no answer.
+/// Why a connection or a request failed.
 #[derive(Debug, Error)]
 pub enum ClientError {
     /// No daemon listens at this endpoint.
@@ -27,10 +27,10 @@ pub enum ClientError {
     Unreachable {
         /// Name of the endpoint.
         endpoint: String,
-        /// As the system says.
+        /// The I/O error.
         error: io::Error,
     },
-    /// Somebody listens who is neither root, nor the cluster's user, nor oneself.
+    /// The server runs as a user other than root, the cluster user or the client's own user.
     #[error("{endpoint} is served by user {uid}, who is not to be trusted")]
     Untrusted {
         /// Name of the endpoint.
@@ -41,10 +41,10 @@ pub enum ClientError {
     /// The daemon has refused the connection, or its first answer is not understood.
     #[error(transparent)]
     Handshake(#[from] HandshakeError),
-    /// A message is wrong.
+    /// A message is malformed or too long.
     #[error(transparent)]
     Message(#[from] MessageError),
-    /// The server is gone.
+    /// The server closed the connection.
     #[error("the server has closed the connection")]
     Closed,
     /// No answer in time.
@@ -75,15 +75,15 @@ pub struct Client {
 }
 
 impl Client {
-    /// Connects.
+    /// Connects to an endpoint.
     ///
     /// # Errors
-    /// When nobody listens, or nobody to be trusted, or the handshake fails.
+    /// When no server is listening, the server's user is untrusted, or the handshake fails.
     pub fn connect(place: &Place, endpoint: Endpoint) -> Result<Client, ClientError> {
         Client::connect_to(place, endpoint.name())
     }
 
-    /// Connects to an endpoint by its name, which need not be one that a node of ours has.
+    /// Connects to an endpoint by name, which need not be one of [`Endpoint`].
     ///
     /// # Errors
     /// As [`Client::connect`].
@@ -122,7 +122,7 @@ impl Client {
         })
     }
 
-    /// Speaks another layout than the newest, to a server that knows no other.
+    /// Uses this header layout instead of the newest, for servers that support only that one.
     #[must_use]
     pub fn speaking(self, layout: Layout) -> Client {
         Client { layout, ..self }
@@ -131,7 +131,7 @@ impl Client {
     /// Sends a request.
     ///
     /// # Errors
-    /// When the server is gone, or does not take it in time.
+    /// When the connection is closed, or sending times out.
     pub fn send(
         &mut self,
         text: &str,
@@ -163,7 +163,7 @@ impl Client {
     /// Waits for the response to a request.
     ///
     /// # Errors
-    /// When the server is gone, or takes too long.
+    /// When the connection is closed, or the timeout expires.
     pub fn response(&mut self, id: i32, timeout: Duration) -> Result<String, ClientError> {
         let end = Instant::now() + timeout;
         loop {
@@ -178,7 +178,7 @@ impl Client {
     /// Waits for the next event.
     ///
     /// # Errors
-    /// When the server is gone, or takes too long.
+    /// When the connection is closed, or the timeout expires.
     pub fn event(&mut self, timeout: Duration) -> Result<String, ClientError> {
         let end = Instant::now() + timeout;
         loop {
@@ -193,7 +193,7 @@ impl Client {
     /// Sends a request and waits for its response.
     ///
     /// # Errors
-    /// When the server is gone, or takes too long.
+    /// When the connection is closed, or the timeout expires.
     pub fn ask(&mut self, text: &str, timeout: Duration) -> Result<String, ClientError> {
         let id = self.send(text, true, timeout)?;
         self.response(id, timeout)

@@ -5,7 +5,7 @@ use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-/// A service that clients can connect to.
+/// An IPC endpoint of one of the node's daemons.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Endpoint {
     /// The CIB, to read and write.
@@ -14,15 +14,15 @@ pub enum Endpoint {
     CibRead,
     /// As [`Endpoint::CibWrite`], for daemons.
     CibShared,
-    /// Requests to fence, and news of fencing.
+    /// The fencer: fencing requests and notifications.
     Fencer,
-    /// Transient node attributes.
+    /// The attribute manager: transient node attributes.
     Attributes,
-    /// The DC, nodes, and clean-ups of resources.
+    /// The controller: queries about the DC and nodes, and resource cleanup.
     Controller,
-    /// Agents that run on this node.
+    /// The executor, which runs agents on this node.
     Executor,
-    /// The state of the daemons.
+    /// The supervisor: the state of the node's daemons.
     Supervisor,
 }
 
@@ -39,7 +39,7 @@ impl Endpoint {
         Endpoint::Supervisor,
     ];
 
-    /// The name clients know.
+    /// The IPC name that clients connect to, such as `cib_rw`.
     pub const fn name(self) -> &'static str {
         match self {
             Endpoint::CibWrite => "cib_rw",
@@ -53,7 +53,7 @@ impl Endpoint {
         }
     }
 
-    /// Whether it is one of the CIB's.
+    /// Whether this is one of the CIB manager's endpoints.
     pub const fn is_cib(self) -> bool {
         matches!(self, Endpoint::CibWrite | Endpoint::CibRead | Endpoint::CibShared)
     }
@@ -72,18 +72,18 @@ pub const DIRECTORY_VARIABLE: &str = "UNDERSTUDY_IPC_DIRECTORY";
 /// Length of a name in an abstract address; names are padded with zeros, which are part of them.
 const ABSTRACT_LENGTH: usize = 107;
 
-/// Where the sockets of a node are.
+/// The location of a node's IPC sockets.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Place {
-    /// Abstract addresses of the network namespace, as the classic tools expect.
+    /// Abstract Unix sockets in the network namespace, as Pacemaker's and corosync's tools expect.
     #[default]
     Namespace,
-    /// Files in a directory.
+    /// Socket files in a directory.
     Directory(PathBuf),
 }
 
 impl Place {
-    /// The place the environment names.
+    /// The directory in [`DIRECTORY_VARIABLE`] if that is set, and otherwise [`Place::Namespace`].
     pub fn from_environment() -> Place {
         match std::env::var_os(DIRECTORY_VARIABLE) {
             Some(directory) if !directory.is_empty() => Place::Directory(directory.into()),
@@ -118,8 +118,8 @@ impl Place {
         }
     }
 
-    /// The address of one of a connection's datagram sockets. They have abstract addresses everywhere;
-    /// their names are those of directories nobody else can make.
+    /// The address of one of a connection's datagram sockets. These addresses are always abstract, and are derived from
+    /// the name of a directory that no other user can create.
     ///
     /// # Errors
     /// When the name is too long for a socket.

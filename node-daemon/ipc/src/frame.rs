@@ -1,14 +1,14 @@
-//! One message on the wire: 40 bytes of header and a text.
+//! The wire format of one message: a 40-byte header followed by text.
 //!
-//! Two layouts with one version number are in use. A frame shows by itself which it has, and an
-//! answer is written in the layout of the question.
+//! Two header layouts share one version number. The layout is detected from each frame, and a response uses the layout
+//! of its request.
 
 use thiserror::Error;
 
 /// Bytes of the header.
 pub const HEADER_LENGTH: usize = 40;
 
-/// Id of a message that says good-bye.
+/// The message id with which a client announces that it disconnects.
 pub const DISCONNECT: i32 = -3;
 
 const VERSION: u8 = 1;
@@ -23,33 +23,33 @@ pub mod flag {
     pub const RESPONSE_WANTED: u32 = 0x200;
     /// The message is an event, not an answer.
     pub const EVENT: u32 = 0x1_0000;
-    /// Internal to the classic servers, and visible.
+    /// A flag that Pacemaker's servers use internally, but that appears on the wire.
     pub const INTERNAL: u32 = 0x2_0000;
-    /// One of several parts.
+    /// The frame is part of a multipart message.
     pub const PART: u32 = 0x8_0000;
-    /// The last of several parts.
+    /// The frame is the last part of a multipart message.
     pub const LAST_PART: u32 = 0x10_0000;
 }
 
-/// Where the header's fields are.
+/// The layout of the frame header, which depends on the Pacemaker version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Layout {
-    /// Up to 3.0.0: compression, no parts.
+    /// Pacemaker up to 3.0.0: supports compression, but not multipart messages.
     Old,
-    /// From 3.0.1: parts, no compression.
+    /// Pacemaker 3.0.1 and later: supports multipart messages, but not compression.
     New,
 }
 
-/// Why bytes are no frame.
+/// Why a frame could not be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum FrameError {
-    /// Shorter than a header.
+    /// The message is shorter than a header.
     #[error("a message of {0} bytes; a header alone has {HEADER_LENGTH}")]
     Short(usize),
-    /// The length it gives is not the length it has.
+    /// The length in the header differs from the actual length.
     #[error("a message of {has} bytes says it has {says}")]
     Length {
-        /// The length of the message that came, in bytes.
+        /// The actual length, in bytes.
         has: usize,
         /// Bytes that the header announces.
         says: i64,
@@ -62,7 +62,7 @@ pub enum FrameError {
 /// One message, or a part of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Frame<'b> {
-    /// Number of the request it is or answers.
+    /// The id of the request; a response repeats it.
     pub id: i32,
     /// See the module [`flag`].
     pub flags: u32,
@@ -72,7 +72,7 @@ pub struct Frame<'b> {
     pub part: u16,
     /// Length of the text with its NUL once decompressed (old layout).
     pub expanded: u32,
-    /// What follows the header.
+    /// The bytes after the header.
     pub payload: &'b [u8],
 }
 
@@ -88,10 +88,10 @@ impl<'b> Frame<'b> {
         (bytes.len() >= 4).then(|| u32_at(bytes, 0) as i32)
     }
 
-    /// Reads a frame.
+    /// Decodes a frame.
     ///
     /// # Errors
-    /// When it is none.
+    /// When the bytes are not a valid frame.
     pub fn decode(bytes: &'b [u8]) -> Result<Frame<'b>, FrameError> {
         let Some(payload) = bytes.get(HEADER_LENGTH..) else {
             return Err(FrameError::Short(bytes.len()));

@@ -2,13 +2,13 @@
 
 use thiserror::Error;
 
-/// Length of a client's opening.
+/// The length of a client's handshake request, in bytes.
 pub const REQUEST_LENGTH: usize = 24;
 
-/// Bytes of the answer.
+/// The length of the server's handshake answer, in bytes.
 pub const ANSWER_LENGTH: usize = 12_328;
 
-/// Smallest maximum message size a server agrees to, and the size of buffers of the classic stack.
+/// The lowest message size limit that a server agrees to, in bytes. It equals Pacemaker's buffer size.
 pub const MESSAGE_SIZE: u32 = 131_072;
 
 /// Largest message size a client can ask for.
@@ -20,22 +20,22 @@ const SOCKETS: i32 = 0;
 const SHARED_MEMORY: i32 = 1;
 const NAME_LENGTH: usize = 4096;
 
-/// Why bytes are no handshake.
+/// Why a handshake failed.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum HandshakeError {
-    /// The first word is another.
+    /// The message id is not that of a handshake.
     #[error("handshake with message id {0}; it must be -1")]
     Id(i32),
-    /// The size is another.
+    /// The handshake has the wrong size: actual and expected.
     #[error("handshake of size {0}; it must be {1}")]
     Size(i32, usize),
-    /// The server refuses, with a negative error number.
+    /// The server refused the connection with this negative errno.
     #[error("the server refused the connection: {}", std::io::Error::from_raw_os_error(.0.saturating_abs()))]
     Refused(i32),
-    /// The server offers another transport than the client speaks.
+    /// The server offers a transport that the client does not support.
     #[error("the server offers transport {0}, which this client does not speak")]
     Transport(i32),
-    /// A name has no end or is not text.
+    /// A name is not NUL-terminated text.
     #[error("a name in the handshake is not NUL-terminated text")]
     Name,
 }
@@ -46,10 +46,10 @@ fn word(bytes: &[u8], at: usize) -> i32 {
     i32::from_ne_bytes(word)
 }
 
-/// What a client sends first on a new connection.
+/// The handshake request that a client sends on a new connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Request {
-    /// Largest message it wants to exchange.
+    /// The largest message size that the client requests, in bytes.
     pub message_size: u32,
 }
 
@@ -63,10 +63,10 @@ impl Request {
         out
     }
 
-    /// Reads one.
+    /// Decodes a handshake request.
     ///
     /// # Errors
-    /// When it is none.
+    /// When the message id or the size is invalid.
     pub fn decode(bytes: &[u8; REQUEST_LENGTH]) -> Result<Request, HandshakeError> {
         match (word(bytes, 0), word(bytes, 8)) {
             (AUTHENTICATE, size) if size as usize == REQUEST_LENGTH => {
@@ -77,22 +77,22 @@ impl Request {
         }
     }
 
-    /// The size to agree on.
+    /// The message size limit that the server agrees to for this request.
     pub fn agreed_size(self) -> u32 {
         self.message_size.clamp(MESSAGE_SIZE, LARGEST_MESSAGE_SIZE)
     }
 }
 
-/// A server's answer: it accepts, and speaks through datagram sockets.
+/// The handshake answer of a server that accepts the client and uses datagram sockets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Answer {
     /// Bytes of the largest message that the server takes.
     pub message_size: u32,
-    /// Identifies the connection; clients do not look at it.
+    /// Identifies the connection; clients ignore it.
     pub token: u64,
     /// Path of the shared control file.
     pub control: String,
-    /// Start of the names of the datagram sockets.
+    /// The prefix of the datagram sockets' names.
     pub base: String,
 }
 
@@ -102,15 +102,15 @@ impl Answer {
         accepted(self.message_size, self.token, &[self.control.clone(), self.base.clone()])
     }
 
-    /// The bytes of a refusal with an error number.
+    /// Encodes a handshake answer that refuses the client with this errno.
     pub fn refusal(errno: i32) -> Vec<u8> {
         head(-errno.abs())
     }
 
-    /// Reads one.
+    /// Decodes a handshake answer.
     ///
     /// # Errors
-    /// When it is none, a refusal, or offers another transport.
+    /// When it is malformed, refuses the client, or offers another transport.
     pub fn decode(bytes: &[u8; ANSWER_LENGTH]) -> Result<Answer, HandshakeError> {
         let (message_size, token) = read_head(bytes, SOCKETS)?;
         Ok(Answer { message_size, token, control: name(bytes, 0)?, base: name(bytes, 1)? })
@@ -122,9 +122,9 @@ impl Answer {
 pub struct MemoryAnswer {
     /// Bytes of the largest message that the server takes.
     pub message_size: u32,
-    /// Identifies the connection; clients do not look at it.
+    /// Identifies the connection; clients ignore it.
     pub token: u64,
-    /// How the paths of the rings for requests, answers and events begin.
+    /// The path prefixes of the ring buffers for requests, responses and events.
     pub names: [String; 3],
 }
 
@@ -136,10 +136,10 @@ impl MemoryAnswer {
         out
     }
 
-    /// Reads one.
+    /// Decodes a handshake answer.
     ///
     /// # Errors
-    /// When it is none, a refusal, or offers another transport.
+    /// When it is malformed, refuses the client, or offers another transport.
     pub fn decode(bytes: &[u8; ANSWER_LENGTH]) -> Result<MemoryAnswer, HandshakeError> {
         let (message_size, token) = read_head(bytes, SHARED_MEMORY)?;
         let names = [name(bytes, 0)?, name(bytes, 1)?, name(bytes, 2)?];

@@ -1,6 +1,6 @@
-//! Who is at the other end of a connection.
+//! The credentials and access rights of a connection's peer.
 
-/// Who is at the other end, as the kernel says.
+/// The credentials of a connection's peer, as the kernel reports them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Credentials {
     /// Id of the process.
@@ -11,13 +11,13 @@ pub struct Credentials {
     pub gid: u32,
 }
 
-/// What a client may do.
+/// The identity and access rights of a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Access {
     /// Id of the process.
     pub pid: i32,
-    /// The user's name, or what stands for a user without one.
+    /// The user's name, or a placeholder if the user has none.
     pub user: String,
-    /// Root, the cluster's user, or the user the daemon runs as: access control does not apply.
+    /// Whether the client is root, the cluster user or the daemon's own user, to whom ACLs do not apply.
     pub privileged: bool,
 }

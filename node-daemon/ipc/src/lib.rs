@@ -1,17 +1,17 @@
-//! Local connections between the daemons of a cluster node and their clients.
+//! Local IPC between the daemons of a cluster node and their clients, compatible with libqb.
 //!
-//! Connections are made as in the classic stack, so that its unmodified programs can be clients of a new daemon, and
-//! a new program a client of the old daemons. The crate knows how a connection begins, how messages travel and who
-//! is at the other end; what is said is up to those who use it.
+//! Unmodified Pacemaker and corosync clients can therefore connect to a new daemon, and new clients to the existing
+//! daemons. The crate implements the handshake, the message transport and peer authentication; message contents are up
+//! to the caller.
 //!
-//! The modules in the order in which data flows: an [`endpoint`] is what a client connects to; the [`handshake`]
-//! settles sizes and names; [`identity`] is who the kernel says the client is. A [`frame`] is one message of text,
-//! [`parts`] make whole texts of frames. [`server`] and [`client`] are the two ends on real sockets.
+//! In data flow order: a client connects to an [`endpoint`]; the [`handshake`] negotiates sizes and names; [`identity`]
+//! holds the client's credentials. A [`frame`] is one text message on the wire, and [`parts`] reassembles and splits
+//! long messages. [`server`] and [`client`] are the two sides on real sockets.
 //!
-//! Messages travel through datagram sockets, or through `ring`s in memory that both ends share, which is faster and
-//! what clients of corosync's services expect. [`ring_client`] is a client of these.
+//! Messages travel over datagram sockets, or over shared-memory ring buffers (`ring`), which are faster and which
+//! corosync's clients expect. [`ring_client`] is a client for the latter.
 //!
-//! A daemon that answers every text with the same one is in `examples/echo.rs`. Its client:
+//! `examples/echo.rs` has an echo server. Its client:
 //!
 //! ```no_run
 //! use cluster_ipc::client::{Client, ClientError};
@@ -58,11 +58,11 @@ pub use identity::{Access, Credentials};
 pub use packet::Packet;
 pub use server::Transport;
 
-/// One of the two ways from a server to its client.
+/// One of the two channels from a server to its client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Channel {
-    /// Answers to the request with the same number.
+    /// Responses, which carry the id of their request.
     Response,
-    /// Events, and answers that come later.
+    /// Events and asynchronous replies.
     Event,
 }

@@ -1,8 +1,8 @@
-//! Files that two processes have in memory at once. This is the only module with unsafe code.
+//! Memory-mapped files shared between two processes. This is the only module with unsafe code.
 //!
-//! The other process can write to the memory at any time, and cut the file short under it. So whoever reads here
-//! copies first and judges the copy, and a page that is gone is replaced by an empty one instead of ending this
-//! process with SIGBUS: [`Mapping::is_cut`] tells.
+//! The other process can write to the memory or truncate the file at any time. Readers therefore copy data before they
+//! validate it. A page lost by truncation is replaced by a zeroed page, instead of killing this process with SIGBUS;
+//! [`Mapping::is_cut`] reports that.
 
 #![allow(unsafe_code)]
 

@@ -1,4 +1,4 @@
-//! A message of any kind.
+//! A binary message with a shareable body.
 
 use bytes::Bytes;
 
@@ -17,7 +17,7 @@ impl Packet {
         self.head.len() + self.body.len()
     }
 
-    /// Whether there are none.
+    /// Whether the message has no bytes.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }

@@ -1,4 +1,4 @@
-//! Whole texts from frames and frames from texts: parts, compression, limits.
+//! Converts between complete messages and frames: multipart messages, compression and size limits.
 
 use std::borrow::Cow;
 use std::io::{Read, Write};
@@ -16,31 +16,31 @@ pub const MAX_TEXT: usize = 32 << 20;
 /// Why a message is not accepted or not sent.
 #[derive(Debug, Error)]
 pub enum MessageError {
-    /// A frame is wrong.
+    /// A frame is malformed.
     #[error(transparent)]
     Frame(#[from] FrameError),
-    /// A part comes where another is expected.
+    /// A part of a multipart message arrived out of sequence.
     #[error("part {got} of message {id}, but part {expected} of message {of} is due")]
     Part {
-        /// Number of the message.
+        /// The message id of the received part.
         id: i32,
-        /// Number of the part that came.
+        /// The number of the received part.
         got: u16,
-        /// Number of the part that was due.
+        /// The number of the expected part.
         expected: usize,
-        /// Number of the message it belongs to.
+        /// The message id of the expected part.
         of: i32,
     },
     /// The text is longer than the reader allows.
     #[error("a message of more than {limit} bytes")]
     TooLong {
-        /// The most bytes that the reader takes.
+        /// The size limit, in bytes.
         limit: usize,
     },
     /// Not UTF-8, or no NUL at the end.
     #[error("a message that is not NUL-terminated UTF-8 text")]
     NotText,
-    /// Compressed data that do not expand to what they say.
+    /// Decompression failed, or did not yield the declared length.
     #[error("compressed message: {0}")]
     Compression(std::io::Error),
 }
@@ -48,7 +48,7 @@ pub enum MessageError {
 /// A message whose text is complete.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Message {
-    /// Number given by the client.
+    /// The message id that the client assigned.
     pub id: i32,
     /// Flags of the last frame.
     pub flags: u32,
@@ -58,7 +58,7 @@ pub struct Message {
     pub text: String,
 }
 
-/// Puts parts together.
+/// Reassembles multipart messages from frames.
 #[derive(Debug, Default)]
 pub struct Assembly {
     id: i32,
@@ -67,10 +67,10 @@ pub struct Assembly {
 }
 
 impl Assembly {
-    /// Takes a frame; gives a message if it completes one.
+    /// Adds a frame. Returns the message if this frame completes it.
     ///
     /// # Errors
-    /// When it does not fit. What was begun is dropped then.
+    /// When the frame is malformed, out of sequence or exceeds the size limit. The partial message is then dropped.
     pub fn take(&mut self, bytes: &[u8]) -> Result<Option<Message>, MessageError> {
         let taken = self.try_take(bytes);
         if taken.is_err() {
@@ -144,10 +144,10 @@ fn text_of<'f>(frame: &Frame<'f>) -> Result<Cow<'f, [u8]>, MessageError> {
     })
 }
 
-/// The frames of a text, each at most `size` bytes.
+/// Encodes a text as frames of at most `size` bytes each.
 ///
 /// # Errors
-/// In the old layout, when it does not fit even compressed.
+/// In the old layout, when the text does not fit in one frame even after compression.
 pub fn frames(
     id: i32,
     flags: u32,

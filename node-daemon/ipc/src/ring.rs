@@ -1,8 +1,8 @@
-//! A ring buffer in memory that a server and a client share: one writes messages, the other reads them.
+//! A single-producer, single-consumer ring buffer in memory shared between a server and a client.
 //!
-//! It is two files. The header has the place of the writer and of the reader, counted in words of 32 bits, and a
-//! semaphore with the number of unread messages; the data have each message behind its length and a mark. Each end
-//! trusts its own place alone: what the other end has written is checked against the ring's size.
+//! It consists of two files. The header file holds the write and read positions, in 32-bit words, and a semaphore that
+//! counts unread messages. In the data file, each message follows its length and a marker. Each side trusts only its
+//! own position, and checks everything that the peer wrote against the size of the ring.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -40,13 +40,13 @@ const MARGIN: usize = 12;
 /// The largest page size in use on servers (ppc64le, some aarch64 kernels).
 const LARGEST_PAGE: usize = 64 << 10;
 
-/// Why the other end is not to be spoken with any longer.
+/// Why a ring buffer is unusable, so that the connection must be closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum RingError {
-    /// A message has no end mark, or its length cannot be.
+    /// A message has no valid marker, or an impossible length.
     #[error("the other end has written nonsense into the shared memory")]
     Nonsense,
-    /// A file of the ring is shorter than it was.
+    /// A file of the ring buffer was truncated.
     #[error("the other end has cut the shared memory short")]
     Cut,
 }
@@ -84,11 +84,11 @@ fn names(name: &str) -> [String; 2] {
 }
 
 impl Ring {
-    /// Makes a ring of two new files whose paths begin with `name`. Their memory is set aside at once, for a
-    /// client would crash on memory that cannot be had. `own` says whose they are.
+    /// Creates a ring buffer as two new files with the path prefix `name`. Their memory is allocated up front, because
+    /// a client would crash on a failed page fault. `own` sets their ownership.
     ///
     /// # Errors
-    /// When the files cannot be made, or there is not enough memory.
+    /// When the files cannot be created, or there is not enough memory.
     pub fn create(
         name: &str,
         message: usize,
@@ -114,10 +114,10 @@ impl Ring {
         Ok(Ring { header, data, words, own: 0 })
     }
 
-    /// Opens a ring that a server has made.
+    /// Opens a ring buffer that a server has created.
     ///
     /// # Errors
-    /// When it is not there or of another size.
+    /// When it does not exist or has a different size.
     pub fn open(name: &str, message: usize) -> io::Result<Ring> {
         let length = data_length(message, page_size());
         let map = |path: &str, length| {
@@ -133,10 +133,10 @@ impl Ring {
         Ok(Ring { header, data, words, own: 0 })
     }
 
-    /// Writes a message, which is `head` and `body` one after the other. False if there is no room for it now.
+    /// Writes `head` followed by `body` as one message. Returns false if there is currently no space.
     ///
     /// # Errors
-    /// When the other end does not keep to the rules.
+    /// When the peer has corrupted the ring buffer.
     pub fn write(&mut self, head: &[u8], body: &[u8]) -> Result<bool, RingError> {
         let length = head.len() + body.len();
         let at = self.own;
@@ -159,16 +159,16 @@ impl Ring {
     /// Reads the next message, if there is one.
     ///
     /// # Errors
-    /// When the other end does not keep to the rules.
+    /// When the peer has corrupted the ring buffer.
     pub fn read(&mut self) -> Result<Option<Vec<u8>>, RingError> {
         let is_there = self.header.semaphore(UNREAD).try_wait();
         self.take_if(is_there)
     }
 
-    /// The same, waiting for one.
+    /// Waits up to `longest` for the next message.
     ///
     /// # Errors
-    /// When the other end does not keep to the rules.
+    /// When the peer has corrupted the ring buffer.
     pub fn wait(&mut self, longest: Duration) -> Result<Option<Vec<u8>>, RingError> {
         let is_there = self.header.semaphore(UNREAD).wait(longest);
         self.take_if(is_there)

@@ -16,7 +16,8 @@ const MESSAGE_SIZE: u32 = 1 << 20;
 /// How often a client that waits for an answer looks whether the server is still there.
 const LOOK: Duration = Duration::from_millis(200);
 
-/// A connection. Requests have one answer each, which comes in their order; events come besides.
+/// A shared-memory IPC connection. Each request gets one response, in request order; events arrive on a separate
+/// channel.
 #[derive(Debug)]
 pub struct RingClient {
     setup: UnixStream,
@@ -29,7 +30,7 @@ impl RingClient {
     /// Connects to an endpoint.
     ///
     /// # Errors
-    /// When nobody listens, the handshake fails, or this client is refused.
+    /// When no server is listening, the handshake fails, or the server refuses this client.
     pub fn connect(place: &Place, endpoint: &str) -> Result<RingClient, ClientError> {
         let unreachable = |error| ClientError::Unreachable { endpoint: endpoint.to_owned(), error };
         let address = place.named(endpoint).map_err(unreachable)?;
@@ -45,10 +46,10 @@ impl RingClient {
         Ok(RingClient { setup, requests, responses, events: ring(&names[2])? })
     }
 
-    /// Sends a request. False if the server has not read enough yet to take it.
+    /// Sends a request. Returns false if the request buffer is full.
     ///
     /// # Errors
-    /// When the server is gone.
+    /// When the connection is closed.
     pub fn send(&mut self, request: &[u8]) -> Result<bool, ClientError> {
         if !self.requests.write(request, &[]).map_err(std::io::Error::from)? {
             return Ok(false);
@@ -60,10 +61,10 @@ impl RingClient {
         }
     }
 
-    /// Waits for the next answer.
+    /// Waits for the next response.
     ///
     /// # Errors
-    /// When the server is gone, or takes too long.
+    /// When the connection is closed, or the timeout expires.
     pub fn response(&mut self, timeout: Duration) -> Result<Vec<u8>, ClientError> {
         let end = Instant::now() + timeout;
         loop {
@@ -83,7 +84,7 @@ impl RingClient {
     /// Waits for the next event.
     ///
     /// # Errors
-    /// When the server is gone, or there is none in time.
+    /// When the connection is closed, or the timeout expires.
     pub fn event(&mut self, timeout: Duration) -> Result<Vec<u8>, ClientError> {
         let end = Instant::now() + timeout;
         loop {

@@ -1,4 +1,4 @@
-//! Who an envelope is from and for.
+//! Senders and recipients of envelopes.
 
 use std::fmt;
 
@@ -6,6 +6,7 @@ use cluster_types::NodeId;
 use serde::{Deserialize, Serialize};
 
 /// A subsystem of a node; part of an [`Address`].
+#[doc(alias = "subsystem")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Room {
     /// Ordered messages, membership and quorum.
@@ -18,22 +19,22 @@ pub enum Room {
     Executor,
     /// Fences nodes.
     Fencer,
-    /// Transitions from CIBs.
+    /// The scheduler, which calculates transitions from the CIB.
     Scheduler,
-    /// Election, join, execution of transitions.
+    /// The controller: DC election, join protocol and execution of transitions.
     Controller,
-    /// Local clients: command lines and agents.
+    /// The IPC server for local clients, such as CLI tools and agents.
     Clients,
-    /// Starts, watches and stops the others.
+    /// Starts, monitors and stops the other subsystems.
     Supervisor,
-    /// Feeds the watchdog of the machine while the others are well.
+    /// Feeds the node's watchdog while the other subsystems are healthy.
     Watchdog,
-    /// Looks at the others from outside, as the demonstration does.
+    /// An external observer of the other subsystems, such as the demo.
     Observer,
 }
 
 impl Room {
-    /// All of them, in the order in which they are started.
+    /// All subsystems, in start order.
     pub const ALL: [Room; 11] = [
         Room::Messaging,
         Room::Cib,
@@ -48,7 +49,7 @@ impl Room {
         Room::Observer,
     ];
 
-    /// The name, for logs and command lines.
+    /// The name of the subsystem in logs and command-line arguments.
     pub const fn name(self) -> &'static str {
         match self {
             Room::Messaging => "messaging",
@@ -65,12 +66,12 @@ impl Room {
         }
     }
 
-    /// Reads a name as command lines and logs have it.
+    /// Parses a subsystem name, as used in logs and command-line arguments.
     pub fn from_name(name: &str) -> Option<Room> {
         Room::ALL.into_iter().find(|room| room.name() == name)
     }
 
-    /// Whether the subsystems of this kind form a group across the nodes.
+    /// Whether this subsystem's instances on all nodes form a process group.
     pub const fn has_group(self) -> bool {
         matches!(self, Room::Cib | Room::Attributes | Room::Fencer | Room::Controller)
     }
@@ -96,14 +97,14 @@ pub struct Address {
 pub enum Target {
     /// A subsystem of the sender's node.
     Here(Room),
-    /// A subsystem of one node, in order with what is sent to all.
+    /// A subsystem of one node. The message is ordered with the messages sent to all nodes.
     Node(NodeId, Room),
     /// A subsystem of all nodes, the sender's included, in total order.
     All(Room),
 }
 
 impl Target {
-    /// The subsystem, whichever nodes are meant.
+    /// The target subsystem, regardless of the node.
     pub const fn room(self) -> Room {
         match self {
             Target::Here(room) | Target::Node(_, room) | Target::All(room) => room,

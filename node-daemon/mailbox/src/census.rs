@@ -8,7 +8,7 @@ use policy_engine::report::monitor::monitor;
 use policy_engine::report::snapshot::{PrimitiveStatus, ResourceStatus};
 use policy_engine::report::status::Display;
 
-/// What runs in a CIB of the current schema. An instance that has failed or is still starting does not count.
+/// Counts the running resource instances in a CIB of the current schema. Failed and starting instances do not count.
 pub fn census(cib: &Document, now: DateTime) -> Census {
     let snapshot = monitor(cib, now, &Display { pending: true, ..Display::monitor() }).snapshot;
     let mut counts: BTreeMap<&str, (usize, usize)> = BTreeMap::new();

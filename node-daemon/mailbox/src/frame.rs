@@ -1,4 +1,4 @@
-//! The bytes of envelopes and their parts.
+//! The binary encoding of envelopes and their parts.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -7,38 +7,38 @@ use serde::de::DeserializeOwned;
 /// sender.
 pub const MAX_FRAME: usize = 64 << 20;
 
-/// Why bytes are no envelope.
+/// Why an envelope could not be encoded or decoded.
 #[derive(Debug, thiserror::Error)]
 pub enum FrameError {
-    /// It is longer than [`MAX_FRAME`].
+    /// The encoded envelope is longer than [`MAX_FRAME`].
     #[error("a message of {0} bytes; at most {MAX_FRAME} are accepted")]
     TooLong(usize),
-    /// It does not decode.
+    /// Decoding failed.
     #[error("undecodable message of {length} bytes: {source}")]
     Undecodable {
         /// Bytes of the envelope.
         length: usize,
-        /// What is wrong.
+        /// The decoder's error.
         source: postcard::Error,
     },
-    /// It does not encode.
+    /// Encoding failed.
     #[error("message cannot be encoded: {0}")]
     Unencodable(postcard::Error),
 }
 
-/// The bytes of a value.
+/// Encodes a value.
 ///
 /// # Errors
-/// When they would be too many.
+/// When encoding fails or the result exceeds [`MAX_FRAME`].
 pub fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, FrameError> {
     let bytes = postcard::to_stdvec(value).map_err(FrameError::Unencodable)?;
     if bytes.len() > MAX_FRAME { Err(FrameError::TooLong(bytes.len())) } else { Ok(bytes) }
 }
 
-/// The value of bytes.
+/// Decodes a value.
 ///
 /// # Errors
-/// When they are none, or too many.
+/// When the bytes are malformed or exceed [`MAX_FRAME`].
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, FrameError> {
     if bytes.len() > MAX_FRAME {
         return Err(FrameError::TooLong(bytes.len()));

@@ -1,16 +1,16 @@
-//! The subsystems of a cluster node, as state machines with mailboxes, and what they say to each other.
+//! The interface of a cluster node's subsystems, which are state machines with mailboxes, and the messages between
+//! them.
 //!
-//! A [`Subsystem`] takes [`Envelope`]s and fills [`Outputs`] with further ones. An [`Address`] is one subsystem of
-//! one node. How an envelope travels is up to whoever runs the subsystems: in memory, as bytes ([`encode`]), or to all
-//! nodes in one order. A [`Sealed`] envelope is passed on without being read.
+//! A [`Subsystem`] receives [`Envelope`]s and adds the envelopes that it sends to [`Outputs`]. An [`Address`] is one
+//! subsystem of one node. The caller chooses the transport: in memory, as bytes ([`encode`]), or by totally ordered
+//! multicast. A [`Sealed`] envelope is forwarded without decoding its body.
 //!
 //! # Drain contract
-//! After [`Subsystem::handle`] or [`Subsystem::handle_timeout`], take everything from the [`Outputs`] and
-//! carry it out, then wait for an envelope, at most until [`Subsystem::poll_timeout`]. Spurious calls of
-//! `handle_timeout` do nothing.
+//! After [`Subsystem::handle`] or [`Subsystem::handle_timeout`], drain the [`Outputs`] and execute them. Then wait for
+//! an envelope, at most until [`Subsystem::poll_timeout`]. Spurious calls of `handle_timeout` do nothing.
 //!
 //! # Example
-//! A subsystem that says how it is, and what it answers:
+//! A subsystem that answers health checks:
 //!
 //! ```
 //! use cluster_mailbox::{
@@ -74,42 +74,44 @@ pub use shared::SharedTransition;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// The release of Pacemaker that programs are to take this for: they compare versions.
+/// The Pacemaker version that is reported to clients, which compare versions.
 pub const PACEMAKER: &str = "3.0.1";
 
-/// Most nodes of a small cluster. A larger one joins, elects and stores histories differently.
+/// The maximum number of nodes in a small cluster. Larger clusters use different procedures for joins, elections and
+/// storing operation history.
 pub const SMALL_CLUSTER: usize = 16;
 
-/// An envelope: who sends what to whom.
+/// A message between subsystems, with its sender and recipient.
 #[derive(Debug, Clone, serde::Serialize, serde::Deserialize)]
 pub struct Envelope {
     /// The subsystem that sends it.
     pub from: Address,
     /// The subsystem that gets it, at one node or at several.
     pub to: Target,
-    /// What is said.
+    /// The message itself.
     pub body: Body,
 }
 
-/// What a subsystem wants done.
+/// The effects that a subsystem requests: envelopes to send, and possibly its own exit.
 #[derive(Debug, Default)]
 pub struct Outputs {
     /// Envelopes to be delivered, in order.
     pub envelopes: VecDeque<(Target, Body)>,
-    /// The subsystem has ended, for this reason.
+    /// The exit reason, if the subsystem has exited.
     pub ended: Option<Ending>,
 }
 
-/// Why a subsystem ended.
+/// The exit reason of a subsystem.
+#[doc(alias = "ExitReason")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Ending {
-    /// It has ended in order.
+    /// The subsystem exited cleanly.
     Done,
-    /// It failed; start it again.
+    /// The subsystem failed and should be restarted.
     Failed,
-    /// It must not be started again: the node leaves the cluster.
+    /// The subsystem failed and must not be restarted; the node leaves the cluster.
     Fatal,
-    /// The node must be taken down at once.
+    /// The node must self-fence immediately.
     Panic,
 }
 
@@ -134,7 +136,7 @@ impl Outputs {
         self.envelopes.push_back((Target::Node(to.node, to.room), body.into()));
     }
 
-    /// Ends the subsystem; the first reason counts.
+    /// Makes the subsystem exit. If this is called several times, the first reason is used.
     pub fn end(&mut self, ending: Ending) {
         self.ended.get_or_insert(ending);
     }
@@ -142,16 +144,16 @@ impl Outputs {
 
 /// A state machine with a mailbox. See the [crate](self) for the drain contract.
 pub trait Subsystem {
-    /// Which one it is.
+    /// Identifies this subsystem.
     fn room(&self) -> Room;
 
-    /// Begins; called once, before any envelope.
+    /// Starts the subsystem. Called once, before any envelope.
     fn start(&mut self, now: Now, out: &mut Outputs);
 
-    /// Takes one envelope; what it leads to is added to `out`.
+    /// Handles one envelope, and adds the resulting effects to `out`.
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs);
 
-    /// Does what is due.
+    /// Handles expired timers.
     fn handle_timeout(&mut self, now: Now, out: &mut Outputs);
 
     /// When to call [`Subsystem::handle_timeout`] at the latest, on the clock of [`Now::elapsed`].

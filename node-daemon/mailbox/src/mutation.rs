@@ -1,33 +1,33 @@
-//! Planted mistakes: the simulation is trusted because it finds them. They exist only with the feature
-//! `mutations`, one at a time and for the thread that plants it.
+//! Mutation testing: deliberate bugs that the simulation must detect. They exist only with the feature `mutations`. One
+//! is active at a time, and only in the thread that enables it.
 
-/// A mistake that tests plant, to see that they find it.
+/// A deliberate bug that mutation tests enable, to verify that the simulation detects it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mutation {
-    /// A DC goes on planning and acting between a change of the ring and the verdict of the votes on it.
+    /// The DC keeps scheduling and executing actions after a membership change, before quorum is recalculated.
     ActBeforeVerdict,
     /// Fencing that failed counts as success.
     TrustFailedFencing,
-    /// The joined CIB replaces another one only if its version is not lower.
+    /// The CIB chosen in a join replaces a node's CIB only if its version is not lower.
     JoinByVersion,
-    /// A node that comes back does not know in which ring its CIB was the cluster's.
+    /// A restarted node forgets the last quorate version of its CIB.
     ForgetCertificate,
-    /// A DC does not look for others.
+    /// A DC does not detect other DCs.
     IgnoreOtherDc,
-    /// A node that is lost is taken for one that left in order.
+    /// A lost node is treated as if it had shut down cleanly.
     ExpectLossOfAll,
-    /// A change that is ordered while a CIB is on its way to all is not in what comes out.
+    /// A change that is delivered during a CIB sync is missing from the synced CIB.
     ForgetOvertaken,
     /// A change of the CIB is acknowledged before the other nodes have it.
     AcknowledgeEarly,
-    /// A change of the CIB is acknowledged before a join has settled whose CIB the cluster has.
+    /// A CIB change is acknowledged before a join has decided which node's CIB the cluster uses.
     AcknowledgeOpen,
-    /// Failures are not counted, and no result that is not as expected makes the DC plan anew.
+    /// Failures are not counted, and unexpected results do not trigger a new transition.
     IgnoreFailures,
 }
 
 impl Mutation {
-    /// Every mistake, for tests that plant them all.
+    /// All mutations, for tests that enable each in turn.
     pub const ALL: [Mutation; 10] = [
         Mutation::ActBeforeVerdict,
         Mutation::TrustFailedFencing,
@@ -47,25 +47,26 @@ thread_local! {
     static PLANTED: std::cell::Cell<Option<Mutation>> = const { std::cell::Cell::new(None) };
 }
 
-/// Plants a mistake in this thread, or takes the planted one away.
+/// Enables a mutation in this thread, or disables the current one with `None`.
 #[cfg(feature = "mutations")]
 pub fn plant(mutation: Option<Mutation>) {
     PLANTED.set(mutation);
 }
 
-/// Whether this mistake is planted. Never without the feature.
+/// Whether this mutation is enabled. Always false without the feature `mutations`.
 #[cfg(feature = "mutations")]
 pub fn planted(mutation: Mutation) -> bool {
     PLANTED.get() == Some(mutation)
 }
 
-/// Whether this mistake is planted. Never without the feature.
+/// Whether this mutation is enabled. Always false without the feature `mutations`.
 #[cfg(not(feature = "mutations"))]
 pub const fn planted(_: Mutation) -> bool {
     false
 }
 
-/// More such mistakes. Unlike [`Mutation`], which programs may match exhaustively, this list can grow.
+/// Further deliberate bugs for mutation tests. Unlike [`Mutation`], which callers may match exhaustively, this list can
+/// grow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Mistake {
@@ -77,25 +78,25 @@ pub enum Mistake {
     JournalNotSynced,
     /// A new CIB file counts as durable before its name is synced.
     DirectoryNotSynced,
-    /// A record of the journal is applied whatever its digest says.
+    /// A journal record is applied without verifying its digest.
     TrustTornRecord,
     /// The result of an earlier transition confirms the action of the same number.
     ConfirmByOldResult,
-    /// An abort has a priority that holds nothing back.
+    /// A transition abort has too low a priority to block any action.
     AbortTooLow,
-    /// The DC goes on waiting for fencing that has ended, also in later transitions.
+    /// The DC keeps waiting for fencing that has completed, even in later transitions.
     KeepFencingTokens,
-    /// A stop counts as done as soon as it is ordered.
+    /// A stop counts as complete as soon as it is sent.
     ConfirmWhenSent,
-    /// At a join, what a node ran before it was restarted stays in the CIB.
+    /// A join leaves the operation history from before the node's restart in the CIB.
     JoinWithoutRemoval,
-    /// A guest node counts as fenced before its machine was looked for.
+    /// A guest node counts as fenced before its VM or container was probed.
     GuestFencedUnseen,
-    /// The scheduler orders nothing after a stop.
+    /// The scheduler drops the orderings that make actions wait for a stop.
     StartBeforeStop,
     /// The scheduler does not order a promotion after the demotion.
     PromoteBeforeDemote,
-    /// The scheduler orders nothing after fencing.
+    /// The scheduler drops the orderings that make actions wait for fencing.
     StartBeforeFencing,
 }
 
@@ -104,7 +105,7 @@ thread_local! {
 }
 
 impl Mistake {
-    /// Every mistake, for tests that plant them all.
+    /// All mutations of this type, for tests that enable each in turn.
     pub const ALL: &[Mistake] = &[
         Mistake::RenameBeforeSync,
         Mistake::ReplaceBeforeJournal,
@@ -122,13 +123,13 @@ impl Mistake {
         Mistake::StartBeforeFencing,
     ];
 
-    /// Plants a mistake in this thread, or takes the planted one away.
+    /// Enables a mutation in this thread, or disables the current one with `None`.
     #[cfg(feature = "mutations")]
     pub fn plant(mistake: Option<Mistake>) {
         MISTAKE.set(mistake);
     }
 
-    /// Whether this mistake is planted. Never without the feature.
+    /// Whether this mutation is enabled. Always false without the feature `mutations`.
     #[inline]
     pub fn is_planted(self) -> bool {
         cfg!(feature = "mutations") && MISTAKE.get() == Some(self)

@@ -1,4 +1,4 @@
-//! Operations of the controller as [`lrm`] takes them, and as the history records them.
+//! Converts the controller's operations to [`lrm`] requests and to history entries.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use lrm::operation::{Action, Interval, Parameters, Request, RequestError, Resour
 
 use crate::{Acceptance, AgentName, Now, Operation};
 
-/// What stands for an operation on a node until it ends; nothing if it is of a kind that the history leaves out.
+/// The history entry of a pending operation on a node; `None` for actions that the history omits.
 pub fn acceptance(
     now: Now,
     node: &str,
@@ -28,16 +28,16 @@ pub fn acceptance(
     })
 }
 
-/// Which agent an operation runs.
+/// The agent that an operation runs.
 ///
 /// # Errors
-/// When the name is none.
+/// When the agent name is invalid.
 pub fn agent_of(operation: &Operation) -> Result<AgentSpec, AgentSpecError> {
     let AgentName { class, provider, kind } = &operation.agent;
     AgentSpec::new(class, provider.as_deref(), kind)
 }
 
-/// What the history says of a node beside an operation's result.
+/// The node-specific data that a history entry records along with an operation's result.
 pub fn context<'c>(node: &'c str, metadata: Option<&'c AgentMetadata>) -> HistoryContext<'c> {
     HistoryContext {
         node,
@@ -52,10 +52,10 @@ pub fn attributes(entry: &HistoryEntry) -> Vec<(String, String)> {
     entry.attributes().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-/// An operation as [`lrm`] takes it.
+/// Converts an operation to an [`lrm`] request.
 ///
 /// # Errors
-/// When a name or a parameter cannot be one.
+/// When a name or a parameter is invalid.
 pub fn lrm_request(operation: &Operation) -> Result<Request, RequestError> {
     let pairs = operation.parameters.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let parameters = Parameters::from_pairs(pairs)?;

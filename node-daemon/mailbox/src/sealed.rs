@@ -1,8 +1,8 @@
-//! Envelopes that travel unopened: who carries one reads the outside alone.
+//! Envelopes that are routed by their addresses without decoding the body.
 
 use super::{Address, Envelope, FrameError, MAX_FRAME, Target, decode};
 
-/// An envelope whose content is still bytes.
+/// An envelope whose body is still encoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sealed {
     /// The subsystem that sends it.
@@ -13,20 +13,20 @@ pub struct Sealed {
     pub body: Vec<u8>,
 }
 
-/// An envelope on its way, opened or not.
+/// An envelope in transit, whose body may or may not be decoded.
 #[derive(Debug)]
 pub enum Parcel {
-    /// Opened, or never sealed.
+    /// The body is decoded, or was never encoded.
     Open(Envelope),
-    /// Not opened yet.
+    /// The body is still encoded.
     Sealed(Sealed),
 }
 
 impl Parcel {
-    /// The envelope.
+    /// Returns the envelope, decoding its body if necessary.
     ///
     /// # Errors
-    /// When its bytes are none.
+    /// When the body cannot be decoded.
     pub fn open(self) -> Result<Envelope, FrameError> {
         match self {
             Parcel::Open(envelope) => Ok(envelope),
@@ -36,10 +36,10 @@ impl Parcel {
 }
 
 impl Sealed {
-    /// Reads the outside of an encoded envelope.
+    /// Parses the addresses of an encoded envelope, and leaves the body encoded.
     ///
     /// # Errors
-    /// When it is none.
+    /// When the bytes are not a valid envelope.
     pub fn read(bytes: &[u8]) -> Result<Sealed, FrameError> {
         if bytes.len() > MAX_FRAME {
             return Err(FrameError::TooLong(bytes.len()));
@@ -49,7 +49,7 @@ impl Sealed {
         Ok(Sealed { from, to, body: body.to_vec() })
     }
 
-    /// For whom an encoded envelope is, without a copy of its content.
+    /// The recipient of an encoded envelope, read without copying the body.
     pub fn addressee(bytes: &[u8]) -> Option<Target> {
         postcard::take_from_bytes::<(Address, Target)>(bytes).ok().map(|((_, to), _)| to)
     }
@@ -69,7 +69,7 @@ impl Sealed {
         self.after(Vec::new())
     }
 
-    /// The bytes of the whole envelope behind their number, as between processes.
+    /// The encoded envelope with a length prefix, as sent between processes.
     pub fn into_frame(self) -> Vec<u8> {
         let mut frame = self.after(vec![0; 4]);
         let length = u32::try_from(frame.len() - 4).unwrap_or(u32::MAX);
@@ -77,10 +77,10 @@ impl Sealed {
         frame
     }
 
-    /// Opens it.
+    /// Decodes the body.
     ///
     /// # Errors
-    /// When its content is none.
+    /// When the body cannot be decoded.
     pub fn open(&self) -> Result<Envelope, FrameError> {
         Ok(Envelope { from: self.from, to: self.to, body: decode(&self.body)? })
     }

@@ -11,17 +11,17 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use policy_engine::transition::read;
 
-/// A transition that costs nothing to send within a process.
+/// A reference-counted transition, which is sent within a process without copying.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SharedTransition(Arc<Transition>);
 
 impl SharedTransition {
-    /// Takes a transition that will not be changed any more.
+    /// Wraps a finished transition for sharing.
     pub fn new(transition: Transition) -> SharedTransition {
         SharedTransition(Arc::new(transition))
     }
 
-    /// The transition itself, copied only if somebody else holds it.
+    /// Unwraps the transition, cloning it only if other references exist.
     pub fn into_transition(self) -> Transition {
         Arc::unwrap_or_clone(self.0)
     }

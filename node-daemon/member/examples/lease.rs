@@ -1,6 +1,6 @@
-//! One of three processes holds a lease, and never two.
+//! Three processes compete for a lease, which at most one holds at a time.
 //!
-//! `cargo run -p cluster-member --example lease -- 1`, and 2 and 3 in other terminals. End the holder: another
+//! Run `cargo run -p cluster-member --example lease -- 1`, and 2 and 3 in other terminals. Kill the holder, and another
 //! takes over.
 
 use std::time::Duration;

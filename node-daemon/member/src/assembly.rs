@@ -1,14 +1,15 @@
-//! Who is there, whether they may act, and who of them leads, without I/O.
+//! Membership, quorum and leader election for one member, without I/O.
 //!
-//! After each call take all of [`Assembly::poll_word`] and [`Assembly::poll_event`]. Words go to the group in which
-//! every member is, with [`Guarantee::Safe`]: whoever has one knows that the others have it.
+//! After each call, drain [`Assembly::poll_word`] and [`Assembly::poll_event`]. Multicast the protocol messages to the
+//! group that all members are in, with [`Guarantee::Safe`], so that a message is delivered only once all members have
+//! it.
 //!
-//! In a new ring the votes are counted as soon as all its nodes are in the group: a word that is said before is lost to
-//! those that come later. Then each member says when it led last, and the latest leader goes on, else the lowest id.
-//! The order of messages does the rest: all come to that at the same point.
+//! In a new ring, quorum is calculated once all its nodes are in the group, because late joiners miss earlier messages.
+//! Each member then announces when it was last the leader; the most recent leader continues, or else the lowest id
+//! wins. Total ordering makes all members reach that result at the same point.
 //!
-//! A [`Member`](crate::Member) appends its node lists to that claim. Quorum follows from them once all members do, and
-//! from the votes while a member runs release 0.1.0.
+//! A [`Member`](crate::Member) appends its node lists to that announcement. Quorum is calculated from them once all
+//! members do so, and from the votes while a member runs release 0.1.0.
 //!
 //! [`Guarantee::Safe`]: cpg::Guarantee::Safe
 
@@ -29,36 +30,38 @@ use crate::node_lists::{List, Lists, Ring};
 /// Longest message that can be sent, in bytes.
 pub const MAX_MESSAGE: usize = 1_000_000;
 
-/// How the cluster stands, at one point of the order of messages.
+/// The membership, quorum state and leader at one point in the message order.
+#[doc(alias = "membership")]
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Standing {
-    /// Number of the ring that the members form; later rings have higher ones.
+    /// The sequence number of the ring; later rings have higher numbers.
     pub ring: u64,
     /// The members, ascending.
     pub members: Vec<NodeId>,
-    /// They are more than half, and all of them know it.
+    /// Whether the members are a majority, and all of them know that.
     pub quorate: bool,
-    /// Who leads; nobody without quorum.
+    /// The leader; `None` without quorum.
     pub leader: Option<NodeId>,
     /// The node lists of which the members were a majority when they gained quorum. Empty if the votes decide.
     pub(crate) lists: BTreeSet<List>,
 }
 
-/// What a member learns, in the same order everywhere.
+/// An event that all members receive in the same order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Event {
-    /// Members came or went, or there is another leader.
+    /// The membership or the leader has changed.
     Changed(Standing),
-    /// A member sent this to all.
+    /// A message that a member multicast to all members.
     Message {
-        /// Who sent it.
+        /// The sender.
         from: NodeId,
-        /// What was sent.
+        /// The message bytes.
         payload: Bytes,
     },
-    /// Something that whoever runs the node should look into, such as a node with another key.
+    /// A warning that an operator should investigate, such as a node with a different key.
+    #[doc(alias = "warning")]
     Trouble(String),
 }
 
@@ -74,7 +77,7 @@ enum Word<'w> {
     Message(&'w [u8]),
 }
 
-/// See the [module](self).
+/// The membership and leader election state machine of one member. See the [module](self).
 #[derive(Debug)]
 pub struct Assembly {
     me: NodeId,
@@ -108,7 +111,7 @@ fn votes_id(node: NodeId) -> Option<quorum::NodeId> {
 }
 
 impl Assembly {
-    /// A member with these votes, in no ring.
+    /// Creates a member with this quorum configuration, not yet in any ring.
     pub fn new(me: NodeId, votes: Votes) -> Assembly {
         Assembly {
             me,
@@ -143,12 +146,12 @@ impl Assembly {
         self.claim();
     }
 
-    /// How the cluster stands.
+    /// The current membership, quorum state and leader.
     pub fn standing(&self) -> &Standing {
         &self.standing
     }
 
-    /// Sends a message to all members, this one included. A longer one than [`MAX_MESSAGE`] is refused with false.
+    /// Multicasts a message to all members, including this one. Returns false if it is longer than [`MAX_MESSAGE`].
     pub fn send(&mut self, payload: &[u8]) -> bool {
         if payload.len() > MAX_MESSAGE {
             return false;
@@ -162,12 +165,12 @@ impl Assembly {
         self.words.extend(postcard::to_stdvec(word).map(Bytes::from));
     }
 
-    /// The next word for the group.
+    /// The next protocol message to multicast to the group.
     pub fn poll_word(&mut self) -> Option<Bytes> {
         self.words.pop_front()
     }
 
-    /// The next thing to be told.
+    /// The next event for the application.
     pub fn poll_event(&mut self) -> Option<Event> {
         self.events.pop_front()
     }
@@ -178,7 +181,7 @@ impl Assembly {
         self.votes.poll_timeout().into_iter().chain(is_starting.then_some(self.started_by)).min()
     }
 
-    /// Lets timers of the votes run out. `now` is the time since any fixed moment.
+    /// Handles expired quorum timers. `now` is the time since any fixed origin.
     pub fn handle_timeout(&mut self, now: Duration) {
         if self.votes.poll_timeout().is_some_and(|at| at <= now) {
             self.vote(now, Input::Timeout);
@@ -192,7 +195,7 @@ impl Assembly {
         }
     }
 
-    /// Takes an event of the node, which has one connection: that to the group.
+    /// Handles an event of the CPG node, whose only connection must be the one to the members' group.
     pub fn handle(&mut self, now: Duration, event: &NodeEvent) {
         match event {
             NodeEvent::Configuration(configuration) => self.configure(now, configuration),

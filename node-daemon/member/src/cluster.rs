@@ -1,4 +1,4 @@
-//! What all members have to know: the nodes, their addresses, and the key.
+//! The cluster configuration that all members share: the nodes, their addresses, and the key.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -14,34 +14,34 @@ use quorum::votes::Votes;
 /// The time in which a silent node is noticed, unless [`Cluster::token`] says otherwise.
 const TOKEN: Duration = Duration::from_millis(1000);
 
-/// Why a cluster cannot work as it is described.
+/// Why a cluster configuration is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Unusable {
-    /// The node itself is not among the nodes.
+    /// The local node is not in the node list.
     #[error("node {0} is not among the cluster's nodes: {1}")]
     Unknown(u32, String),
-    /// 0 means nobody.
+    /// A node has the id 0, which is invalid.
     #[error("0 is no node; ids begin with 1")]
     Zero,
-    /// Two nodes would listen at the same place.
+    /// Two nodes have the same address.
     #[error("nodes {0} and {1} have the same address, {2}")]
     SameAddress(NodeId, NodeId, SocketAddr),
     /// An id is given to two nodes.
     #[error("node {0} is listed twice")]
     SameId(NodeId),
-    /// Others cannot send to a node's address.
+    /// A node's address is not one that other nodes can send to.
     #[error(
         "node {0} cannot be reached at {1}: it needs one host's address, of the same IP version as the others, and a port"
     )]
     Address(NodeId, SocketAddr),
-    /// A value of the ring, such as the token time-out, is out of range.
+    /// A ring setting, such as the token timeout, is out of range.
     #[error(transparent)]
     Ring(#[from] cpg::UnusableValue),
     /// The key is too short or too long.
     #[error("the key: {0}")]
     Key(String),
-    /// The votes cannot be counted.
+    /// The quorum configuration is invalid.
     #[error("the votes: {0}")]
     Votes(String),
 }
@@ -62,12 +62,12 @@ impl std::fmt::Debug for Cluster {
 }
 
 impl Cluster {
-    /// A cluster whose members prove themselves with this key, 128 to 4096 secret bytes.
+    /// Creates a cluster whose members authenticate with this shared key of 128 to 4096 bytes.
     pub fn new(secret: &[u8]) -> Cluster {
         Cluster { secret: secret.to_owned(), nodes: Vec::new(), token: TOKEN }
     }
 
-    /// With one more node, which listens at this address: on UDP as a [`Member`](crate::Member), on TCP as a
+    /// Adds a node that listens at this address: on UDP as a [`Member`](crate::Member), on TCP as a
     /// [`durable::Node`](crate::durable::Node).
     #[must_use]
     pub fn node(mut self, id: u32, address: SocketAddr) -> Cluster {
@@ -93,10 +93,10 @@ impl Cluster {
         self.nodes.len()
     }
 
-    /// Whether a node can start with it. [`Member::start`](crate::Member::start) asks this first.
+    /// Validates this configuration for node `me`. [`Member::start`](crate::Member::start) calls this first.
     ///
     /// # Errors
-    /// The first thing that is wrong, by name.
+    /// The first problem found.
     pub fn check(&self, me: u32) -> Result<(), Unusable> {
         for (at, &(number, address)) in self.nodes.iter().enumerate() {
             let id = self.id(number)?;

@@ -1,11 +1,12 @@
 //! Membership, leadership and replicated state for a daemon of your own.
 //!
-//! [`durable`] replicates your state machine on disk, with a leader, fencing tokens and membership changes. Start there.
+//! [`durable`] replicates your state machine on disk, with a leader, fencing tokens and membership changes. Start
+//! there.
 //!
-//! [`Member`] needs no log: it reports who is there and who leads, and delivers messages to all in one order. It is made
-//! of [`cpg`] and [`quorum`], and the rest of this page is about it.
+//! [`Member`] needs no log: it reports the membership and the leader, and multicasts messages in total order. It is
+//! built on [`cpg`] and [`quorum`], and the rest of this page is about it.
 //!
-//! A lease: one of three processes holds it, and never two.
+//! Example: a lease that at most one of three processes holds at a time.
 //!
 //! ```no_run
 //! use cluster_member::{Cluster, Member};
@@ -28,20 +29,20 @@
 //! }
 //! ```
 //!
-//! # What holds
+//! # Guarantees
 //!
-//! - [`Member::leads`] and [`Member::may_act`] look at the clock each time. They are false before the others can
-//!   have formed a ring without this member. What begins while they are true must end soon, or be guarded by fencing:
-//!   a process that is stopped in the middle goes on later.
+//! - [`Member::leads`] and [`Member::may_act`] check the clock on each call. They become false before the other nodes
+//!   can have formed a ring without this member. Work started while they are true must finish quickly or be protected
+//!   by fencing, because a stalled process resumes it later.
 //! - All members see the same events in the same order.
-//! - More than half of the nodes must be there for anybody to lead. While the members' node lists differ, that
-//!   holds for each of the lists, and the difference is an [`Event::Trouble`].
+//! - A leader needs a majority of the nodes. While the members' node lists differ, it needs a majority of each list,
+//!   and the difference is reported as an [`Event::Trouble`].
 //!
 //! # In an event loop
 //!
-//! [`Member`] has a descriptor ([`std::os::fd::AsRawFd`]) that is readable when there is something to do.
-//! Wait for it, at most for [`Member::timeout`], then call [`Member::turn`] with a time of zero. That works with `poll`,
-//! with `mio::unix::SourceFd` and with `tokio::io::unix::AsyncFd`.
+//! [`Member`] has a descriptor ([`std::os::fd::AsRawFd`]) that is readable when there is something to do. Wait for it,
+//! at most for [`Member::timeout`], then call [`Member::turn`] with a time of zero. That works with `poll`, with
+//! `mio::unix::SourceFd` and with `tokio::io::unix::AsyncFd`.
 //!
 //! # Modules
 //!

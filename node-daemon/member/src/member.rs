@@ -1,4 +1,4 @@
-//! A member on sockets and a clock.
+//! A cluster member on real sockets and the system clock.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs;
@@ -23,28 +23,28 @@ const MOST_WAITING: usize = 4096;
 /// Most nodes that are taken into the ring although the node list lacks them.
 const MOST_UNLISTED: usize = 32;
 
-/// Why a member cannot start or go on, or did not take a message.
+/// Why a member failed to start, to keep running, or to send a message.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The cluster's description cannot work.
+    /// The cluster configuration is invalid.
     #[error(transparent)]
     Cluster(#[from] Unusable),
-    /// The state directory cannot be made or read.
+    /// The state directory cannot be created or read.
     #[error("{0}: {1}")]
     Directory(String, io::Error),
-    /// The ring below cannot start or go on.
+    /// The underlying ring protocol failed to start or to continue.
     #[error(transparent)]
     Ring(#[from] DriverError),
     /// A message is longer than [`MAX_MESSAGE`].
     #[error("a message of {0} bytes; at most {MAX_MESSAGE} are allowed")]
     TooLong(usize),
-    /// Too many messages wait for the ring: take turns, and try again.
+    /// The send queue is full; call [`Member::turn`] and retry.
     #[error("{MOST_WAITING} messages wait for the ring; try again later")]
     Busy,
 }
 
-/// See the [crate].
+/// One member of a cluster, with membership, leader election and totally ordered multicast. See the [crate].
 pub struct Member {
     me: NodeId,
     driver: Driver,
@@ -61,11 +61,11 @@ pub struct Member {
 }
 
 impl Member {
-    /// Starts node `me`. `state` is a directory of its own, made if it is not there: it holds the ring's last number
-    /// and the node lists under which the member had quorum.
+    /// Starts node `me`. `state` is its private directory, created if missing, which stores the last ring sequence
+    /// number and the node lists under which the member had quorum.
     ///
     /// # Errors
-    /// When the cluster cannot work as it is described, or the address is taken.
+    /// When the cluster configuration is invalid, or the address is in use.
     pub fn start(cluster: &Cluster, me: u32, state: impl AsRef<Path>) -> Result<Member, Error> {
         cluster.check(me)?;
         let votes = cluster.votes(me)?;
@@ -106,7 +106,7 @@ impl Member {
     /// Waits until something happens or `longest` has passed, and handles it.
     ///
     /// # Errors
-    /// When the ring cannot go on.
+    /// When the ring protocol fails.
     pub fn turn(&mut self, longest: Option<Duration>) -> Result<(), Error> {
         let due = self.assembly.poll_timeout().map(|at| at.saturating_sub(self.clock()));
         let longest = [longest, due].into_iter().flatten().min();
@@ -152,7 +152,7 @@ impl Member {
         }
     }
 
-    /// For how long to wait at most for the descriptor before the next [`Member::turn`].
+    /// The longest time to wait for the descriptor before the next [`Member::turn`].
     pub fn timeout(&self) -> Option<Duration> {
         // Sending can deliver at once, and the descriptor does not show that.
         if self.assembly.has_events() {
@@ -162,18 +162,18 @@ impl Member {
         [own, self.driver.timeout()].into_iter().flatten().min()
     }
 
-    /// The next thing that this member has learned.
+    /// The next queued event.
     pub fn next_event(&mut self) -> Option<Event> {
         self.assembly.poll_event()
     }
 
-    /// How the cluster stood when this member last heard of it.
+    /// The last known membership, quorum state and leader.
     pub fn standing(&self) -> &Standing {
         self.assembly.standing()
     }
 
-    /// Whether this member belongs to the part of the cluster that may act. Ask again before each step: it is false
-    /// before the others can have formed a ring without this member.
+    /// Whether this member is in the quorate partition. Check it before each action: it becomes false before the other
+    /// nodes can have formed a ring without this member.
     pub fn may_act(&self) -> bool {
         let protocol = self.driver.endpoint().node().protocol();
         let standing = self.assembly.standing();
@@ -182,15 +182,16 @@ impl Member {
         standing.quorate && is_present && holds
     }
 
-    /// Whether this member leads, and may act. That of a [`Replica`](crate::Replica) also needs the current state.
+    /// Whether this member is the leader and [may act](Member::may_act). The member of a [`Replica`](crate::Replica)
+    /// also needs the current state.
     pub fn leads(&self) -> bool {
         self.standing().leader == Some(self.me) && self.may_act() && !self.is_behind
     }
 
-    /// Sends a message to all members, this one included: [`Event::Message`].
+    /// Multicasts a message to all members, including this one, which receive it as [`Event::Message`].
     ///
     /// # Errors
-    /// When it is too long, or too many wait.
+    /// When the message is too long, or the send queue is full.
     pub fn send(&mut self, payload: &[u8]) -> Result<(), Error> {
         if self.waiting.len() >= MOST_WAITING {
             return Err(Error::Busy);
@@ -207,10 +208,10 @@ impl Member {
         self.pump()
     }
 
-    /// Leaves in order: the others go on at once, without waiting for a time-out.
+    /// Leaves the cluster gracefully, so that the other members continue without waiting for a timeout.
     ///
     /// # Errors
-    /// When the ring cannot say so any more.
+    /// When the ring protocol fails to announce the departure.
     pub fn leave(mut self) -> Result<(), Error> {
         self.driver.act(|node, now| node.shut_down(now))?;
         Ok(())

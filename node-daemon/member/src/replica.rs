@@ -1,4 +1,4 @@
-//! A state that all members share, on sockets and a clock.
+//! In-memory replicated state on real sockets and the system clock.
 
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
 use std::path::Path;
@@ -10,9 +10,9 @@ use crate::member::{Error, Member};
 use crate::progress_file::ProgressFile;
 use crate::replication::{MAX_CHANGE, Replication, State, Ticket};
 
-/// A member with its copy of the shared state; what holds for it is said in [`replication`](crate::replication).
+/// A member with its copy of the replicated state. See [`replication`](crate::replication) for the guarantees.
 ///
-/// The state is in memory. New programs use [`durable::Node`](crate::durable::Node).
+/// The state is in memory only. New code should use [`durable::Node`](crate::durable::Node).
 ///
 /// ```no_run
 /// # #![allow(deprecated)]
@@ -93,13 +93,13 @@ impl<S: State> Replica<S> {
     /// Waits until something happens or `longest` has passed, and handles it.
     ///
     /// # Errors
-    /// When the ring cannot go on.
+    /// When the ring protocol fails.
     pub fn turn(&mut self, longest: Option<Duration>) -> Result<(), Error> {
         self.member.turn(longest)?;
         self.pump()
     }
 
-    /// For how long to wait at most for the descriptor before the next [`Replica::turn`].
+    /// The longest time to wait for the descriptor before the next [`Replica::turn`].
     pub fn timeout(&self) -> Option<Duration> {
         self.member.timeout()
     }
@@ -110,15 +110,15 @@ impl<S: State> Replica<S> {
         self.replication.state()
     }
 
-    /// Whether the state is the latest.
+    /// Whether this member's copy of the state is up to date.
     pub fn is_current(&self) -> bool {
         self.replication.is_current() && self.member.may_act()
     }
 
-    /// Wants a change, which is made everywhere or nowhere. It waits while the cluster has no quorum.
+    /// Proposes a change, which is applied on all members or on none. It stays pending while the cluster has no quorum.
     ///
     /// # Errors
-    /// When it is too long, or too many are under way.
+    /// When the change is too long, or too many are in flight.
     pub fn propose(&mut self, change: &[u8]) -> Result<Ticket, Error> {
         if change.len() > MAX_CHANGE {
             return Err(Error::TooLong(change.len()));
@@ -128,7 +128,7 @@ impl<S: State> Replica<S> {
         Ok(ticket)
     }
 
-    /// Whether a change is made, so that it outlives any minority of the nodes.
+    /// Whether a change is committed, so that it survives the loss of any minority of the nodes.
     pub fn is_done(&self, ticket: Ticket) -> bool {
         self.replication.is_done(ticket)
     }
@@ -138,7 +138,7 @@ impl<S: State> Replica<S> {
         self.trouble.take()
     }
 
-    /// The member below: who is there, who leads.
+    /// The underlying member, for membership and leadership.
     pub fn member(&self) -> &Member {
         &self.member
     }

@@ -1,12 +1,12 @@
-//! A state that all members share, without I/O.
+//! In-memory state machine replication, without I/O.
 //!
-//! Changes are applied everywhere in the order of messages. After every change of the ring one member, whose state is the
-//! latest, sends it to the others, and all go on from there. A change is done when this member has applied it in a ring
-//! that holds; what was under way when the ring broke is sent again, and counted once.
+//! All members apply changes in message order. After every membership change, one member with the latest state sends it
+//! to the others. A change is committed when this member has applied it in a stable ring; changes that were in flight
+//! when the ring broke are resent, and applied only once.
 //!
-//! The state is in memory. So it is taken for the latest only if more than half of the nodes remember it, or
-//! if all nodes are there: others could know of later changes. A new cluster begins when all its nodes are there.
-//! [`durable`](crate::durable) has none of these limits.
+//! Because the state is in memory, it counts as the latest only if a majority of the nodes still has it, or if all
+//! nodes are present; otherwise absent nodes could have later changes. A new cluster starts when all its nodes are
+//! present. [`durable`](crate::durable) has none of these limits.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -19,24 +19,24 @@ use crate::node_lists::{List, is_majority, text};
 
 /// Bytes of the state in one message.
 const PART: usize = 500_000;
-/// Largest state that is taken over, in bytes.
+/// The maximum size of a state transfer, in bytes.
 pub const MAX_STATE: usize = 256 << 20;
-/// Most changes of this member that may be under way.
+/// The maximum number of this member's changes in flight.
 pub const MOST_CHANGES: usize = 1024;
 /// Longest change, in bytes.
 pub const MAX_CHANGE: usize = 900_000;
 
-/// What all members share.
+/// The application state that all members replicate.
 pub trait State {
-    /// Makes a change. The same changes in the same order must give the same state everywhere: no clock, no chance.
+    /// Applies a change. It must be deterministic, so it may not use the clock or random numbers.
     fn apply(&mut self, from: NodeId, change: &[u8]);
-    /// All of it, for a member that has come.
+    /// Serialises the whole state, for transfer to a joining member.
     fn snapshot(&self) -> Vec<u8>;
-    /// Becomes what a snapshot says.
+    /// Replaces the state with a snapshot.
     fn restore(&mut self, snapshot: &[u8]);
 }
 
-/// Names a change of this member.
+/// Identifies a change that this member has proposed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ticket(u64);
 
@@ -89,7 +89,7 @@ enum Phase {
     Current,
 }
 
-/// See the [module](self).
+/// The replication state machine of one member. See the [module](self).
 #[derive(Debug)]
 pub struct Replication<S> {
     me: NodeId,
@@ -116,7 +116,8 @@ pub struct Replication<S> {
 }
 
 impl<S: State> Replication<S> {
-    /// The share of one member in a cluster of so many nodes. `start` must differ from start to start.
+    /// Creates the replica of member `me` in a cluster of `nodes` nodes. `start` must differ each time the process
+    /// starts.
     pub fn new(me: NodeId, nodes: usize, state: S, start: u64) -> Replication<S> {
         Replication {
             me,
@@ -145,18 +146,18 @@ impl<S: State> Replication<S> {
         self.latest.map(|ring| (ring, self.applied))
     }
 
-    /// Whether it is the latest, as of the last event.
+    /// Whether this member's copy of the state is up to date, as of the last event.
     pub fn is_current(&self) -> bool {
         self.phase == Phase::Current
     }
 
-    /// Whether a change of this member is done: it is in the state, and stays there while more than half of the nodes
-    /// stay.
+    /// Whether a change of this member is committed: it is in the state, and survives as long as a majority of the
+    /// nodes keeps running.
     pub fn is_done(&self, ticket: Ticket) -> bool {
         ticket.0 < self.next && self.under_way.iter().all(|(number, _)| *number != ticket.0)
     }
 
-    /// Wants a change. `None` if too many are under way, or if it is too long.
+    /// Proposes a change. Returns `None` if too many are in flight, or if it is too long.
     pub fn propose(&mut self, change: &[u8]) -> Option<Ticket> {
         if self.under_way.len() >= MOST_CHANGES || change.len() > MAX_CHANGE {
             return None;
@@ -181,7 +182,7 @@ impl<S: State> Replication<S> {
         self.words.pop_front()
     }
 
-    /// Takes an event of the member below.
+    /// Handles an event of the underlying member.
     pub fn handle(&mut self, event: Event) {
         match event {
             Event::Changed(standing) => self.changed(standing),

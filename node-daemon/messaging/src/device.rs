@@ -1,5 +1,5 @@
-//! The quorum device beside the votes: registered once there is a ring, told of rings and verdicts,
-//! its polls fed to the votes.
+//! Connects the quorum device to the quorum service. The device is registered once a ring exists and is notified of
+//! membership and quorum changes; its polls are forwarded to the quorum service.
 
 use std::time::Duration;
 

@@ -1,11 +1,11 @@
-//! Envelopes longer than what the ring carries at once.
+//! Fragmentation and reassembly of envelopes that exceed the ring's message size.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cluster_mailbox::{MAX_FRAME, NodeId, Room};
 
-/// Longest piece given to the ring.
+/// Maximum size of a fragment, in bytes.
 pub const MAX_CHUNK: usize = 256 << 10;
 
 /// Who has not heard the first piece, because it came to the group later, can do nothing with the others.
@@ -13,7 +13,7 @@ const FIRST: u8 = 1;
 /// More pieces follow.
 const MORE: u8 = 2;
 
-/// Cuts an encoded envelope into pieces, each behind marks that say where in it it stands.
+/// Splits an encoded envelope into fragments, each prefixed with flags that mark the first and the last.
 pub fn split(bytes: Vec<u8>) -> Vec<Bytes> {
     let count = bytes.len().div_ceil(MAX_CHUNK).max(1);
     let piece = |(index, part): (usize, &[u8])| {
@@ -35,14 +35,14 @@ pub(crate) fn whole(piece: &[u8]) -> Option<&[u8]> {
     piece.strip_prefix(&[FIRST])
 }
 
-/// Puts pieces together again, by addressee and sender.
+/// Reassembles fragments, per destination subsystem and sender.
 #[derive(Debug, Default)]
 pub struct Fragments {
     begun: BTreeMap<(Room, NodeId), Vec<u8>>,
 }
 
 impl Fragments {
-    /// Takes a piece; gives the whole with its last one. What grows beyond the limit is dropped.
+    /// Adds a fragment, and returns the complete message after the last one. Oversized messages are dropped.
     pub fn accept(&mut self, room: Room, sender: NodeId, piece: &[u8]) -> Option<Vec<u8>> {
         let (mark, part) = piece.split_first()?;
         let key = (room, sender);
@@ -68,7 +68,7 @@ impl Fragments {
         Some(whole)
     }
 
-    /// Drops what a sender that is gone had begun.
+    /// Discards the incomplete message of a sender that has left.
     pub fn forget(&mut self, room: Room, sender: NodeId) {
         self.begun.remove(&(room, sender));
     }

@@ -1,13 +1,13 @@
-//! What the subsystems of a cluster's nodes say to each other, in one order, and quorum's verdict on each ring.
+//! Totally ordered messaging between the subsystems of a cluster's nodes, and the quorum state of each membership.
 //!
 //! **Internal to `node-daemon`.** Released items keep working, but none is supported for new programs.
 //!
-//! Each kind of subsystem that speaks between nodes has a process group. Whatever it sends to all or to
-//! one other node travels in that group, in one total order; its views say on which nodes it runs. The
-//! votes have a group of their own, and so have the tenures and claims that decide whether a resource may start.
+//! Each kind of subsystem that communicates between nodes has a process group. Its broadcasts and unicasts are
+//! delivered in that group in one total order, and the group's membership shows the nodes on which the subsystem runs.
+//! The quorum service has its own group, as do the tenures and claims that decide whether a resource may start.
 //!
-//! `Messaging` does no I/O: the owner of the [`cpg::node::Node`] (a driver, or a simulation) hands it the
-//! node's events and lends it the node to send. `report_socket` shows the state of a running node to CLI tools.
+//! `Messaging` does no I/O: the owner of the [`cpg::node::Node`] (a driver, or a simulation) passes in the node's
+//! events and lends it the node for sending. `report_socket` exposes the state of a running node to CLI tools.
 //!
 //! ```
 //! use cluster_mailbox::{NodeId, Now, Room};
@@ -96,16 +96,16 @@ use self::recorder::Recorder;
 use self::tenures::Tenures;
 use self::waiting::Waiting;
 
-/// Where what the votes must remember is kept.
+/// Persistent storage for the state of the quorum service.
 pub trait VotesStore: Send {
-    /// Makes it durable.
+    /// Persists the quorum state.
     ///
     /// # Errors
-    /// When it is not certain to be durable.
+    /// When durability cannot be guaranteed.
     fn save(&mut self, value: &Persistent) -> Result<(), String>;
 }
 
-/// Most messages that may wait for the ring.
+/// Maximum number of messages queued for the ring.
 pub const MAX_WAITING: usize = 65_536;
 
 /// Whose message it is.
@@ -225,42 +225,42 @@ impl Messaging {
         }
     }
 
-    /// Lets a quorum device have its say.
+    /// Adds a quorum device.
     #[must_use]
     pub fn with_device(mut self, device: Box<dyn QuorumDevice + Send>) -> Messaging {
         self.device = Some(Device::new(device));
         self
     }
 
-    /// Keeps what the votes say of rings for [`Messaging::poll_ruling`].
+    /// Enables queuing of quorum notifications for [`Messaging::poll_ruling`].
     #[must_use]
     pub fn with_rulings(self) -> Messaging {
         Messaging { rulings: Some(VecDeque::new()), ..self }
     }
 
-    /// The next thing that the votes have said of a ring: its members, the verdict, or other expected votes.
+    /// The next notification from the quorum service: a change of membership, quorum state or expected votes.
     pub fn poll_ruling(&mut self) -> Option<votes::Output> {
         self.rulings.as_mut()?.pop_front()
     }
 
-    /// The groups in which nodes speak with each other, which are no business of programs.
+    /// The process groups for internal communication between nodes, which are not for CPG clients.
     pub fn groups() -> impl Iterator<Item = GroupName> {
         let rooms = Room::ALL.into_iter().filter(|room| room.has_group()).map(Speaker::Room);
         rooms.chain([Speaker::Votes, TENURES]).map(Speaker::group)
     }
 
-    /// These nodes have no name in the configuration, and tell theirs; `own` is this node's if it is one of them.
-    /// To be called before each [`Messaging::reload`], too.
+    /// Sets the nodes that have no name in the configuration and announce their own. `own` is this node's name if it is
+    /// one of them. Also call this before each [`Messaging::reload`].
     pub fn expect_names(&mut self, own: Option<String>, nameless: BTreeSet<NodeId>) {
         self.names.expect(own, nameless);
     }
 
-    /// The ring and what quorum says of it.
+    /// The current membership and quorum state.
     pub fn membership(&self) -> &Membership {
         &self.membership
     }
 
-    /// The votes, for status displays.
+    /// The quorum service, for status displays.
     pub fn votes(&self) -> &Votes {
         &self.votes
     }
@@ -271,12 +271,12 @@ impl Messaging {
         std::mem::take(&mut self.votes_changed)
     }
 
-    /// Why the node cannot go on, if it cannot.
+    /// The fatal error that forces the node to stop, if any.
     pub fn failed(&self) -> Option<&str> {
         self.failed.as_deref()
     }
 
-    /// A subsystem has started on this node.
+    /// Records that a local subsystem has started.
     pub fn attach(&mut self, room: Room) {
         self.attached.insert(room);
         self.announce_presence(room);
@@ -289,7 +289,7 @@ impl Messaging {
         }
     }
 
-    /// A subsystem of this node has ended.
+    /// Records that a local subsystem has exited.
     pub fn detach(&mut self, room: Room, node: &mut Node, time: cpg::Time) {
         self.attached.remove(&room);
         self.record_exit(room);
@@ -327,7 +327,7 @@ impl Messaging {
         self.parcels.pop_front()
     }
 
-    /// Lets timers of the votes and of the quorum device run out.
+    /// Handles expired timers of the quorum service and the quorum device.
     pub fn handle_timeout(&mut self, now: Now) {
         self.recorder.set_wall_clock(now);
         let due = |at: Option<Duration>| at.is_some_and(|at| at <= now.elapsed);
@@ -346,7 +346,7 @@ impl Messaging {
         }
     }
 
-    /// The connection of the quorum device is ready.
+    /// Handles I/O readiness on the quorum device's connection.
     pub fn device_ready(&mut self, now: Now) {
         if let Some(device) = &mut self.device {
             device.turn(now.elapsed);

@@ -1,4 +1,4 @@
-//! Names of nodes that the configuration gives none: each tells its own, as its machine has it.
+//! Names of nodes that are unnamed in the configuration: each announces its host name.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -25,18 +25,18 @@ pub(super) struct Names {
 }
 
 impl Names {
-    /// Another configuration: these nodes have no name in it, and `own` is this node's if it is one of them.
+    /// Sets the unnamed nodes after a configuration change; `own` is this node's name if it is one of them.
     pub fn expect(&mut self, own: Option<String>, nameless: BTreeSet<NodeId>) {
         (self.own, self.nameless) = (own, nameless);
     }
 
-    /// Nodes have come into the ring: the message that tells them this node's name, if they need it.
+    /// Called when nodes join the ring. Returns the message that announces this node's name, if it is unnamed.
     pub fn greet(&mut self, now: Duration) -> Option<Vec<u8>> {
         self.until = Some(now + PATIENCE);
         self.own.as_ref().map(|own| [TELLS, own.as_bytes()].concat())
     }
 
-    /// Takes a message that tells a name. False if it is another one.
+    /// Handles a name announcement. Returns false for any other message.
     pub fn hear(&mut self, from: NodeId, message: &[u8]) -> bool {
         let Some(name) = message.strip_prefix(TELLS) else { return false };
         match std::str::from_utf8(name) {
@@ -48,7 +48,7 @@ impl Names {
         true
     }
 
-    /// Puts in what was told.
+    /// Fills in the announced names.
     pub fn complete(&self, configured: &mut [NodeName]) {
         for node in configured.iter_mut().filter(|node| self.nameless.contains(&node.id)) {
             if let Some(name) = self.told.get(&node.id) {
@@ -57,13 +57,13 @@ impl Names {
         }
     }
 
-    /// Until when the name of one of these nodes is waited for; nothing if all are known.
+    /// The deadline for the missing names of these members; `None` if all names are known.
     pub fn awaited(&self, members: &[NodeId]) -> Option<Duration> {
         let missing = |node: &NodeId| self.nameless.contains(node) && !self.told.contains_key(node);
         self.until.filter(|_| members.iter().any(missing))
     }
 
-    /// The time is over: what is missing by now does not come.
+    /// Stops waiting for names once the deadline has passed.
     pub fn give_up(&mut self, now: Duration) {
         self.until = self.until.filter(|until| *until > now);
     }

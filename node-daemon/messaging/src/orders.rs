@@ -1,4 +1,4 @@
-//! What administrators order: other votes, a reload, the end of a node.
+//! Administrative requests: change votes, reload the configuration, kill a node.
 
 use bytes::Bytes;
 use cluster_mailbox::{NodeId, NodeName, Now};
@@ -19,30 +19,31 @@ pub(super) const KILL: &[u8] = b"end at once, node ";
 /// Marks of requests below this are the quorum device's.
 pub(super) const FIRST_ASKER: u64 = 16;
 
-/// What becomes of the quorum device in a reload.
+/// The effect of a reload on the quorum device.
 pub enum DeviceChange {
-    /// It stays as it is.
+    /// The device is unchanged.
     Keep,
-    /// There is another one, or none.
+    /// The device is replaced, or removed if `None`.
     Replace(Option<Box<dyn QuorumDevice + Send>>),
 }
 
 impl Messaging {
-    /// Asks something of the votes, for an administrator; the answer comes from
-    /// [`Messaging::poll_reply`] with the asker's number.
+    /// Submits an administrator's request to the quorum service. [`Messaging::poll_reply`] returns the reply with the
+    /// same `asker` id.
     pub fn ask(&mut self, now: Now, asker: u64, request: votes::Request) {
         let token = FIRST_ASKER + asker;
         self.vote(now, votes::Input::Request { token, request });
     }
 
-    /// Whether the ring has heard that this node leaves, as it must where expected votes follow those that do.
+    /// Whether this node's leave message has been delivered, which is required when expected votes are lowered for
+    /// leaving nodes (`allow_downscale`).
     pub fn may_leave(&self) -> bool {
         let own = self.votes.nodes().get(self.me.into());
         let heard = own.is_none_or(|own| own.state != votes::NodeState::Member);
         heard || !self.votes.settings().allow_downscale
     }
 
-    /// The next answer to what was asked.
+    /// The next reply from the quorum service, with the id of its requester.
     pub fn poll_reply(&mut self) -> Option<(u64, Result<(), votes::Refusal>)> {
         self.replies.pop_front()
     }
@@ -54,23 +55,23 @@ impl Messaging {
         }
     }
 
-    /// Has a node end at once, without a farewell.
+    /// Makes a node exit immediately, without a clean shutdown.
     pub fn order_end(&mut self, node: NodeId) {
         self.ballots.push_back([KILL, &node.get().to_be_bytes()].concat().into());
     }
 
-    /// The node that has had this one end, if one has; to be asked after every event.
+    /// The node that killed this one, if any. Check after every event.
     pub fn killed_by(&self) -> Option<NodeId> {
         self.killed_by
     }
 
-    /// Whether the point has come; to be asked after every event, and followed by
-    /// [`Messaging::reload`] or, if the new configuration cannot be used, by nothing.
+    /// Whether a reload is due at this point in the message order. Check after every event, then call
+    /// [`Messaging::reload`] unless the new configuration is invalid.
     pub fn take_reload(&mut self) -> bool {
         std::mem::take(&mut self.reload_ordered)
     }
 
-    /// Takes the configuration over that was read again.
+    /// Applies a reloaded configuration.
     pub fn reload(
         &mut self,
         now: Now,

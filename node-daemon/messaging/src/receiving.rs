@@ -1,4 +1,4 @@
-//! From the ring to the subsystems of this node.
+//! Delivery of messages from the ring to local subsystems.
 
 use cluster_mailbox::{GroupView, NodeId, Now, Parcel, Room, Sealed, Stable, Target};
 use cpg::group::{ClientId, Event, View};
@@ -10,7 +10,7 @@ use super::orders::{KILL, RELOAD};
 use super::{Connection, Messaging, Speaker, TENURES, reload, reloading};
 
 impl Messaging {
-    /// Takes an event of the node.
+    /// Handles an event from the CPG node.
     pub fn event(&mut self, now: Now, event: NodeEvent) {
         self.recorder.set_wall_clock(now);
         match event {

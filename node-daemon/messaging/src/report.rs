@@ -1,4 +1,4 @@
-//! The state of the ring, the votes and the groups of a node, for those who look at them.
+//! A snapshot of a node's ring, quorum and process group state, for status tools.
 
 use std::collections::BTreeMap;
 
@@ -10,40 +10,40 @@ use serde::{Deserialize, Serialize};
 
 use super::Messaging;
 
-/// What a node knows of its ring.
+/// A snapshot of the ring's state as one node sees it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RingReport {
     /// Id of the node that reports.
     pub node: u32,
-    /// What its ring protocol does: operational, gather, commit, recovery or left.
+    /// State of the ring protocol: operational, gather, commit, recovery or left.
     pub phase: String,
-    /// The ring, while one is in force.
+    /// The current ring; `None` while a membership is being formed.
     pub ring: Option<RingName>,
     /// The links to the other nodes.
     pub links: Vec<LinkReport>,
-    /// The votes, as the classic quorum tool prints them.
+    /// The quorum status, as `corosync-quorumtool` prints it.
     pub votes: String,
-    /// Whether this node's partition may act.
+    /// Whether this node's partition has quorum.
     pub quorate: bool,
-    /// For how many milliseconds that holds if the ring's token does not come again; `None` while the ring
-    /// is not in force.
+    /// Milliseconds until the quorum state expires unless the token is received again; `None` while a membership is
+    /// being formed.
     pub holds_for_ms: Option<u64>,
     /// Counters by name.
     pub counters: Vec<(String, u64)>,
     /// The process groups and their members.
     pub groups: Vec<GroupReport>,
-    /// How datagrams travel: knet, udpu or udp.
+    /// The transport: knet, udpu or udp.
     pub transport: String,
     /// The nodes that the configuration lists.
     pub nodes: Vec<NodeReport>,
-    /// The configuration and what follows from it, as the reference's map names it: key, type, value. The
-    /// key for datagrams is not among it.
+    /// The configuration and derived values under corosync's cmap names: key, type, value. The encryption key is
+    /// excluded.
     pub map: Vec<(String, String, String)>,
     /// [`RingReport::votes`] as data.
     pub quorum: Option<Status>,
-    /// When it was so, as people write it.
+    /// Time of the snapshot, in human-readable form.
     pub date: String,
-    /// How often each node has come into the ring.
+    /// How often each node has joined the ring.
     pub joins: BTreeMap<u32, u32>,
 }
 
@@ -58,7 +58,7 @@ pub struct NodeReport {
     pub addresses: Vec<(u8, String)>,
 }
 
-/// A ring, as tools name it.
+/// A ring's id and members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RingName {
     /// The node that formed it.
@@ -78,7 +78,7 @@ pub struct LinkReport {
     pub link: u8,
     /// The other node's address on it.
     pub address: String,
-    /// Whether answers come back.
+    /// Whether the peer answers on this link.
     pub connected: bool,
     /// Smoothed round-trip time in microseconds.
     pub round_trip_us: u64,
@@ -87,7 +87,7 @@ pub struct LinkReport {
 }
 
 impl LinkReport {
-    /// Bytes of data in the largest datagram: what corosync's tools show as the MTU.
+    /// Payload size of the largest datagram in bytes, which corosync's tools show as the MTU.
     pub fn data_mtu(&self) -> usize {
         cpg::link::data_mtu(usize::try_from(self.mtu).unwrap_or(usize::MAX))
     }
@@ -103,7 +103,7 @@ pub struct GroupReport {
 }
 
 impl RingReport {
-    /// The state now; `date` is the present date as people write it.
+    /// Takes a snapshot; `date` is the current time in human-readable form.
     pub fn of(
         messaging: &Messaging,
         endpoint: &Endpoint,
@@ -164,7 +164,7 @@ impl RingReport {
         }
     }
 
-    /// With what the node is configured with.
+    /// Adds the node's configuration.
     #[must_use]
     pub fn with_configuration(
         mut self,
@@ -238,7 +238,7 @@ impl RingReport {
         self
     }
 
-    /// With keys of the administrator's own: name, type and value.
+    /// Adds user-defined cmap keys: name, type and value.
     #[must_use]
     pub fn with_keys<'a>(
         mut self,
@@ -252,8 +252,8 @@ impl RingReport {
         self
     }
 
-    /// With the times in which messaging did not run when it should have, as the statistics map of the
-    /// reference has them: the latest is number 0; delays in milliseconds.
+    /// Adds the scheduling pauses of messaging, as in corosync's `schedmiss` statistics: the latest is number 0, and
+    /// delays are in milliseconds.
     #[must_use]
     pub fn with_misses<'a>(mut self, misses: impl Iterator<Item = &'a ScheduleMiss>) -> RingReport {
         for (number, miss) in misses.enumerate() {

@@ -1,6 +1,6 @@
-//! What the ring does, for whoever may open the node's state directory.
+//! The ring's status socket, available to anyone with access to the node's state directory.
 //!
-//! A Unix socket beside the ring's state answers every connection with a report as JSON, and closes it.
+//! A Unix socket next to the ring's state answers every connection with a JSON report and closes it.
 
 use std::io::{self, Read, Write};
 use std::os::unix::net::UnixStream;
@@ -32,10 +32,10 @@ pub struct ReportSocket {
 }
 
 impl ReportSocket {
-    /// Opens it; what an earlier run left is removed.
+    /// Opens the socket, replacing a stale one.
     ///
     /// # Errors
-    /// When there can be no socket.
+    /// When the socket cannot be created.
     pub fn open(state: &Path, registry: &Registry, token: Token) -> io::Result<ReportSocket> {
         let path = socket_of(state);
         match std::fs::remove_file(&path) {
@@ -47,8 +47,8 @@ impl ReportSocket {
         Ok(ReportSocket { listener, path })
     }
 
-    /// Answers all who wait. A report that does not fit into the socket's buffer at once ends early: the
-    /// ring waits for nobody.
+    /// Answers all pending connections. To avoid blocking the ring, a report that does not fit into the socket buffer
+    /// is truncated.
     pub fn serve(&self, report: &dyn Fn() -> RingReport) {
         while let Ok((mut stream, _)) = self.listener.accept() {
             match serde_json::to_vec(&report()) {
@@ -69,10 +69,10 @@ impl Drop for ReportSocket {
     }
 }
 
-/// Looks at the ring of the node whose state is there.
+/// Fetches the ring status from the node with this state directory.
 ///
 /// # Errors
-/// When no node runs with that state, it may not be looked at, or its answer is no report.
+/// When no node runs with that state directory, access is denied, or the reply is invalid.
 pub fn look(state: &Path) -> io::Result<RingReport> {
     read_report(&UnixStream::connect(socket_of(state))?)
 }

@@ -1,4 +1,4 @@
-//! From the subsystems of this node to the ring.
+//! Sending of messages from local subsystems to the ring.
 
 use cluster_mailbox::{Envelope, Extension, Room, Sealed, encode};
 use cpg::Guarantee;
@@ -45,7 +45,7 @@ impl Messaging {
         self.waiting.push(Speaker::Room(room), split(bytes));
     }
 
-    /// Opens connections and sends what waits, as far as the ring lets it.
+    /// Opens group connections and sends queued messages, as far as the ring's flow control allows.
     pub fn flush(&mut self, node: &mut Node, time: cpg::Time) {
         self.look(node, time);
         self.connect(node, time);
@@ -108,7 +108,7 @@ impl Messaging {
         }
     }
 
-    /// Whether anything waits for the ring.
+    /// Whether any message is queued for the ring.
     pub fn is_waiting(&self) -> bool {
         !self.waiting.is_empty()
             || !self.ballots.is_empty()

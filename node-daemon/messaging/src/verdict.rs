@@ -1,4 +1,4 @@
-//! Quorum's verdict on each ring, and how long it holds.
+//! The quorum state of each membership, and how long that state remains valid.
 
 use bytes::Bytes;
 use cluster_mailbox::{NodeId, Now};
@@ -11,8 +11,8 @@ use super::orders::FIRST_ASKER;
 use super::{MAX_WAITING, Messaging};
 
 impl Messaging {
-    /// Sees whether the ring still holds; to be called before each event, too. What was reported before the process
-    /// was stopped may be read long after: a verdict on a ring that is over is told to nobody.
+    /// Checks whether the membership is still valid; also call this before each event. Events queued before a process
+    /// stall may be read much later, and the quorum state of an outdated membership must not be delivered.
     pub fn look(&mut self, node: &Node, time: cpg::Time) {
         self.watch_ring(node, time);
         let protocol = node.protocol();

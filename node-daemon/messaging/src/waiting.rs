@@ -1,4 +1,4 @@
-//! What waits for the ring, bounded in number and in bytes.
+//! The ring's send queue, bounded in messages and in bytes.
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,4 @@
-//! Shows a CIB from a file on a page: `cargo run -p cluster-page --example file -- cib.xml 127.0.0.1:7680`.
+//! Shows a CIB file in the web UI: `cargo run -p cluster-page --example file -- cib.xml 127.0.0.1:7680`.
 
 use cib_model::{DateTime, Document, schema};
 use cluster_page::{Access, Board, Server};

@@ -1,9 +1,8 @@
-//! Who may ask.
+//! Access control for the web UI.
 //!
-//! The page shows what its user may see of the cluster. On loopback, that user and root are let in, as the kernel says
-//! who is at the other end; so are users who may see as much anyway. Everybody else needs the token, or
-//! for `/metrics` alone the metrics token.
-//! Beyond loopback there is no page without a token and TLS.
+//! The web UI shows the cluster with the rights of the user who runs it. On loopback it admits that user, root, and
+//! users with at least the same read access, identified by the kernel. All other clients need the token, or the metrics
+//! token for `/metrics` only. A non-loopback address requires both a token and TLS.
 
 use crate::credentials::{read_certificates, read_key};
 use crate::http::Request;
@@ -13,10 +12,10 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Characters that a token has at least.
+/// The minimum length of a token, in characters.
 pub const SHORTEST_TOKEN: usize = 20;
 
-/// What a visitor needs. By default: to be the user of this process, or root, on the same machine.
+/// The access policy of the web UI. By default only root and the user of this process may connect, from the same host.
 #[derive(Clone, Default)]
 pub struct Access {
     token: Option<String>,
@@ -32,16 +31,16 @@ struct Identity {
     certificate: CertificateDer<'static>,
 }
 
-/// Why there is no page with this access.
+/// Why an access configuration is invalid.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum AccessError {
-    /// The token could be guessed.
+    /// The token is too short to be secure.
     #[error(
         "the token has {0} characters; at least {SHORTEST_TOKEN} are needed, such as from 'openssl rand -hex 20'"
     )]
     ShortToken(usize),
-    /// The token cannot be sent in a header.
+    /// The token contains characters that are not allowed in an HTTP header.
     #[error("the token may have letters, digits and - . _ ~ + / = only")]
     Token,
     /// A file of certificates or keys cannot be used.
@@ -52,34 +51,34 @@ pub enum AccessError {
         /// What is wrong with it.
         reason: String,
     },
-    /// Others could listen, or come in.
+    /// The address is not a loopback address, and the token or TLS is missing.
     #[error(
         "{0} can be reached from other machines: the page needs {1} there, or listens on 127.0.0.1 only"
     )]
     Open(SocketAddr, &'static str),
-    /// The metrics token would open everything.
+    /// The metrics token equals the main token, so it would grant full access.
     #[error("the metrics token must differ from the token")]
     SameTokens,
 }
 
-/// Why a request is not answered.
+/// Why a request is denied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Refusal {
-    /// It is meant for another server: a name that leads here is no reason to answer.
+    /// The `Host` header names another server, as in a DNS rebinding attack.
     #[error(
         "this page is not called by that name; use its address, localhost, or a name in its certificate"
     )]
     Host,
-    /// It comes from a page of somebody else.
+    /// The request comes from another origin.
     #[error("another page has sent this request")]
     Origin,
-    /// Neither the user nor a token.
+    /// The client is not an allowed user and has no valid token.
     #[error(
         "this page answers the user who started it, root, and who has its token (--token-file)"
     )]
     Stranger,
-    /// It has the metrics token, and asks for something else.
+    /// The client has only the metrics token, but requested a path other than `/metrics`.
     #[error("this token is valid for /metrics only")]
     MetricsOnly,
 }
@@ -92,34 +91,36 @@ impl std::fmt::Debug for Access {
 }
 
 impl Access {
-    /// Lets in who has this token.
+    /// Admits clients that present this token.
     ///
     /// # Errors
-    /// When it is too short, no text for a header, or the same as the metrics token.
+    /// When the token is too short, contains characters that are not allowed in a header, or equals the metrics token.
     pub fn with_token(self, token: &str) -> Result<Access, AccessError> {
         let token = Some(checked(token, self.metrics_token.as_deref())?);
         Ok(Access { token, ..self })
     }
 
-    /// Admits requests for `/metrics`, and no others, that have this token.
+    /// Admits clients that present this token, for `/metrics` only.
     ///
     /// # Errors
-    /// When it is too short, no text for a header, or the same as the other token.
+    /// When the token is too short, contains characters that are not allowed in a header, or equals the main token.
     pub fn with_metrics_token(self, token: &str) -> Result<Access, AccessError> {
         let metrics_token = Some(checked(token, self.token.as_deref())?);
         Ok(Access { metrics_token, ..self })
     }
 
-    /// On loopback, lets in the users who may read all that the page shows. It is asked at each request, by user id.
+    /// On loopback, also admits the users for whom `may_read` returns true, meaning that they may read everything the
+    /// web UI shows. It is called with the user id on each request.
     #[must_use]
     pub fn with_readers(self, may_read: impl Fn(u32) -> bool + Send + Sync + 'static) -> Access {
         Access { readers: Some(Arc::new(may_read)), ..self }
     }
 
-    /// Speaks TLS, with a chain of certificates and a key from PEM files.
+    /// Enables TLS, with a certificate chain and a key from PEM files.
     ///
     /// # Errors
-    /// When a file cannot be read, is no regular file or larger than 1 MiB, others can read the key, or they do not fit.
+    /// When a file cannot be read, is not a regular file or exceeds 1 MiB, when other users can read the key, or when
+    /// the key does not match the certificate.
     pub fn with_tls(self, certificates: &Path, key: &Path) -> Result<Access, AccessError> {
         let wrong =
             |path: &Path, reason: String| AccessError::Pem { path: path.to_owned(), reason };
@@ -141,15 +142,15 @@ impl Access {
         Ok(Access { tls: Some(Identity { config: Arc::new(config), certificate }), ..self })
     }
 
-    /// How TLS is spoken, if it is.
+    /// The TLS configuration, if TLS is enabled.
     pub fn tls(&self) -> Option<Arc<rustls::ServerConfig>> {
         self.tls.as_ref().map(|identity| Arc::clone(&identity.config))
     }
 
-    /// Is this enough for an address?
+    /// Checks that this policy is secure enough for listening on `address`.
     ///
     /// # Errors
-    /// Beyond loopback without token or TLS.
+    /// When the address is not a loopback address, and the token or TLS is missing.
     pub fn suffices(&self, address: SocketAddr) -> Result<(), AccessError> {
         let missing = match (self.token.as_ref().or(self.metrics_token.as_ref()), &self.tls) {
             _ if is_loopback(address.ip()) => return Ok(()),
@@ -161,10 +162,10 @@ impl Access {
         Err(AccessError::Open(address, missing))
     }
 
-    /// May this request be answered? `owner` tells who is at the other end of a loopback connection.
+    /// Authorises a request. `owner` identifies the user at the other end of a loopback connection.
     ///
     /// # Errors
-    /// When it may not.
+    /// When the request is denied.
     pub fn admit(
         &self,
         request: &Request,

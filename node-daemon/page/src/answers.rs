@@ -1,18 +1,18 @@
-//! What answers to which path.
+//! The HTTP routes of the web UI.
 //!
-//! | path | answer |
+//! | path | response |
 //! |---|---|
-//! | `/` | the page |
-//! | `/api/state` | the cluster as the page shows it |
-//! | `/api/advice` | what of the configuration will not work as it is meant |
+//! | `/` | the web UI |
+//! | `/api/state` | the cluster state that the web UI shows |
+//! | `/api/advice` | warnings about configuration that will not work as intended |
 //! | `/api/events` | a line for each change, as server-sent events |
-//! | `/api/why?id=ID` | why a resource or a node is as it is |
-//! | `POST /api/why` | the same after changes: `{"id": ID, "changes": [...]}` |
-//! | `POST /api/what-if` | what would come of changes: `{"changes": [...]}` |
-//! | `POST /api/survey` | what would come of every failure of a node, and of every two, after changes |
-//! | `POST /api/export` | the CIB with the changes; secrets are masked |
+//! | `/api/why?id=ID` | an explanation of the state of a resource or node |
+//! | `POST /api/why` | the same after hypothetical changes: `{"id": ID, "changes": [...]}` |
+//! | `POST /api/what-if` | the simulated outcome of changes: `{"changes": [...]}` |
+//! | `POST /api/survey` | the simulated outcome of every single and double node failure, after changes |
+//! | `POST /api/export` | the CIB with the changes applied; secrets are masked |
 //! | `/metrics` | the state as OpenMetrics |
-//! | `/api/transitions` | the inputs of an incident; `?transition=N` on the paths above chooses one, from 1 |
+//! | `/api/transitions` | the scheduler inputs of an incident; `?transition=N` on the paths above selects one, from 1 |
 
 use crate::board::{Board, Seen};
 use crate::change::Change;
@@ -52,7 +52,8 @@ struct State<'s> {
     transition: Option<Step>,
 }
 
-/// Answers requests from what is on a board.
+/// The HTTP request handler, which serves the cluster state cached in a [`Board`].
+#[doc(alias = "router")]
 #[derive(Debug)]
 pub struct Answers {
     board: Arc<Board>,
@@ -61,12 +62,12 @@ pub struct Answers {
 }
 
 impl Answers {
-    /// Answers about this board.
+    /// Creates a handler that serves this state cache.
     pub fn new(board: Arc<Board>) -> Answers {
         Answers { board, calculation: Mutex::new(()) }
     }
 
-    /// The board.
+    /// The state cache that this handler serves.
     pub fn board(&self) -> &Board {
         &self.board
     }

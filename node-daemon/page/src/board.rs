@@ -1,4 +1,4 @@
-//! The present state of the cluster, for all who look at it.
+//! The cache of the current cluster state, shared by all connections.
 
 use crate::incident::Incident;
 use crate::metrics::Ring;
@@ -10,33 +10,34 @@ use serde::Serialize;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-/// Whether news of the cluster arrive.
+/// Whether the cached cluster state is live, recorded or stale.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "contact", rename_all = "lowercase")]
 pub enum Contact {
-    /// Nothing was shown yet.
+    /// No cluster state has arrived yet.
     Waiting,
-    /// What is shown is the present state.
+    /// The cached state is current.
     Present,
-    /// What is shown is an [`Incident`].
+    /// The state comes from a recorded [`Incident`].
     Recorded,
-    /// The cluster does not answer; what is shown is old.
+    /// The cluster is unreachable, so the cached state is stale.
     Lost {
-        /// Why.
+        /// Why the cluster is unreachable.
         reason: String,
     },
 }
 
-/// A CIB that was shown, with what follows from it.
+/// A snapshot of the CIB, with the data derived from it.
+#[doc(alias = "snapshot")]
 #[derive(Debug)]
 pub struct Seen {
-    /// Number of the state, from 1; grows by each change.
+    /// The sequence number of the snapshot, from 1; it increases with each change.
     pub number: u64,
     /// The CIB, of the current schema.
     pub cib: Document,
     /// The time for which rules and expiries are evaluated.
     pub now: DateTime,
-    /// What people see of it.
+    /// The view model of this CIB.
     pub picture: Picture,
     explained: OnceLock<Plan>,
 }
@@ -47,7 +48,7 @@ impl Seen {
         Seen { number, cib, now, picture, explained: OnceLock::new() }
     }
 
-    /// The plan with its reasons; made when somebody asks for the first time.
+    /// The scheduler's result with explanations, calculated on first use.
     pub fn explained(&self) -> &Plan {
         self.explained.get_or_init(|| {
             let options =
@@ -57,7 +58,9 @@ impl Seen {
     }
 }
 
-/// What the page shows. Somebody [shows](Board::show) it the cluster; connections wait for changes.
+/// The cluster state that the web UI serves. Its owner updates it with [`show`](Board::show); connections wait for
+/// changes.
+#[doc(alias = "StateCache")]
 pub struct Board {
     title: String,
     state: Mutex<State>,
@@ -78,19 +81,19 @@ struct State {
     seen: Option<Arc<Seen>>,
 }
 
-/// The state at one moment.
+/// The contents of the state cache at one moment.
 #[derive(Debug, Clone)]
 pub struct Glance {
-    /// Grows by each change, of the cluster or of the contact to it.
+    /// A counter that increases whenever the cluster state or the connection status changes.
     pub number: u64,
-    /// Whether the state is the present one.
+    /// Whether the state is live, recorded or stale.
     pub contact: Contact,
-    /// The last state that was shown.
+    /// The latest snapshot of the cluster.
     pub seen: Option<Arc<Seen>>,
 }
 
 impl Board {
-    /// An empty board; the title is the name of the cluster or file.
+    /// Creates an empty state cache. The title is the name of the cluster or file.
     pub fn new(title: &str) -> Board {
         let state = State { number: 0, contact: Contact::Waiting, seen: None };
         Board {
@@ -103,13 +106,13 @@ impl Board {
         }
     }
 
-    /// Has the state of the ring, for the metrics of corosync, from a function that is called for each scrape.
+    /// Sets the function that supplies ring and quorum state for the corosync metrics. It is called for each scrape.
     #[must_use]
     pub fn with_ring(self, look: impl Fn() -> Option<Ring> + Send + Sync + 'static) -> Board {
         Board { ring: Some(Box::new(look)), ..self }
     }
 
-    /// Has the time-outs that agents advise, in milliseconds, from a function of agent and operation.
+    /// Sets the function that returns the timeout that an agent advises for an operation, in milliseconds.
     #[must_use]
     pub fn with_agents(
         self,
@@ -122,14 +125,14 @@ impl Board {
         self.agents.as_ref()?(agent, operation)
     }
 
-    /// Shows past transitions in place of a present state.
+    /// Serves the recorded transitions of an incident instead of a live state.
     #[must_use]
     pub fn with_incident(self, incident: Incident) -> Board {
         self.change(|state| state.contact = Contact::Recorded);
         Board { incident: Some(incident), ..self }
     }
 
-    /// The past transitions, if that is what it shows.
+    /// The recorded incident, if one is being served.
     pub fn incident(&self) -> Option<&Incident> {
         self.incident.as_ref()
     }
@@ -148,7 +151,7 @@ impl Board {
         self.ring.is_some()
     }
 
-    /// Shows a CIB of the current schema, as it is at this time.
+    /// Updates the cache with a CIB of the current schema, evaluated at `now`.
     pub fn show(&self, cib: Document, now: DateTime) {
         let number = self.lock().number + 1;
         // The cluster is looked at without the lock: others go on seeing the state before.
@@ -159,7 +162,7 @@ impl Board {
         });
     }
 
-    /// Tells that the cluster does not answer any more. What was shown stays.
+    /// Marks the cluster as unreachable. The last state stays in the cache.
     pub fn lose(&self, reason: &str) {
         let lost = Contact::Lost { reason: mask(reason) };
         if self.lock().contact != lost {
@@ -167,12 +170,12 @@ impl Board {
         }
     }
 
-    /// The state now.
+    /// The current contents of the cache.
     pub fn glance(&self) -> Glance {
         Board::copy(&self.lock())
     }
 
-    /// Waits until the state is another than the one with this number, at most so long.
+    /// Waits until the change counter differs from `number`, or until the timeout `patience` expires.
     pub fn wait(&self, number: u64, patience: Duration) -> Option<Glance> {
         let same = |state: &mut State| state.number == number;
         let waited = self.changed.wait_timeout_while(self.lock(), patience, same);

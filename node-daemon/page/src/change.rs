@@ -1,11 +1,11 @@
-//! What may happen to a cluster in a question: events, and changes of the configuration.
+//! Hypothetical events and configuration changes for what-if simulations.
 
 use cib_model::document::ElementId;
 use cib_model::{Document, Element};
 use policy_engine::simulate::{Event, TicketChange};
 use serde::{Deserialize, Serialize};
 
-/// One thing that happens, or is changed.
+/// One hypothetical event or configuration change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "change", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Change {
@@ -23,7 +23,7 @@ pub enum Change {
     Standby {
         /// Name of the node.
         node: String,
-        /// In standby.
+        /// True to enter standby, false to leave it.
         on: bool,
     },
     /// The monitor of a resource finds it not running.
@@ -37,7 +37,7 @@ pub enum Change {
     Ticket {
         /// Its id.
         ticket: String,
-        /// This site has it.
+        /// True to grant the ticket to this site, false to revoke it.
         granted: bool,
     },
     /// A cluster option is set, or removed if there is no value.
@@ -69,24 +69,24 @@ pub enum Change {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ChangeError {
-    /// No such thing is configured.
+    /// The node, resource or constraint is not configured.
     #[error("no {kind} is called '{id}'")]
     Unknown {
-        /// The kind of thing: node, resource or constraint.
+        /// The kind of object: node, resource or constraint.
         kind: &'static str,
         /// The id as given.
         id: String,
     },
-    /// Not a name that XML allows, or one that has another meaning.
+    /// The name is not a valid XML name, or is reserved.
     #[error("'{0}' cannot be set")]
     Name(String),
 }
 
 impl Change {
-    /// Changes the configuration; gives the event if it is one.
+    /// Applies a configuration change to `cib`, or returns the simulation event if this is an event.
     ///
     /// # Errors
-    /// When what it names is not configured.
+    /// When the named object is not configured.
     pub fn apply(&self, cib: &mut Document) -> Result<Option<Event>, ChangeError> {
         match self {
             Change::NodeFails { node } => {
@@ -147,7 +147,7 @@ impl Change {
         }
     }
 
-    /// The command that does this to the running cluster; none for what nobody orders.
+    /// The shell command that makes this change in a running cluster; `None` for events such as failures.
     pub fn command(&self, after: &Document) -> Option<String> {
         let words: Vec<&str> = match self {
             Change::Standby { node, on } => {
@@ -194,7 +194,7 @@ impl Change {
     }
 }
 
-/// Words as one line for a shell.
+/// Quotes and joins arguments into one shell command line.
 pub fn command(words: &[&str]) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.:/@%+=,".contains(c);
     let quoted = words.iter().map(|word| {

@@ -1,13 +1,13 @@
-//! Requests and responses: as much of HTTP/1.1 as a page needs, each with its bound. A connection serves one request.
+//! A minimal HTTP/1.1 implementation with size limits. A connection serves one request.
 
 use std::borrow::Cow;
 use std::io::{self, Read, Write};
 
-/// Bytes of a request line with its headers.
+/// The maximum size of a request line plus headers, in bytes.
 pub const LARGEST_HEAD: usize = 16 << 10;
 /// Headers of a request.
 const MOST_HEADERS: usize = 64;
-/// Bytes of a request's body.
+/// The maximum size of a request body, in bytes.
 pub const LARGEST_BODY: usize = 256 << 10;
 
 /// A request.
@@ -20,7 +20,7 @@ pub struct Request {
     query: Vec<(String, String)>,
     /// Names in small letters.
     headers: Vec<(String, String)>,
-    /// What came with it.
+    /// The request body.
     pub body: Vec<u8>,
 }
 
@@ -28,13 +28,13 @@ pub struct Request {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RequestError {
-    /// The connection ended, or was too slow.
+    /// The connection was closed, or timed out.
     #[error("{0}")]
     Connection(#[from] io::Error),
-    /// It is no HTTP.
+    /// The request is not valid HTTP.
     #[error("this is no request")]
     Malformed,
-    /// The head is too long.
+    /// The request line and headers are too long.
     #[error(
         "the request has more than {LARGEST_HEAD} bytes or {MOST_HEADERS} lines before its body"
     )]
@@ -42,13 +42,13 @@ pub enum RequestError {
     /// The body is too long.
     #[error("the body has more than {LARGEST_BODY} bytes")]
     LongBody,
-    /// Another method, or a body whose length is not told.
+    /// The method is unsupported, or the body has no `Content-Length`.
     #[error("only GET, HEAD, and POST with a Content-Length are understood")]
     Unsupported,
 }
 
 impl RequestError {
-    /// The status to answer with; none if nobody listens.
+    /// The HTTP status to respond with; `None` if the connection is gone.
     pub fn status(&self) -> Option<u16> {
         match self {
             RequestError::Connection(error) => {
@@ -63,10 +63,10 @@ impl RequestError {
 }
 
 impl Request {
-    /// Reads one request. The stream says how long it waits.
+    /// Reads one request, subject to the stream's own read timeout.
     ///
     /// # Errors
-    /// When it is none, or too long.
+    /// When the request is malformed or too long.
     pub fn read(stream: &mut impl Read) -> Result<Request, RequestError> {
         let mut bytes = Vec::new();
         let mut buffer = [0; 4096];
@@ -144,7 +144,7 @@ impl Request {
         }
     }
 
-    /// The value of a header; the name in small letters.
+    /// The value of a header. `name` must be in lower case.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
@@ -204,16 +204,16 @@ impl Response {
         Response { status: 200, media_type, headers: Vec::new(), body: body.into() }
     }
 
-    /// An error, for programs and people.
+    /// An error response with this status and a readable reason.
     pub fn error(status: u16, reason: &str) -> Response {
         let body = serde_json::json!({ "error": reason }).to_string();
         Response { status, ..Response::new("application/json", body) }
     }
 
-    /// Writes the head. Without a length the body ends with the connection.
+    /// Writes the status line and headers. Without a length, closing the connection ends the body.
     ///
     /// # Errors
-    /// When nobody reads.
+    /// When writing to the stream fails.
     pub fn write_head(&self, stream: &mut impl Write, length: Option<usize>) -> io::Result<()> {
         let mut head = format!(
             "HTTP/1.1 {} {}\r\nContent-Type: {}\r\nConnection: close\r\nCache-Control: no-store\r\n\
@@ -234,10 +234,10 @@ impl Response {
         stream.write_all(head.as_bytes())
     }
 
-    /// Writes all; for `HEAD` without the body.
+    /// Writes the whole response, omitting the body unless `with_body` is set, as for `HEAD`.
     ///
     /// # Errors
-    /// When nobody reads.
+    /// When writing to the stream fails.
     pub fn write(&self, stream: &mut impl Write, with_body: bool) -> io::Result<()> {
         self.write_head(stream, Some(self.body.len()))?;
         if with_body {

@@ -1,4 +1,4 @@
-//! What a controller planned for, input by input.
+//! Replays a recorded series of scheduler inputs, one transition at a time.
 
 use crate::board::Seen;
 use crate::picture::Picture;
@@ -20,7 +20,7 @@ const MOST_NEWS: usize = 30;
 pub struct Input {
     /// Its path within the report or folder.
     pub name: String,
-    /// When it was planned; rules and expiries are evaluated for this time.
+    /// When the transition was calculated; rules and expiries are evaluated for this time.
     #[serde(serialize_with = "as_text")]
     pub time: DateTime,
 }
@@ -29,7 +29,7 @@ fn as_text<S: serde::Serializer>(time: &DateTime, to: S) -> Result<S::Ok, S::Err
     to.collect_str(time)
 }
 
-/// What led to a transition, and what it leads to.
+/// The causes and the outcome of one transition.
 #[derive(Debug, Clone, Serialize)]
 pub struct Step {
     /// How its input differs from the one before: nodes, quorum, failures, configuration.
@@ -61,10 +61,10 @@ impl Incident {
         &self.inputs
     }
 
-    /// The cluster as the input at an index has it.
+    /// The cluster snapshot in the input at `index`.
     ///
     /// # Errors
-    /// When there is none, or it cannot be read.
+    /// When there is no such input, or it cannot be read.
     pub fn seen(&self, index: usize) -> Result<Arc<Seen>, String> {
         let input = self.inputs.get(index).ok_or("there is no such transition")?;
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,12 +1,12 @@
-//! A page on which people look at a cluster and ask it questions: what runs, why there, what if.
+//! A read-only web UI for a cluster: it shows where resources run, explains why, and simulates changes.
 //!
-//! Somebody shows a [`Board`] the cluster's CIB whenever it changes; a [`Server`] answers browsers and other programs
-//! from what is on the board. Nothing here can change a cluster: questions of the kind "what if" are answered on copies.
+//! The caller updates a [`Board`] (the state cache) whenever the CIB changes; a [`Server`] answers browsers and API
+//! clients from it. Nothing here can change a cluster: what-if simulations run on copies.
 //!
-//! The modules in the order in which data flows: the [`board`] has the present state. [`picture`] is what people see of
-//! a CIB, [`why`] explains one thing on it, and [`whatif`] lets [changes](change) happen to a copy. [`metrics`] are the
-//! same facts for monitoring. [`access`] says who may ask, [`http`] reads and writes messages, and [`server`] has the
-//! sockets. What answers to which path is in [`answers`]. An [`incident`] is a series of past states.
+//! In data flow order: the [`board`] holds the current state. [`picture`] is the view model of a CIB, [`why`] explains
+//! one resource or node, and [`whatif`] applies [changes](change) to a copy. [`metrics`] exports the state for
+//! monitoring. [`access`] authorises requests, [`http`] parses and writes messages, [`server`] owns the sockets, and
+//! [`answers`] has the routes. An [`incident`] is a series of past states.
 //!
 //! ```no_run
 //! use cib_model::{DateTime, Document};

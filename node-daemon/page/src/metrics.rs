@@ -14,22 +14,22 @@ use std::time::{Duration, Instant};
 /// Media type of the text.
 pub const MEDIA_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// The ring and the votes, as one node sees them.
+/// The ring membership, quorum and link state, as one node sees them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Ring {
     /// Id of the node.
     pub node: u32,
     /// The partition has quorum.
     pub quorate: bool,
-    /// Votes of the complete cluster.
+    /// The expected votes of the whole cluster.
     pub expected: u32,
     /// Votes of the partition.
     pub total: u32,
-    /// Votes needed.
+    /// The votes needed for quorum.
     pub quorum: u32,
     /// Members: id, name and votes.
     pub members: Vec<(u32, String, u32)>,
-    /// Name of the ring, such as `1.2a`.
+    /// The ring id, such as `1.2a`.
     pub ring: String,
     /// Links: number, the node's own address, whether all members answer on it.
     pub links: Vec<(u8, String, bool)>,
@@ -90,7 +90,8 @@ fn score(score: Score) -> f64 {
     }
 }
 
-/// All metrics. Those of a cluster that does not answer are left out: old values would pass for present ones.
+/// Renders all metrics. Those of an unreachable cluster are omitted, so that stale values are not taken for current
+/// ones.
 pub fn text(glance: &Glance, ring: Option<&Ring>) -> String {
     render(glance, ring.map(|ring| (Some(ring), Duration::ZERO)))
 }

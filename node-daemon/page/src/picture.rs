@@ -1,4 +1,4 @@
-//! What people see of a cluster: nodes as columns, resources as rows.
+//! The view model of a cluster: a table with nodes as columns and resources as rows.
 
 use crate::secrets::{MASK, mask, mask_value};
 use cib_model::{DateTime, Document, Element};
@@ -10,16 +10,17 @@ use policy_engine::{Level, Options, plan};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// A cluster, as the page shows it.
+/// The view model of a cluster, as the web UI shows it.
+#[doc(alias = "ViewModel")]
 #[derive(Debug, Clone, Serialize)]
 pub struct Picture {
     /// Version of the CIB: `admin_epoch.epoch.num_updates`.
     pub version: String,
-    /// Name of the node that makes the decisions.
+    /// Name of the DC.
     pub dc: Option<String>,
-    /// The partition may act.
+    /// Whether the partition has quorum.
     pub quorate: bool,
-    /// What holds for the whole cluster and keeps it from acting as usual, in words.
+    /// Messages about cluster-wide conditions that restrict normal operation, such as maintenance mode.
     pub notices: Vec<String>,
     /// Nodes in the order of the configuration.
     pub nodes: Vec<Column>,
@@ -27,19 +28,19 @@ pub struct Picture {
     pub resources: Vec<Row>,
     /// Failed operations that are not cleaned up.
     pub failures: Vec<Failure>,
-    /// Permissions of this site.
+    /// The tickets of this site.
     pub tickets: Vec<TicketStatus>,
-    /// Constraints that can be changed in a question.
+    /// The constraints, which a what-if simulation can change.
     pub constraints: Vec<Constraint>,
     /// Cluster options as configured.
     pub options: Vec<Setting>,
-    /// What the cluster is about to do.
+    /// The actions of the next transition.
     pub next: Summary,
     /// Errors and warnings about the configuration.
     pub findings: Vec<Finding>,
 }
 
-/// A node.
+/// A node, which is one column of the table.
 #[derive(Debug, Clone, Serialize)]
 pub struct Column {
     /// Its name.
@@ -52,23 +53,23 @@ pub struct Column {
     pub health: &'static str,
 }
 
-/// A resource, with its parts if it has any.
+/// A resource with its children, which is one row of the table.
 #[derive(Debug, Clone, Serialize)]
 pub struct Row {
     /// Id with the instance number.
     pub id: String,
-    /// Id under which people know it.
+    /// The id that is displayed to users.
     pub name: String,
     /// `primitive`, `group`, `clone` or `bundle`.
     pub kind: &'static str,
     /// `class:provider:type` of a primitive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent: Option<String>,
-    /// What is out of the ordinary: `failed`, `blocked`, `disabled`, `unmanaged`, `removed`.
+    /// Status flags: `failed`, `blocked`, `disabled`, `unmanaged`, `removed`.
     pub signs: Vec<&'static str>,
     /// Where it is active, by name of the node.
     pub on: BTreeMap<String, Cell>,
-    /// Members, instances or replicas' parts.
+    /// The child resources: group members, clone instances or the parts of bundle replicas.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub parts: Vec<Row>,
 }
@@ -76,7 +77,7 @@ pub struct Row {
 /// A resource on a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Cell {
-    /// The highest role, or what is under way, such as `Starting`.
+    /// The highest role, or the pending action, such as `Starting`.
     pub role: &'static str,
     /// Active primitives; 1 for a primitive.
     pub count: usize,
@@ -89,11 +90,11 @@ pub struct Constraint {
     pub id: String,
     /// `location`, `colocation`, `order` or `ticket`.
     pub kind: &'static str,
-    /// What it says.
+    /// A readable description of the constraint.
     pub text: String,
     /// Resources it names.
     pub resources: Vec<String>,
-    /// The attribute that tells how much it weighs, with its value, if it has one.
+    /// The attribute that sets the constraint's strength, such as `score`, with its value, if there is one.
     pub weight: Option<Setting>,
 }
 
@@ -106,17 +107,17 @@ pub struct Setting {
     pub value: String,
 }
 
-/// Something about the configuration that people should know.
+/// An error or warning about the configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Finding {
     /// `error` or `warning`.
     pub level: &'static str,
-    /// What is wrong, and what would be right.
+    /// A description of the problem and its fix.
     pub text: String,
 }
 
 impl Picture {
-    /// Looks at a CIB of the current schema.
+    /// Builds the view model from a CIB of the current schema.
     pub fn of(cib: &Document, now: DateTime) -> Picture {
         let sanitized = is_masked(cib);
         let options = Options { sanitized, ..Options::default() };
@@ -129,7 +130,7 @@ impl Picture {
         picture
     }
 
-    /// The same where it is known what the cluster is about to do.
+    /// Like [`Picture::of`], but with a next transition that is already known.
     pub fn before(cib: &Document, now: DateTime, next: Summary) -> Picture {
         let Monitored { facts, snapshot, details, messages, .. } =
             monitor(cib, now, &Display::monitor());
@@ -171,7 +172,7 @@ impl Picture {
         }
     }
 
-    /// All rows, parts behind their wholes.
+    /// All rows, flattened, with each parent before its children.
     pub fn rows(&self) -> Vec<&Row> {
         let mut out = Vec::new();
         let mut left: Vec<&Row> = self.resources.iter().rev().collect();

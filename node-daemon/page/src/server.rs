@@ -1,4 +1,4 @@
-//! The sockets: a thread for each connection, each with its bounds.
+//! The HTTP server, with one thread per connection and limits on each.
 
 use crate::access::{self, Access, AccessError};
 use crate::answers::Answers;
@@ -13,28 +13,28 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Connections at a time.
+/// The maximum number of concurrent connections.
 pub const MOST_CONNECTIONS: usize = 64;
-/// Connections among them that wait for events.
+/// The maximum number of connections that may be subscribed to events.
 pub const MOST_WATCHERS: usize = 48;
 /// For a request to arrive completely, and for an answer to be taken.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// Between two signs of life to those who wait for events.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(2);
 
-/// Why there is no server.
+/// Why the server could not start.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ServeError {
-    /// Others could come in.
+    /// The access configuration is not secure enough for the address.
     #[error("{0}")]
     Access(#[from] AccessError),
-    /// The address cannot be had.
+    /// Listening on the address failed.
     #[error("cannot listen on {address}: {reason}")]
     Listen {
         /// The address.
         address: SocketAddr,
-        /// What the system says.
+        /// The I/O error.
         reason: io::Error,
     },
 }
@@ -73,10 +73,10 @@ impl Drop for Place {
 }
 
 impl Server {
-    /// Takes an address; port 0 takes any free port.
+    /// Binds to an address; port 0 picks a free port.
     ///
     /// # Errors
-    /// When the address is taken, or open to others without token and TLS.
+    /// When the address is in use, or is not a loopback address and the token or TLS is missing.
     pub fn bind(
         address: SocketAddr,
         access: Access,
@@ -91,7 +91,7 @@ impl Server {
         Ok(Server { listener, address, shared: Arc::new(shared) })
     }
 
-    /// Where it listens.
+    /// The address on which the server listens.
     pub fn address(&self) -> SocketAddr {
         self.address
     }

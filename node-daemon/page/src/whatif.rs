@@ -1,4 +1,4 @@
-//! What would happen: changes made to a copy of the cluster, and what comes of every failure then.
+//! What-if simulations: applies changes to a copy of the cluster, and predicts the outcome of node failures.
 
 use crate::board::Seen;
 use crate::change::{Change, ChangeError};
@@ -14,31 +14,31 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-/// Changes in one question.
+/// The maximum number of changes in one request.
 pub const MOST_CHANGES: usize = 64;
 
 /// A simulation ends there: what has not come to rest by then is told as such.
 const BOUNDS: Bounds = Bounds { transitions: 16, actions: 200_000 };
 
-/// Failures that are tried in one survey.
+/// The maximum number of failure scenarios in one survey.
 pub const MOST_FAILURES: usize = 5_000;
 
-/// What would come of changes.
+/// The simulated outcome of a set of changes.
 #[derive(Debug, Clone, Serialize)]
 pub struct Answer {
-    /// How it ends, in words.
+    /// A readable description of how the simulation ended.
     pub ending: String,
-    /// The cluster comes to rest.
+    /// Whether the cluster reaches a stable state.
     pub stable: bool,
-    /// Quorum goes with the nodes that fail.
+    /// Whether the node failures cause a loss of quorum.
     pub quorum_lost: bool,
-    /// What the cluster does, transition by transition.
+    /// The cluster's actions, by transition.
     pub plan: Vec<Summary>,
-    /// Operations on resources until then.
+    /// The total number of resource operations.
     pub actions: usize,
     /// Resources that are elsewhere at the end, or in another role.
     pub moved: Vec<Moved>,
-    /// What could not happen, with the reason.
+    /// The events that could not be simulated, each with the reason.
     pub skipped: Vec<String>,
     /// The commands that make these changes to the running cluster.
     pub commands: Vec<String>,
@@ -46,25 +46,25 @@ pub struct Answer {
     pub after: Picture,
 }
 
-/// A resource that is elsewhere than before.
+/// A resource whose location or role changes in the simulation.
 #[derive(Debug, Clone, Serialize)]
 pub struct Moved {
     /// Its id, without number for instances of an anonymous clone.
     pub resource: String,
-    /// Where it is today.
+    /// Its current locations.
     pub before: Vec<Place>,
-    /// Where it would be.
+    /// Its locations after the simulation.
     pub after: Vec<Place>,
 }
 
-/// Why there is no answer.
+/// Why a simulation could not run.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum WhatIfError {
     /// A change cannot be made.
     #[error("{0}")]
     Change(#[from] ChangeError),
-    /// There are too many.
+    /// The request has more than [`MOST_CHANGES`] changes.
     #[error("{0} changes are more than the {MOST_CHANGES} that a question may have")]
     TooMany(usize),
     /// The changed configuration would be refused by a cluster.
@@ -101,7 +101,7 @@ pub fn changed(cib: &Document, changes: &[Change]) -> Result<(Document, Vec<Even
     Ok((changed, events))
 }
 
-/// Makes changes to a copy of the cluster and lets it react until it comes to rest.
+/// Applies changes to a copy of the cluster, and simulates transitions until it is stable.
 ///
 /// # Errors
 /// As [`changed`].
@@ -137,7 +137,7 @@ pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
     })
 }
 
-/// The cluster as it would be after changes, for further questions.
+/// The simulated cluster state after the changes, for further queries.
 ///
 /// # Errors
 /// As [`changed`].
@@ -184,22 +184,22 @@ fn ending(ending: &Ending) -> String {
     }
 }
 
-/// What comes of one failure, or of several at once.
+/// The simulated outcome of one failure, or of several simultaneous ones.
 #[derive(Debug, Clone, Serialize)]
 pub struct Failure {
-    /// What fails.
+    /// A description of the failure.
     pub failure: String,
-    /// How it ends, in words.
+    /// A readable description of how the simulation ended.
     pub ending: String,
-    /// Nobody is harmed: everything runs at the end as often as before.
+    /// Whether every resource ends up with as many running instances as before.
     pub harmless: bool,
-    /// Quorum goes with it.
+    /// Whether the failure causes a loss of quorum.
     pub quorum_lost: bool,
     /// Resources that run nowhere any more.
     pub lost: Vec<String>,
     /// Resources of which fewer instances run.
     pub fewer: Vec<String>,
-    /// How many are elsewhere.
+    /// The number of resources that move.
     pub moved: usize,
 }
 
@@ -217,10 +217,10 @@ impl Failure {
     }
 }
 
-/// Lets every node fail, and every pair of nodes, after these changes.
+/// Simulates the failure of every node and of every pair of nodes, after applying these changes.
 ///
 /// # Errors
-/// As [`changed`], or when there are more than [`MOST_FAILURES`].
+/// As [`changed`], or when there are more than [`MOST_FAILURES`] scenarios.
 pub fn survey(
     cib: &Document,
     now: DateTime,

@@ -1,4 +1,4 @@
-//! Why something is as it is, what would change it, and the command line for that.
+//! Explains the state of a resource or node, and suggests commands that would change it.
 
 use crate::board::Seen;
 use crate::change::command;
@@ -9,57 +9,57 @@ use serde::Serialize;
 /// Resources that are told in one answer: a clone has an instance for each node.
 const MOST_PARTS: usize = 100;
 
-/// The answer to a question about a resource or a node.
+/// An explanation of the state of a resource or node.
 #[derive(Debug, Clone, Serialize)]
 pub struct Why {
-    /// What was asked for.
+    /// The resource id or node name that was queried.
     pub id: String,
-    /// What it is: `node`, `primitive`, `group`, `clone` or `bundle`.
+    /// The kind of object: `node`, `primitive`, `group`, `clone` or `bundle`.
     pub kind: &'static str,
-    /// How it is, in a sentence.
+    /// A one-sentence summary of its state.
     pub summary: String,
-    /// Failures and all else that is out of the ordinary.
+    /// Failures and other unusual conditions.
     pub points: Vec<String>,
-    /// Where the resource, and where its parts may run.
+    /// The placement of the resource and of its children.
     pub placements: Vec<Placed>,
-    /// What the cluster is about to do, or cannot do, by cause.
+    /// The pending and blocked actions, grouped by cause.
     pub steps: Vec<Step>,
-    /// What would bring it back.
+    /// Suggested commands to restore normal operation.
     pub remedies: Vec<Remedy>,
 }
 
-/// The place of one resource.
+/// The placement of one resource, with its node scores.
 #[derive(Debug, Clone, Serialize)]
 pub struct Placed {
     /// Id with the instance number.
     pub id: String,
-    /// Where it is, and where it will be.
+    /// Where the resource runs now, and where it will run.
     pub summary: String,
-    /// What decides besides scores.
+    /// Factors other than scores that affect the placement.
     pub remarks: Vec<String>,
     /// The nodes, best first.
     pub nodes: Vec<Ranked>,
 }
 
-/// A node as a place for a resource.
+/// A candidate node for a resource, with its score.
 #[derive(Debug, Clone, Serialize)]
 pub struct Ranked {
     /// Its name.
     pub node: String,
     /// The score, a number or `INFINITY`.
     pub score: String,
-    /// Chosen, or why not.
+    /// Whether the node was chosen, or why it was not.
     pub verdict: String,
-    /// What the score consists of.
+    /// The contributions that make up the score.
     pub parts: Vec<Part>,
 }
 
-/// A part of a score.
+/// One contribution to a node's score.
 #[derive(Debug, Clone, Serialize)]
 pub struct Part {
-    /// What it adds.
+    /// The amount that it adds to the score.
     pub change: String,
-    /// Where it comes from.
+    /// A description of its source.
     pub text: String,
     /// Id of the constraint it comes from.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -71,16 +71,16 @@ pub struct Part {
 pub struct Step {
     /// The actions.
     pub actions: String,
-    /// They are needed and not possible.
+    /// Whether the actions are required but cannot run.
     pub blocked: bool,
-    /// The nearest cause first.
+    /// The chain of causes, starting with the immediate one.
     pub because: Vec<String>,
 }
 
-/// Something to do about it.
+/// A suggested fix, with its command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Remedy {
-    /// What it does.
+    /// A description of the fix.
     pub text: String,
     /// The command line for it.
     pub command: String,
@@ -90,7 +90,7 @@ fn remedy(text: impl Into<String>, words: &[&str]) -> Remedy {
     Remedy { text: text.into(), command: command(words) }
 }
 
-/// Answers a question about a node or a resource; none if there is nothing of this name.
+/// Explains the state of a node or resource; `None` if none has this name.
 pub fn why(seen: &Seen, id: &str) -> Option<Why> {
     match seen.picture.nodes.iter().find(|node| node.name == id) {
         Some(node) => Some(of_node(seen, node)),

@@ -8,7 +8,7 @@ use policy_engine::lint::{Agents, NoAgents};
 /// Longest secret that is read from a file, in bytes.
 const MAX_SECRET: u64 = 64 * 1024;
 
-/// What checks need besides the policy.
+/// The inputs that checks need besides the policy: the time, agent metadata and secrets.
 pub struct Context<'c> {
     pub(crate) now: DateTime,
     pub(crate) agents: &'c dyn Agents,

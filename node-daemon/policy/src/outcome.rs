@@ -27,7 +27,7 @@ pub struct Applied {
     pub(crate) later_transitions: usize,
 }
 
-/// What came of a change.
+/// The outcome of an applied change.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 #[serde(tag = "outcome", content = "cause", rename_all = "snake_case")]
 #[non_exhaustive]

@@ -22,7 +22,7 @@ pub struct Plan {
     pub forecast: Option<Forecast>,
     /// Resources that run now or are new, and will not run although they are enabled.
     pub stranded: Vec<Stranded>,
-    /// The run-time state that is left alone.
+    /// Descriptions of the run-time state that the change preserves.
     pub kept: Vec<String>,
     /// The expectations after the change, and the findings that the change introduces.
     #[serde(flatten)]

@@ -84,7 +84,7 @@ impl Policy {
         &self.configuration
     }
 
-    /// Accepts one more finding.
+    /// Suppresses the lint finding with this code for this subject.
     #[must_use]
     pub fn suppress(self, code: &str, subject: &str) -> Policy {
         Policy {

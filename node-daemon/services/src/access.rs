@@ -1,17 +1,17 @@
-//! Who may connect.
+//! Access control for clients of corosync's services.
 
 use cluster_ipc::Credentials;
 
 use crate::map::{Entries, Value};
 
-/// Why a client is not let in.
+/// Why a client's connection is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Refused {
-    /// There is no ring yet; libraries and programs try again.
+    /// The initial membership has not formed yet; clients retry.
     #[error("the first ring is still forming")]
     NotReady,
-    /// Neither root nor allowed by a key of the map.
+    /// The client is not root, and no `uidgid.*` cmap key allows it.
     #[error("user and group are not allowed by any key uidgid.* of the map")]
     Access,
     /// There are too many clients.
@@ -20,7 +20,7 @@ pub enum Refused {
 }
 
 impl Refused {
-    /// The error number by which client libraries know it.
+    /// The errno that is reported to the client library.
     pub fn errno(self) -> i32 {
         match self {
             Refused::NotReady => 11,

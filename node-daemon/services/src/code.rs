@@ -1,51 +1,52 @@
-//! Results as the client libraries name them.
+//! The result codes of corosync's client libraries.
 
 use cpg::group::Refusal as GroupRefusal;
 use quorum::votes::Refusal as VotesRefusal;
 
-/// The result of a request. The numbers are those of the client libraries.
+/// The result of a request. The numbers are those of corosync's `cs_error_t`.
+#[doc(alias = "cs_error_t")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Code {
     /// The request was carried out.
     Ok = 1,
-    /// It can be done another time.
+    /// The request cannot be served now; retry later.
     TryAgain = 6,
-    /// It cannot be done as asked.
+    /// A parameter of the request is invalid.
     InvalidParam = 7,
-    /// There is no memory for it.
+    /// The daemon has no memory for the request.
     NoMemory = 8,
     /// There is no iterator or tracker with this number.
     BadHandle = 9,
-    /// Something else has to end before.
+    /// A conflicting operation is in progress.
     Busy = 10,
-    /// Nobody may do that, or not this client.
+    /// Permission denied.
     Access = 11,
-    /// There is no such thing.
+    /// The requested object does not exist.
     NotExist = 12,
-    /// The name is too long, or has characters that no name has.
+    /// The name is too long, or contains invalid characters.
     NameTooLong = 13,
-    /// It is there already.
+    /// The object already exists.
     Exist = 14,
-    /// The membership has changed in the middle of it.
+    /// A membership change interrupted the request.
     Interrupt = 16,
-    /// There is nothing of that name.
+    /// No object has this name.
     NameNotFound = 17,
-    /// There are too many already.
+    /// A resource limit was reached.
     NoResources = 18,
-    /// This daemon does not do that.
+    /// This daemon does not support the request.
     NotSupported = 19,
-    /// It failed in a way for which there is no other number.
+    /// The request failed for a reason that has no code of its own.
     FailedOperation = 21,
-    /// It belongs to another ring than the present one.
+    /// The request refers to a ring id other than the current one.
     MessageError = 22,
-    /// It is too large.
+    /// The message or value is too large.
     TooBig = 26,
-    /// There is nothing more.
+    /// The iteration has no more entries.
     NoSections = 27,
 }
 
 impl Code {
-    /// The number that stands in an answer.
+    /// The numeric code on the wire.
     pub fn number(self) -> i32 {
         self as i32
     }

@@ -1,6 +1,6 @@
-//! Messages as the client libraries lay them out: fields at fixed places, in the machine's byte order.
+//! The message layout of corosync's client libraries: fields at fixed offsets, in native byte order.
 //!
-//! What is between the fields means nothing: clients leave there whatever was in their memory.
+//! Padding is ignored, because clients leave it uninitialised.
 
 use bytes::Bytes;
 use cluster_ipc::Packet;
@@ -13,7 +13,7 @@ use crate::Code;
 /// Length of the header of answers and events.
 pub(crate) const HEADER: usize = 24;
 
-/// A request that ends before its last field, or whose field has an impossible value.
+/// A request that is truncated or has an invalid field, with the byte offset of the fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("a request whose byte {0} is missing or cannot be what it is")]
 pub struct Malformed(pub usize);

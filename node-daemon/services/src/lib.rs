@@ -1,38 +1,37 @@
-//! The services that programs written for corosync expect of a cluster daemon.
+//! The IPC services that corosync's clients expect of a cluster daemon: cpg, cmap, cfg, quorum and votequorum.
 //!
-//! Pacemaker, DLM, Proxmox's cluster file system, sbd and corosync's own tools speak with the daemon of their node
-//! through five client libraries. [`Services`] answers them. It is a state machine without I/O: its owner lends it
-//! the [`cpg::node::Node`] whose groups the clients join, hands it their requests and the news of ring and votes,
-//! and carries out what it gives back.
+//! Pacemaker, DLM, Proxmox's cluster file system, sbd and corosync's own tools talk to the local daemon through these
+//! five client libraries. [`Services`] answers them. It is a state machine without I/O: its owner lends it the
+//! [`cpg::node::Node`] whose groups the clients join, passes it client requests and membership and quorum changes, and
+//! executes its outputs.
 //!
 //! # How to run it
 //!
-//! [`cluster_ipc::Transport`] listens at the [`Service::name`]s and carries the messages; a client is whatever number
-//! the owner gives it.
+//! [`cluster_ipc::Transport`] listens at the [`Service::name`]s and carries the messages; the owner assigns each client
+//! a number.
 //!
-//! 1. A client asks to be let in: [`Services::admits`], then [`Services::connect`].
-//! 2. While [`Services::takes`] says so, its requests go to [`Services::request`]. One that has to wait for the ring
-//!    or for an [`Order`] is not read from meanwhile: what it sends stays in its own memory.
-//! 3. After every call, drain [`Services::poll_output`]: what is to be sent to clients, and what they order of the
-//!    daemon. An order has one answer, [`Services::answer`] or [`Services::show`].
-//! 4. Events of the node for connections that are not the owner's go to [`Services::group_event`]; what the votes say
-//!    of each ring, in their order, to [`Services::members`] and [`Services::verdict`].
+//! - When a client connects, call [`Services::admits`], then [`Services::connect`].
+//! - While [`Services::takes`] is true, pass its requests to [`Services::request`]. A client that is waiting for the
+//!   ring or for an [`Order`] is not read from meanwhile; its messages stay in its own buffer.
+//! - After every call, drain [`Services::poll_output`] for messages to clients and commands for the daemon. Answer each
+//!   command once, with [`Services::answer`] or [`Services::show`].
+//! - Pass node events for connections other than the owner's to [`Services::group_event`], and the membership and
+//!   quorum state of each ring, in order, to [`Services::members`] and [`Services::verdict`].
 //!
-//! What is read from clients is checked before it is used. Lists, iterations and trackers have limits; how much may
-//! wait for a client that does not read is the transport's business.
+//! All client input is validated before use. Lists, iterations and trackers have limits; the transport limits the
+//! backlog of a client that does not read.
 //!
-//! # Where it goes beyond corosync
+//! # Differences from corosync
 //!
-//! - A connection can join again after it has left.
-//! - What needs the ring waits while the ring forms; clients do not have to try again.
-//! - The 129th member of a group is refused; client libraries have no place for more.
-//! - The parts of a long message are counted: nobody can make receivers set aside too little for the whole.
+//! - A connection can join a group again after it has left.
+//! - Requests that need the ring wait while the membership forms; clients do not have to retry.
+//! - The 129th member of a group is refused, because client libraries have no space for more.
+//! - The fragments of a long message are counted, so a sender cannot make receivers allocate too little for it.
 //!
-//! Not offered: buffers that clients share with the daemon to send without a copy (old load tests alone use them).
+//! Zero-copy buffers are not supported (only old load tests use them).
 //!
-//! The modules in the order in which data flows: [`access`] is who may connect; [`services`] dispatches requests to
-//! [`map`], [`configuration`], `groups`, [`quorum`] and `votes`, each with its messages and its clients;
-//! results have a [`Code`].
+//! In data flow order: [`access`] decides who may connect; [`services`] dispatches requests to [`map`] (cmap),
+//! [`configuration`] (cfg), `groups` (cpg), [`quorum`] and `votes` (votequorum); results have a [`Code`].
 
 #![forbid(unsafe_code)]
 

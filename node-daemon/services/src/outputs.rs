@@ -1,4 +1,4 @@
-//! What the services want done.
+//! The outputs of the services, which their owner must execute.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -9,36 +9,37 @@ use quorum::votes::Request as VotesRequest;
 use crate::Client;
 use crate::map::Value;
 
-/// What a client wants of the daemon.
+/// A client request that the daemon itself must execute.
+#[doc(alias = "command")]
 #[derive(Debug, Clone, PartialEq)]
 pub enum Order {
-    /// A key of the map is to have this value, or none.
+    /// Set or delete a cmap key.
     Key {
-        /// Its name, which may be none that a key can have.
+        /// The name of the key, not yet validated.
         key: String,
         /// The value it gets; `None` deletes the key.
         value: Option<Value>,
     },
-    /// The votes are to decide.
+    /// A votequorum request for the quorum service to decide.
     Votes(VotesRequest),
-    /// The nodes and their links are to be shown: [`Services::show`](crate::Services::show).
+    /// Report the nodes and their links with [`Services::show`](crate::Services::show).
     Nodes,
-    /// A node is to end at once.
+    /// Make a node exit immediately.
     Kill {
         /// The id of the node.
         node: NodeId,
-        /// Why it is to end, in the words of the client.
+        /// The client's reason for killing the node.
         reason: String,
     },
-    /// All nodes are to read their configuration again.
+    /// Make all nodes reload `corosync.conf`.
     Reload,
-    /// The files of the log are to be opened anew.
+    /// Reopen the log files.
     ReopenLogs,
-    /// This node is to stop in order. There is no answer to this.
+    /// Shut this node down gracefully. This command is not answered.
     Stop,
 }
 
-/// Something to be done.
+/// An action that the owner of the services must perform.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Output {
     /// A message for a client.
@@ -50,13 +51,13 @@ pub enum Output {
         /// The message as it goes on the wire.
         packet: Packet,
     },
-    /// The client has broken a rule, or wants to go: its connection is to be closed.
+    /// Close the client's connection, after a protocol violation or at its own request.
     Close(Client),
-    /// Something for the daemon itself.
+    /// A command for the daemon to execute.
     Order {
         /// The client whose request this is.
         client: Client,
-        /// What the daemon has to do.
+        /// The command.
         order: Order,
     },
 }
@@ -64,7 +65,7 @@ pub enum Output {
 #[derive(Debug, Default)]
 pub(crate) struct Outputs {
     pub queue: VecDeque<Output>,
-    /// Clients that wait for what they ordered.
+    /// Clients that are waiting for the result of a command.
     pub ordering: BTreeSet<Client>,
 }
 

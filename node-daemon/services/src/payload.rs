@@ -1,8 +1,8 @@
-//! The bytes of a message as they came from a client, with room before them.
+//! A client's message bytes, with headroom for a header.
 
 use bytes::Bytes;
 
-/// A message's bytes. What the ring needs to know of it is written before them without copying them.
+/// The bytes of a client's message, with headroom so that the ring's header can be prepended without copying.
 #[derive(Debug, Clone)]
 pub struct Payload {
     buffer: Vec<u8>,
@@ -17,17 +17,17 @@ impl Payload {
         Some(Payload { buffer: request, start })
     }
 
-    /// How many there are.
+    /// The length of the message in bytes.
     pub fn len(&self) -> usize {
         self.buffer.len() - self.start
     }
 
-    /// Whether there are none.
+    /// Whether the message is empty.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// The bytes of the message, without the room before them.
+    /// The bytes of the message, without the headroom.
     pub fn as_slice(&self) -> &[u8] {
         &self.buffer[self.start..]
     }

@@ -1,4 +1,4 @@
-//! The quorum service: whether this node's partition may act, and who is in it.
+//! The quorum service: reports whether this node's partition is quorate, and its members.
 
 use std::collections::BTreeMap;
 
@@ -7,27 +7,27 @@ use quorum::{NodeId, RingId};
 use crate::fields::{Fields, HEADER, Layout, Malformed};
 use crate::{Client, Code, Outputs};
 
-/// Which events a client understands.
+/// The notification model that a quorum client supports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Model {
-    /// The verdict alone, with the sequence number of the ring.
+    /// Only the quorum state, with the sequence number of the ring.
     #[default]
     Verdict,
-    /// The members of each ring, then the verdict, both with the ring's whole id.
+    /// The members of each ring and then the quorum state, both with the full ring id.
     Members,
 }
 
-/// What a client wants to be told, as it says it when it begins to track.
+/// The tracking flags with which a client subscribes to notifications.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tracking(pub u32);
 
 impl Tracking {
-    /// The present state, at once.
+    /// Whether the client wants the current state immediately.
     pub fn now(self) -> bool {
         self.0 & 3 != 0
     }
 
-    /// Every change from now on.
+    /// Whether the client wants a notification of every future change.
     pub fn changes(self) -> bool {
         self.0 & 6 != 0
     }
@@ -36,21 +36,21 @@ impl Tracking {
 /// A request to the quorum service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Request {
-    /// Whether the partition may act.
+    /// Query whether the partition is quorate.
     Quorate,
-    /// Tell the client now, at each change, or both.
+    /// Request a notification now, on each change, or both.
     Track(Tracking),
-    /// Tell the client of no more changes.
+    /// Unsubscribe from notifications.
     StopTracking,
-    /// Whether there is a provider of quorum; with the model of events that the client understands, if it says so.
+    /// Query whether a quorum provider is configured. The client may also declare its notification model.
     Kind(Option<Model>),
 }
 
 impl Request {
-    /// Reads one; `None` when there is no such request.
+    /// Decodes a request; `None` for an unknown request type.
     ///
     /// # Errors
-    /// When it has an impossible value.
+    /// When the request is truncated or has an invalid field.
     pub fn decode(bytes: &[u8]) -> Result<Option<Request>, Malformed> {
         let fields = Fields(bytes);
         Ok(Some(match fields.u32(0)? {
@@ -75,13 +75,14 @@ pub struct Members {
     pub ring: Option<RingId>,
     /// All nodes of the ring.
     pub members: Vec<NodeId>,
-    /// Those that were not in the ring before, or have restarted since.
+    /// The nodes that joined or restarted since the previous ring.
     pub joined: Vec<NodeId>,
-    /// Those that are gone, or have restarted since.
+    /// The nodes that left or restarted since the previous ring.
     pub left: Vec<NodeId>,
 }
 
-/// Whether a ring may act.
+/// The quorum state of a ring.
+#[doc(alias = "QuorumState")]
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Verdict {
     /// Whether the ring has quorum.

@@ -24,22 +24,26 @@ const DISCONNECT: u32 = -3_i32 as u32;
 /// How long those who follow may take to say whether this node may stop, unless `cfg.shutdown_timeout` says otherwise.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// A client, as the owner numbers it. A number is never used again.
+/// Identifies a client. The owner assigns the numbers, and must not reuse them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Client(pub u64);
 
-/// A service that client libraries look for.
+/// One of corosync's IPC services.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Service {
-    /// The map of configuration and state.
+    /// cmap: the key-value store of configuration and runtime state.
+    #[doc(alias = "cmap")]
     Map,
-    /// Nodes, links, reloading, stopping.
+    /// cfg: node and link status, reload and shutdown.
+    #[doc(alias = "cfg")]
     Configuration,
-    /// Process groups.
+    /// cpg: closed process groups.
+    #[doc(alias = "cpg")]
     Groups,
-    /// Whether the partition may act.
+    /// quorum: whether the partition is quorate.
     Quorum,
-    /// Votes, and the quorum device.
+    /// votequorum: vote counts and the quorum device.
+    #[doc(alias = "votequorum")]
     Votes,
 }
 
@@ -65,7 +69,7 @@ impl Service {
     }
 }
 
-/// See the [module](self).
+/// The state machine that serves cpg, cmap, cfg, quorum and votequorum clients. See the [module](self).
 #[derive(Debug)]
 pub struct Services {
     clients: BTreeMap<Client, Service>,
@@ -93,10 +97,10 @@ impl Services {
         }
     }
 
-    /// Whether a client may connect now.
+    /// Checks whether a client may connect now.
     ///
     /// # Errors
-    /// When there was no verdict on a ring yet, or it has no right to.
+    /// When quorum has not been calculated for any membership yet, or the client lacks permission.
     pub fn admits(&self, client: Credentials) -> Result<(), Refused> {
         match () {
             () if self.status.as_ref().is_none_or(|status| status.ring.is_none()) => {
@@ -107,10 +111,10 @@ impl Services {
         }
     }
 
-    /// A client has come.
+    /// Registers a new client.
     ///
     /// # Errors
-    /// When there are too many.
+    /// When too many clients are connected.
     pub fn connect(
         &mut self,
         client: Client,
@@ -132,7 +136,7 @@ impl Services {
         Ok(())
     }
 
-    /// A client is gone. The others in its group see its process go down.
+    /// Removes a client that has disconnected. The other members of its group see its process go down.
     pub fn disconnect(&mut self, client: Client, node: &mut Node, time: Time) {
         self.outputs.ordering.remove(&client);
         match self.clients.remove(&client) {
@@ -147,12 +151,12 @@ impl Services {
         }
     }
 
-    /// Whether the next request of a client may be taken: none of its requests waits.
+    /// Whether the client's next request may be read, because none of its requests is pending.
     pub fn takes(&self, client: Client) -> bool {
         !self.outputs.ordering.contains(&client) && !self.groups.is_waiting(client)
     }
 
-    /// Takes a request of a client; what it leads to waits as outputs.
+    /// Handles a client's request, and queues the resulting outputs.
     pub fn request(&mut self, client: Client, request: Vec<u8>, (node, time): (&mut Node, Time)) {
         let Some(service) = self.clients.get(&client).copied() else { return };
         if Fields(&request).u32(0) == Ok(DISCONNECT) {
@@ -201,56 +205,58 @@ impl Services {
         Ok(known.is_some())
     }
 
-    /// Tries again what waits for the ring; to be called when the ring may take more.
+    /// Retries the requests that are waiting for the ring. Call it when the ring may accept more messages.
     pub fn resume(&mut self, node: &mut Node, time: Time) {
         if self.groups.are_waiting() {
             self.groups.resume(node, time, &mut self.outputs);
         }
     }
 
-    /// Takes an event of the node for a connection with its groups; gives it back if it is for none of the clients.
+    /// Delivers a process group event to its client. Returns the event if it belongs to none of these clients.
     pub fn group_event(&mut self, me: NodeId, event: (ClientId, cpg::Event)) -> Option<cpg::Event> {
         self.groups.event(me, event, &mut self.outputs)
     }
 
-    /// A ring has been synchronised; its verdict follows.
+    /// Reports a new membership after synchronisation; its quorum state follows.
     pub fn members(&mut self, members: Members) {
         self.quorum.take_members(members.clone(), &mut self.outputs);
         self.votes.take_members(members, &mut self.outputs);
     }
 
-    /// There is a verdict on the ring. `nodes` are all that were ever seen, and 0 for a registered quorum device.
+    /// Reports the quorum state of the current ring. `nodes` lists every node ever seen, and 0 for a registered quorum
+    /// device.
     pub fn verdict(&mut self, verdict: Verdict, nodes: Vec<(u32, NodeState)>) {
         self.quorum.take_verdict(verdict.clone(), &mut self.outputs);
         self.votes.take_verdict(verdict, nodes, &mut self.outputs);
     }
 
-    /// The votes of the complete cluster are another number.
+    /// Reports that the expected votes have changed.
     pub fn expected(&mut self, expected: u32) {
         self.votes.take_expected(expected, &mut self.outputs);
     }
 
-    /// The state of the votes, after every change.
+    /// Updates the votequorum status. Call it after every change.
     pub fn status(&mut self, status: Status) {
         self.status = Some(status);
     }
 
-    /// The whole configuration map, after every change. Clients that follow keys are told of the differences.
+    /// Replaces the whole configuration map. Call it after every change; clients that track keys are notified of the
+    /// differences.
     pub fn configure(&mut self, entries: Entries) {
         self.map.configure(entries, &mut self.outputs);
     }
 
-    /// Whether any client looks at the counters, which are to be given anew every second then.
+    /// Whether any client is using the statistics map, which the owner must then refresh every second.
     pub fn is_counted(&self) -> bool {
         self.map.is_counted()
     }
 
-    /// The whole statistics map.
+    /// Replaces the whole statistics map.
     pub fn count(&mut self, entries: Entries) {
         self.map.count(entries, &mut self.outputs);
     }
 
-    /// What a client has ordered was done, or why not.
+    /// Sends a client the result of its [`Order`](crate::Order).
     pub fn answer(&mut self, client: Client, result: Code) {
         if !self.outputs.ordering.remove(&client) {
             return;
@@ -265,19 +271,19 @@ impl Services {
         }
     }
 
-    /// Shows the nodes of the configuration to a client that has asked for them, in the order of their ids.
+    /// Answers a client's query for the configured nodes and their links, in order of node id.
     pub fn show(&mut self, client: Client, nodes: &[NodeLinks]) {
         if self.outputs.ordering.remove(&client) {
             self.configuration.show(client, nodes, &mut self.outputs);
         }
     }
 
-    /// What is to be done next.
+    /// The next output to execute.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.queue.pop_front()
     }
 
-    /// Lets the time run out that others have to say whether this node may stop.
+    /// Handles the timeout for clients' answers to a shutdown request.
     pub fn handle_timeout(&mut self, now: Duration) {
         self.configuration.handle_timeout(now, &mut self.outputs);
     }

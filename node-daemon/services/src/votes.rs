@@ -1,4 +1,4 @@
-//! The votes service: who has how many, and the quorum device.
+//! The votequorum service: vote counts and the quorum device.
 
 use std::collections::BTreeMap;
 
@@ -13,24 +13,24 @@ use crate::{Client, Code, Order, Outputs};
 /// Bytes for the name of a quorum device.
 const NAME: usize = 255;
 
-/// A request to the votes service.
+/// A request to the votequorum service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
-    /// The votes as a node sees them; `None` for this one.
+    /// Query the vote information of a node; `None` for the local node.
     Info(Option<NodeId>),
-    /// Tell of changes, with this number in every event.
+    /// Subscribe to changes; the context value is echoed in every event.
     Track(Tracking, u64),
-    /// Tell the client of no more changes.
+    /// Unsubscribe from changes.
     StopTracking,
-    /// Something that the votes decide.
+    /// A request that the quorum service must decide.
     Ask(VotesRequest),
 }
 
 impl Request {
-    /// Reads one; `None` when there is no such request.
+    /// Decodes a request; `None` for an unknown request type.
     ///
     /// # Errors
-    /// When it has an impossible value.
+    /// When the request is truncated or has an invalid field.
     pub fn decode(bytes: &[u8]) -> Result<Option<Request>, Malformed> {
         let fields = Fields(bytes);
         let name = |at| fields.text(at, NAME).map(str::to_owned);

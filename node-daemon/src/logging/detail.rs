@@ -1,4 +1,4 @@
-//! Pacemaker's log file, in which `crm report`, `crm history` and administrators look for what a cluster did.
+//! Pacemaker's detail log file, which `crm report`, `crm history` and administrators read.
 
 use std::fs::{self, File};
 use std::io;

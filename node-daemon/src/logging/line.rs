@@ -1,5 +1,4 @@
-//! The format of a log line: the node's own where the command line says where to log, and
-//! corosync's where the configuration does.
+//! Log line formats: the native one if the command line sets the destination, and corosync's if the configuration does.
 
 use cpg::configuration::{Facility, Timestamp};
 use jiff::Zoned;
@@ -16,7 +15,7 @@ pub(super) const REMOTE_PROGRAM: &str = "pacemaker-remoted";
 /// What is the same in all lines of a process.
 #[derive(Debug, Clone)]
 pub(super) struct Style {
-    /// Written as the reference does.
+    /// Whether to use corosync's format.
     pub reference: bool,
     /// The process is the daemon of a remote node.
     pub is_remote: bool,
@@ -25,7 +24,7 @@ pub(super) struct Style {
     pub function_name: bool,
     /// Name of the node.
     pub node: String,
-    /// The node and the subsystem that is a process of its own.
+    /// The node's name, with the subsystem if that runs as a separate process.
     pub process: String,
     pub pid: u32,
 }
@@ -54,7 +53,7 @@ fn reference_level(level: Level, subsystem: &str) -> (&'static str, u8) {
 }
 
 impl Style {
-    /// The line for a destination, with its end where it needs one.
+    /// Formats a record for a destination, with a newline if the destination needs one.
     pub fn line(&self, record: &Record<'_>, to: &Destination, now: &Zoned) -> String {
         if let Destination::System(facility) = to {
             let (program, severity, text) = self.for_system(record);
@@ -117,7 +116,7 @@ impl Style {
             .fields_of(record)
     }
 
-    /// The line for Pacemaker's log file. `crm history` reads no time with a fraction of a second.
+    /// Formats a record for Pacemaker's log file. `crm history` cannot parse fractional seconds.
     pub fn detail_line(
         &self,
         record: &Record<'_>,

@@ -1,8 +1,7 @@
-//! The log of a node's processes: which lines go where, how they look, and the
-//! thread that writes them.
+//! Logging for a node's processes: routing, formatting, and the writer thread.
 //!
-//! Nobody who logs waits for a disk or for the system's log. What cannot be written in time is dropped and
-//! counted; [`flush`] waits for the rest before a process ends.
+//! Logging never blocks on a disk or on syslog. Lines that cannot be written in time are dropped and counted; [`flush`]
+//! waits for queued lines before a process exits.
 
 mod detail;
 mod journal;
@@ -32,7 +31,7 @@ use self::repeats::{Line, Repeats};
 use self::routes::{Destination, Route, routes, subsystem};
 use self::writer::{Sink, Writer};
 
-/// A file to log to cannot be opened.
+/// A log file cannot be opened.
 #[derive(Debug, thiserror::Error)]
 #[error("Can't open logfile '{}' for reason: {source}.", path.display())]
 pub struct LogFileError {
@@ -180,11 +179,11 @@ impl Log for Logger {
     }
 }
 
-/// Starts the log of this process, as the command line says; until [`configure`] what it leaves open is
-/// written to standard error.
+/// Initializes logging from the command-line options. Unless they set a destination, lines go to standard error until
+/// [`configure`] is called.
 ///
 /// # Errors
-/// When the file that was given cannot be opened, or the process has a log already.
+/// When the given file cannot be opened, or logging is already initialized.
 pub fn start(given: Given, node: &str, room: Option<&str>) -> std::io::Result<()> {
     let style = Style {
         reference: false,
@@ -216,7 +215,7 @@ pub fn start(given: Given, node: &str, room: Option<&str>) -> std::io::Result<()
     Ok(())
 }
 
-/// Follows the `logging` section as far as the command line leaves it a choice. Files are opened anew.
+/// Applies the `logging` section, except where the command line overrides it. Reopens the log files.
 ///
 /// # Errors
 /// When a file cannot be opened; nothing changes then.
@@ -278,7 +277,7 @@ fn add_detail_of(state: &Path, node: &str) {
     }
 }
 
-/// Reads the `logging` section again and follows it.
+/// Rereads and applies the `logging` section.
 pub fn follow(node: &NodeSettings) {
     let done = match node.logging_now() {
         Ok(logging) => configure(&logging).map_err(|error| error.to_string()),
@@ -290,10 +289,10 @@ pub fn follow(node: &NodeSettings) {
     }
 }
 
-/// Calls this at every SIGHUP, for as long as the process lives.
+/// Calls the callback on every SIGHUP, for the lifetime of the process.
 ///
 /// # Errors
-/// As the system says.
+/// When the signal handler or its thread cannot be set up.
 pub fn on_hangup(mut told: impl FnMut() + Send + 'static) -> std::io::Result<()> {
     let mut signals = Signals::new([SIGHUP])?;
     thread::Builder::new().name("hangups".to_owned()).spawn(move || {
@@ -304,7 +303,7 @@ pub fn on_hangup(mut told: impl FnMut() + Send + 'static) -> std::io::Result<()>
     Ok(())
 }
 
-/// Waits, not for ever, until what was logged is written.
+/// Waits, with a timeout, until all queued lines are written.
 pub fn flush() {
     log::logger().flush();
 }

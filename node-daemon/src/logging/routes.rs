@@ -1,18 +1,18 @@
-//! Which lines go where: `corosync.conf` and the command line together.
+//! Routing of log lines to destinations, from `corosync.conf` and the command line.
 
 use std::path::PathBuf;
 
 use cpg::configuration::{Debug, Facility, LogTarget, Logging, Priority};
 use log::LevelFilter;
 
-/// What the command line says of logging; it wins over the configuration.
+/// Logging options from the command line, which override the configuration.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Given {
-    /// How much to log.
+    /// The log level.
     pub level: Option<LevelFilter>,
-    /// The only place to log to.
+    /// A log file that replaces all other destinations.
     pub file: Option<PathBuf>,
-    /// Facility of the system's log.
+    /// The syslog facility.
     pub facility: Option<Facility>,
 }
 

@@ -1,4 +1,4 @@
-//! Command line of the remote daemon. Options and variables are those of the classic one.
+//! Command line of the remote daemon. Options and environment variables match `pacemaker-remoted`.
 
 use std::ffi::OsString;
 use std::net::IpAddr;

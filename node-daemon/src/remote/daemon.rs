@@ -1,4 +1,4 @@
-//! The remote node on real sockets, processes and clocks.
+//! Runs the remote node's state machine on real sockets, processes and clocks.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -61,10 +61,10 @@ pub(super) struct Daemon {
 }
 
 impl Daemon {
-    /// Listens for cluster nodes and programs.
+    /// Listens for cluster nodes and local clients.
     ///
     /// # Errors
-    /// When an address is taken, there is no key, or the system refuses what is needed.
+    /// When an address is in use, the key is missing, or a system call fails.
     pub fn new(arguments: &RemoteArguments) -> io::Result<Daemon> {
         let key = arguments.read_key().map_err(io::Error::other)?;
         let clock = Clock::start();
@@ -116,10 +116,10 @@ impl Daemon {
         })
     }
 
-    /// Runs until it is told to end and the cluster has stopped what runs here.
+    /// Runs until a shutdown is requested and the cluster has stopped this node's resources.
     ///
     /// # Errors
-    /// When waiting fails, or the machine does not have what the cluster relies on.
+    /// When polling fails, or the host lacks a facility that the cluster relies on.
     pub fn run(mut self) -> io::Result<()> {
         let waker = std::sync::Arc::new(Waker::new(self.poll.registry(), STOP)?);
         let mut signals = signal_hook::iterator::Signals::new([SIGTERM, SIGINT])?;

@@ -1,5 +1,5 @@
-//! Process 1 of a container: somebody has to reap what others leave behind, and the kernel ignores signals
-//! for it that have no handler.
+//! Running as PID 1 in a container, which must reap orphaned processes and receives only the signals that it has
+//! handlers for.
 
 use std::io;
 use std::os::unix::process::CommandExt;

@@ -1,9 +1,8 @@
-//! A Pacemaker Remote node: it runs resources for a cluster of which it is no member.
+//! A Pacemaker Remote node: it runs resources for a cluster without being a ring member.
 //!
-//! [`node`] is the state machine: cluster nodes command the executor, programs of this machine
-//! reach the cluster through them, and a shutdown waits until the cluster has stopped what runs
-//! here. `daemon` runs it on sockets and processes. In a container it may be process 1
-//! (`first_process`).
+//! [`node`] is the state machine: cluster nodes control the executor, local clients are proxied to the cluster through
+//! them, and a shutdown waits until the cluster has stopped this node's resources. `daemon` runs it on sockets and
+//! processes. In a container it may be PID 1 (`first_process`).
 
 mod arguments;
 mod daemon;
@@ -38,17 +37,17 @@ struct Called {
     arguments: RemoteArguments,
 }
 
-/// The options of the classic daemon.
+/// The options of `pacemaker-remoted`.
 pub fn command() -> clap::Command {
     Called::command()
 }
 
-/// Runs as the classic daemon that it was called as.
+/// Entry point when the binary is invoked as `pacemaker-remoted`.
 pub fn main_as_daemon(args: &[OsString]) -> ExitCode {
     run(&Called::parse_from(args).arguments)
 }
 
-/// Runs until it is told to end.
+/// Runs the remote node until it is shut down.
 pub fn run(arguments: &RemoteArguments) -> ExitCode {
     if first_process::is_first() {
         return first_process::run().unwrap_or_else(|error| {

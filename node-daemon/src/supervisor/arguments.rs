@@ -1,4 +1,4 @@
-//! Command lines of a node.
+//! Command-line options of a node and its subsystems.
 
 use std::convert::Infallible;
 use std::path::PathBuf;
@@ -69,7 +69,7 @@ fn device(text: &str) -> Result<PathBuf, Infallible> {
 }
 
 impl PlaceArguments {
-    /// The same for the libraries.
+    /// Converts the options to the type that the libraries use.
     pub fn places(&self) -> Places {
         Places {
             config: self.config.clone(),

@@ -1,8 +1,7 @@
-//! The processes of a node's subsystems, whoever started them.
+//! The processes of a node's subsystems, whether started by this supervisor or a previous one.
 //!
-//! They outlive a supervisor that is killed, and the next one takes them over, so what runs on the
-//! node is not interrupted. Only the parent of a process is told its exit status, so each process
-//! writes it down.
+//! They survive a killed supervisor and are adopted by the next, so resources are not interrupted. Only a parent
+//! process receives an exit status, so each subsystem also writes its status to a file.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -48,11 +47,11 @@ pub(super) struct Family {
 }
 
 impl Family {
-    /// No processes yet; they will run this process's own program with these arguments. `is_classic`: scripts and
-    /// people find them under the names that the classic daemons have.
+    /// Creates an empty set. Subsystems will run this process's own executable with these arguments. With `is_classic`
+    /// they get the process names of Pacemaker's daemons, which scripts and administrators look for.
     ///
     /// # Errors
-    /// When nobody knows where the program is.
+    /// When the path of the executable cannot be determined.
     pub fn new(
         state: &Path,
         line: Vec<std::ffi::OsString>,
@@ -82,7 +81,7 @@ impl Family {
     /// Starts a subsystem.
     ///
     /// # Errors
-    /// As the system says.
+    /// When the process cannot be spawned.
     pub fn start(&mut self, room: Room) -> io::Result<()> {
         clear_status(&self.state, room);
         let classic = classic_name(room).filter(|_| self.is_classic);
@@ -150,11 +149,11 @@ impl Family {
         }
     }
 
-    /// Takes over what a dead supervisor has left. False if its messaging does not run, without which nothing
-    /// does; subsystems that are missing are told of as failed.
+    /// Adopts the subsystems of a dead supervisor. Returns false if messaging, which all others need, is not running.
+    /// Missing subsystems are reported as failed.
     ///
     /// # Errors
-    /// As the system says.
+    /// When a system call fails.
     pub fn take_over(&mut self) -> io::Result<bool> {
         if !self.adopt_messaging()? {
             return Ok(false);
@@ -213,7 +212,7 @@ impl Family {
         self.pids.keys().copied().collect()
     }
 
-    /// A subsystem has ended.
+    /// Removes a subsystem that has exited.
     pub fn forget(&mut self, room: Room) {
         self.pids.remove(&room);
     }
@@ -227,7 +226,7 @@ impl Family {
         }
     }
 
-    /// Ends all at once.
+    /// Kills all subsystems immediately.
     pub fn kill_all(&self) {
         for room in self.pids.keys() {
             self.signal(*room, Signal::KILL);

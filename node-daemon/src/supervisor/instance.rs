@@ -1,6 +1,6 @@
-//! One supervisor per state directory, and whether subsystems of an earlier one still run there.
+//! File locks that allow one supervisor per state directory and detect subsystems left by a previous one.
 //!
-//! The system releases a lock when its holder dies, however it dies.
+//! The kernel releases a lock however its holder exits.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
@@ -49,10 +49,11 @@ pub(super) struct Instance {
 }
 
 impl Instance {
-    /// Becomes the only supervisor of a state directory. Whether subsystems of an earlier one run there, too.
+    /// Takes the supervisor lock of a state directory. Also returns whether subsystems of a previous supervisor are
+    /// running.
     ///
     /// # Errors
-    /// [`io::ErrorKind::AddrInUse`] when another one is there.
+    /// [`io::ErrorKind::AddrInUse`] when another supervisor holds the lock.
     pub fn claim(state: &Path) -> io::Result<(Instance, bool)> {
         let instance = Instance::lock(state, SUPERVISOR)?;
         let running =
@@ -84,10 +85,10 @@ impl Instance {
         Ok(Instance { _lock: lock })
     }
 
-    /// Waits until nothing of an earlier supervisor is left: without messaging subsystems end by themselves.
+    /// Waits for the subsystems of a previous supervisor to exit, which they do once messaging is gone.
     ///
     /// # Errors
-    /// [`io::ErrorKind::AddrInUse`] when they go on.
+    /// [`io::ErrorKind::AddrInUse`] when they are still running after the timeout.
     pub fn wait_for_subsystems(&self, state: &Path) -> io::Result<()> {
         let subsystems = open(state, SUBSYSTEMS)?;
         let end = Instant::now() + PATIENCE;
@@ -138,10 +139,10 @@ pub(super) struct Presence {
 }
 
 impl Presence {
-    /// Is one of the subsystems of a state directory.
+    /// Takes the lock that marks this process as a subsystem of the state directory.
     ///
     /// # Errors
-    /// As the system says.
+    /// When the lock file cannot be opened or locked.
     pub fn take(state: &Path) -> io::Result<Presence> {
         let lock = open(state, SUBSYSTEMS)?;
         flock(&lock, FlockOperation::LockShared)?;

@@ -1,5 +1,5 @@
-//! The supervisor: it starts a node's subsystems, watches them, starts them again when they fail,
-//! and stops them in order.
+//! The supervisor: it starts and monitors a node's subsystems, restarts them when they fail, and shuts them down
+//! cleanly.
 
 mod arguments;
 mod family;
@@ -49,7 +49,7 @@ pub const ORDER: [Room; 7] = [
 
 /// Exit status of a node, or a subsystem, that must not be started again.
 pub const FATAL: u8 = 100;
-/// Exit status when the machine was to be taken down at once.
+/// Exit status when the host must self-fence immediately.
 pub const PANIC: u8 = 101;
 /// Exit status when messaging is lost.
 pub const DISCONNECTED: u8 = 102;
@@ -128,7 +128,7 @@ fn notify_at(socket: &OsStr, state: &str) -> io::Result<()> {
     Ok(())
 }
 
-/// Runs a node until it is told to stop.
+/// Runs a node until it is shut down.
 pub fn run(arguments: &RunArguments) -> ExitCode {
     run_command(&RunCommand { arguments: arguments.clone(), wait_for_node: false })
 }

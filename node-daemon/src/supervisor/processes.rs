@@ -1,4 +1,4 @@
-//! Each subsystem as a process of its own: a crash stays in its room.
+//! Runs each subsystem in its own process, which isolates crashes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -1,4 +1,4 @@
-//! Whether messaging answers. It looks after the other subsystems itself: see [`crate::wiring`].
+//! Health check of the messaging subsystem, which in turn checks the others: see [`crate::wiring`].
 
 use std::io;
 use std::path::Path;

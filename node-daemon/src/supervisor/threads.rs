@@ -1,5 +1,4 @@
-//! All subsystems of a node as threads of one process. A failure of one ends them all: the service manager
-//! starts the process again.
+//! Runs all subsystems as threads of one process. If one fails, the process exits and the service manager restarts it.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -1,5 +1,5 @@
-//! A process that did not run for a while, with the whole machine or alone, knows what was true before. Others may
-//! have taken over since: whoever acts on the world must not go on where it was.
+//! Detection of process stalls. After the process or the whole host was paused, its state is stale and other nodes may
+//! have taken over, so a subsystem with external side effects must not simply continue.
 
 use std::time::Duration;
 
@@ -18,19 +18,19 @@ pub(super) struct Absence {
 }
 
 impl Absence {
-    /// One that matters from this time on: that after which other nodes take this one for dead.
+    /// Detects stalls longer than `limit`, the time after which other nodes declare this one dead.
     pub fn longer_than(limit: Duration) -> Absence {
         Absence { limit: limit.max(LEAST), due: Duration::MAX }
     }
 
-    /// The loop is about to sleep for so long at most; gives for how long it may.
+    /// Records that the loop is about to sleep for at most `wanted`; returns the permitted sleep time.
     pub fn sleep(&mut self, now: Duration, wanted: Option<Duration>) -> Duration {
         let sleep = wanted.map_or(SLEEP, |wanted| wanted.min(SLEEP));
         self.due = now + sleep;
         sleep
     }
 
-    /// The loop runs again; gives for how long it was absent, if that matters.
+    /// Called when the loop wakes; returns the length of the stall if it exceeded the limit.
     pub fn woken(self, now: Duration) -> Option<Duration> {
         Some(now.saturating_sub(self.due)).filter(|late| *late > self.limit)
     }

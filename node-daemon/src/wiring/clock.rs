@@ -5,7 +5,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use cluster_mailbox::Now;
 use rustix::time::{ClockId, clock_gettime};
 
-/// Reads the clocks; one per process, copied to all who need it.
+/// Reads the clocks. Create one per process and copy it.
 #[derive(Debug, Clone, Copy)]
 pub struct Clock {
     began: Instant,
@@ -19,7 +19,7 @@ impl Clock {
         Clock { began: Instant::now(), ageing: true }
     }
 
-    /// The same for those who take part in no election: [`Now::cpu`] stays zero.
+    /// The same clock for subsystems that take part in no election: [`Now::cpu`] stays zero.
     #[must_use]
     pub fn ageless(self) -> Clock {
         Clock { ageing: false, ..self }

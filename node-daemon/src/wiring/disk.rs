@@ -1,4 +1,4 @@
-//! What the loop of messaging has written without waiting: the disk may be slow, full or gone, and the ring goes on.
+//! Background writes for the messaging loop, so that a slow, full or failed disk does not block the ring.
 
 use std::path::Path;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};

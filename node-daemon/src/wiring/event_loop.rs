@@ -1,4 +1,4 @@
-//! The loop in which a subsystem lives.
+//! The event loop that runs a subsystem.
 
 use std::io;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use super::pulse::FAREWELL;
 const MAIL: Token = Token(0);
 /// Messaging has sent something.
 const SUBSYSTEM_SOCKET: Token = Token(1);
-/// Tokens from here on belong to the subsystem.
+/// The first poll token that is available to the subsystem.
 pub const FIRST_TOKEN: usize = 16;
 /// Pieces of mail taken before timers are looked at again.
 const BATCH: usize = 512;
@@ -30,16 +30,16 @@ const SOON: Duration = Duration::from_micros(500);
 
 /// A subsystem that may have descriptors of its own.
 pub trait Resident: Subsystem {
-    /// Registers descriptors, with tokens from [`FIRST_TOKEN`].
+    /// Registers file descriptors, with tokens from [`FIRST_TOKEN`].
     ///
     /// # Errors
-    /// As the system says.
+    /// When the registration fails.
     fn settle(&mut self, registry: &Registry) -> io::Result<()> {
         let _ = registry;
         Ok(())
     }
 
-    /// Takes an event about one of them; [`Subsystem::handle_timeout`] follows.
+    /// Handles a readiness event for a registered descriptor; [`Subsystem::handle_timeout`] is called afterwards.
     fn ready(&mut self, event: &Event) {
         let _ = event;
     }
@@ -56,7 +56,7 @@ pub(super) fn health(from: Address, asker: Room, round: u64, is_fit: bool) -> En
     Envelope { from, to, body: HealthAnswer { round, is_fit }.into() }
 }
 
-/// The loop, before its subsystem has begun.
+/// An event loop whose subsystem has not started yet.
 pub struct EventLoop {
     poll: Poll,
     inbox: Inbox,
@@ -100,10 +100,10 @@ impl Sources {
 }
 
 impl EventLoop {
-    /// A loop with a mailbox.
+    /// Creates an event loop with a mailbox.
     ///
     /// # Errors
-    /// As the system says.
+    /// When the poll instance or its waker cannot be created.
     pub fn new() -> io::Result<EventLoop> {
         let poll = Poll::new()?;
         let waker = Arc::new(Waker::new(poll.registry(), MAIL)?);
@@ -111,10 +111,10 @@ impl EventLoop {
         Ok(EventLoop { poll, inbox, mailbox: mailbox.drained(), incoming: None, absence: None })
     }
 
-    /// Takes envelopes from messaging, too.
+    /// Also receives envelopes from the connection to messaging.
     ///
     /// # Errors
-    /// As the system says.
+    /// When the connection cannot be registered for polling.
     pub fn listening(self, incoming: Incoming) -> io::Result<EventLoop> {
         incoming.register(self.poll.registry(), SUBSYSTEM_SOCKET)?;
         Ok(EventLoop { incoming: Some(incoming), ..self })
@@ -127,20 +127,20 @@ impl EventLoop {
         EventLoop { absence: Some(Absence::longer_than(limit)), ..self }
     }
 
-    /// Where to send what is for the subsystem.
+    /// The mailbox for sending to this subsystem.
     pub fn mailbox(&self) -> Mailbox {
         self.mailbox.clone()
     }
 
-    /// For descriptors of the subsystem.
+    /// The poll registry for the subsystem's file descriptors.
     pub fn registry(&self) -> &Registry {
         self.poll.registry()
     }
 
-    /// Runs a subsystem until it ends.
+    /// Runs a subsystem until it exits.
     ///
     /// # Errors
-    /// When waiting fails.
+    /// When polling fails.
     pub fn run<S: Resident>(
         self,
         me: NodeId,

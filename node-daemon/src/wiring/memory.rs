@@ -1,9 +1,9 @@
-//! A node that waits for a disk to read its own program, or for memory that was swapped out, is as good as dead
-//! to the others. So its processes lock their memory.
+//! Memory locking. A node that blocks on paging in its executable or swapped memory looks dead to its peers, so its
+//! processes lock their memory.
 //!
-//! What a process has touched stays, stacks and heap included. The text that it has not touched yet is kept by
-//! messaging alone: all run the same file, whose pages they share, and none of them outlives messaging for
-//! long. So the program is in memory once, and does not count as resident in every process.
+//! Each process locks the pages that it has touched, including stacks and heap. Only messaging also locks the untouched
+//! program text: all processes share the pages of one executable, and none outlives messaging for long. The binary is
+//! therefore in memory once and does not count as resident in every process.
 
 use std::io;
 

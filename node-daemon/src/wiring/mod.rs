@@ -1,8 +1,8 @@
-//! The subsystems as they run on a machine.
+//! Connects the subsystems to a real host.
 //!
-//! Every subsystem runs in an [`event_loop`] of its own, with a mailbox; [`rooms`] makes them of what the node is
-//! configured with. The [`ring`] is the loop that speaks with the other nodes. How envelopes travel within the node is
-//! in the crate [`cluster_transport`].
+//! Every subsystem runs in its own [`event_loop`] with a mailbox; [`rooms`] builds the subsystems from the node's
+//! settings. [`ring`] is the loop that communicates with other nodes. Transport within the node is in the crate
+//! [`cluster_transport`].
 
 mod absence;
 pub(crate) mod attribute_snapshot;

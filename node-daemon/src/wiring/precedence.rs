@@ -1,8 +1,8 @@
-//! When the loop of a subsystem runs on a machine that has much else to do.
+//! Scheduling priorities of the subsystems, for hosts under load.
 //!
-//! From the death of a node to its services elsewhere all subsystems but that of the command lines have their
-//! part. Those that answer in microseconds go before every ordinary thread. The CIB manager and the scheduler
-//! may calculate for seconds: they get most of a processor, and leave something to others.
+//! Every subsystem except the one that serves CLI tools is on the failover path. Subsystems that respond in
+//! microseconds run ahead of all ordinary threads. The CIB manager and the scheduler may compute for seconds, so they
+//! get most of a CPU but not all of it.
 
 use cluster_configuration::NodeSettings;
 use cluster_configuration::settings::Scheduling;

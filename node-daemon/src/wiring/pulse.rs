@@ -1,6 +1,6 @@
-//! Whether the subsystems of a node answer. Messaging asks them: it is what the other nodes hear of this one, so
-//! it must not speak for a controller that hangs. One that does not answer is cut off, by which it leaves its
-//! group and so its office on all nodes, and is ended, so that the supervisor starts it again.
+//! Health checks of a node's subsystems. Messaging performs them because it represents the node to its peers and must
+//! not hide a hung controller. An unresponsive subsystem is disconnected, which removes it from its process group and
+//! its role on all nodes, and is killed so that the supervisor restarts it.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -19,8 +19,8 @@ const BEGINS: u32 = 10;
 /// Looks in a row at which it may be found silent in any case. The scheduler and the CIB manager may calculate
 /// for seconds.
 const SILENT: u32 = 40;
-/// In an answer instead of a number: the subsystem is about to end and is asked no more. What it still has to
-/// write may take long on a slow disk.
+/// Sent in a reply instead of a round number: the subsystem is exiting and is no longer checked. Its final writes may
+/// take long on a slow disk.
 pub const FAREWELL: u64 = u64::MAX;
 
 /// The subsystems that are asked: those that the supervisor starts.
@@ -56,28 +56,28 @@ pub(super) struct Pulse {
 /// What comes of a look.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Look {
-    /// The number of the questions.
+    /// The number of this health check round.
     pub round: u64,
-    /// Whom to ask.
+    /// The subsystems to send a health check to.
     pub ask: Vec<Room>,
-    /// Who hangs, and is forgotten.
+    /// The subsystems that hang; they are no longer tracked.
     pub hang: Vec<Room>,
 }
 
 impl Pulse {
-    /// A subsystem has come.
+    /// Starts tracking a subsystem that has connected.
     pub fn came(&mut self, room: Room) {
         if ASKED.contains(&room) {
             self.beats.insert(room, Beat::default());
         }
     }
 
-    /// A subsystem is gone.
+    /// Stops tracking a subsystem that has disconnected.
     pub fn gone(&mut self, room: Room) {
         self.beats.remove(&room);
     }
 
-    /// A subsystem has answered.
+    /// Records a health check reply.
     pub fn answered(&mut self, room: Room, round: u64) {
         if round == FAREWELL {
             self.gone(room);
@@ -86,12 +86,12 @@ impl Pulse {
         }
     }
 
-    /// When to look next.
+    /// The time of the next check.
     pub fn next(&self) -> Duration {
         self.next
     }
 
-    /// Looks who has answered. `works` says of one that has not whether it works.
+    /// Evaluates the replies. `works` reports whether a subsystem that has not replied is busy rather than hung.
     pub fn look(&mut self, now: Duration, works: impl Fn(Room) -> bool) -> Look {
         self.next = now + PACE;
         self.round += 1;

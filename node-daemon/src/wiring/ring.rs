@@ -1,4 +1,4 @@
-//! The loop of messaging: the ring on its sockets, the mailboxes of the node, and programs written for corosync.
+//! The messaging event loop: the ring's sockets, the node's mailboxes, and corosync clients.
 
 mod device;
 mod events;
@@ -83,16 +83,16 @@ pub struct RingLoop {
     tell: Box<dyn Fn(Wish) + Send>,
 }
 
-/// What messaging wants of those who started it.
+/// A request from messaging to the supervisor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Wish {
-    /// A reload has changed the log: the other processes of the node have to follow.
+    /// A reload changed the logging configuration; the node's other processes must apply it.
     FollowLog,
-    /// The node is to stop in order.
+    /// Shut the node down cleanly.
     ShutDown,
 }
 
-/// Why messaging cannot go on.
+/// A fatal error of the messaging subsystem.
 #[derive(Debug, thiserror::Error)]
 pub enum RingError {
     /// The ring's driver.
@@ -101,7 +101,7 @@ pub enum RingError {
     /// The configuration cannot be used.
     #[error(transparent)]
     Settings(#[from] SettingsError),
-    /// What the votes must remember.
+    /// The quorum state cannot be loaded or persisted.
     #[error("votes: {0}")]
     Votes(String),
     /// The quorum device cannot be used.
@@ -179,26 +179,26 @@ impl RingLoop {
         })
     }
 
-    /// Tells these what it cannot do itself.
+    /// Sets the callback for requests to the supervisor.
     #[must_use]
     pub fn telling(self, tell: Box<dyn Fn(Wish) + Send>) -> RingLoop {
         RingLoop { tell, ..self }
     }
 
-    /// Whether programs written for corosync find this node.
+    /// Whether corosync clients can connect to this node.
     pub fn serves_programs(&self) -> bool {
         self.programs.is_some()
     }
 
-    /// Where to send what is for messaging.
+    /// The mailbox for sending to messaging.
     pub fn mailbox(&self) -> Mailbox {
         self.mailbox.clone()
     }
 
-    /// Runs until it is told to stop, then leaves the ring in order.
+    /// Runs until it is stopped, then leaves the ring cleanly.
     ///
     /// # Errors
-    /// When the ring cannot go on.
+    /// When the ring fails fatally.
     pub fn run(mut self, mailboxes: &Mailboxes) -> Result<Ending, RingError> {
         let mut more = false;
         loop {

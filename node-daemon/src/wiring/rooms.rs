@@ -1,4 +1,4 @@
-//! The subsystems as they are on a real machine.
+//! Builds and runs each subsystem on a real host.
 
 use std::io;
 use std::os::fd::AsRawFd;
@@ -64,10 +64,10 @@ impl Resident for FencerRoom<RealAgents> {
     }
 }
 
-/// Runs one subsystem until it ends.
+/// Runs one subsystem until it exits.
 ///
 /// # Errors
-/// When it cannot begin, or waiting fails.
+/// When the subsystem cannot start, or polling fails.
 pub fn run(
     room: Room,
     node: &NodeSettings,

@@ -1,5 +1,5 @@
-//! The attribute manager: [`cib_model::attribute_table`] in the node. It takes part in the election
-//! of the one manager that writes attributes to the CIB.
+//! The attribute manager subsystem (Pacemaker's attrd), built on [`cib_model::attribute_table`]. The managers of all
+//! nodes elect one writer, which writes transient attributes to the CIB.
 
 mod restart;
 
@@ -25,7 +25,8 @@ const MAX_WAITING: usize = 10_000;
 /// How long the election of the writer may take.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// See the [module](self).
+/// The attribute manager subsystem of one node. See the [module](self).
+#[doc(alias = "attrd")]
 pub struct Attributes {
     me: NodeId,
     name: String,
@@ -65,7 +66,7 @@ impl Attributes {
         .large_above(SMALL_CLUSTER)
     }
 
-    /// Above so many nodes the writer is replaced with few messages.
+    /// Sets the cluster size above which a lost writer is replaced by a procedure that needs fewer messages.
     #[must_use]
     pub fn large_above(mut self, nodes: usize) -> Attributes {
         self.election = self.election.with_successor_above(nodes);

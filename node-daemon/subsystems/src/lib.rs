@@ -1,16 +1,17 @@
-//! The subsystems of a cluster node beside its controller: the libraries of each field, behind mailboxes.
+//! The subsystems of a cluster node other than the controller: CIB manager, attribute manager, scheduler, executor and
+//! fencer.
 //!
-//! Each is a [`Subsystem`](cluster_mailbox::Subsystem): it takes envelopes and says what it wants sent. So all of them,
-//! of many nodes, can run in one thread on virtual time, or each in a process of its own.
+//! Each is a [`Subsystem`](cluster_mailbox::Subsystem): a state machine that receives envelopes and returns envelopes
+//! to send. The subsystems of many nodes can therefore run in one thread on virtual time, or each in its own process.
 //!
-//! The modules in the order in which data flows: `clients` (internal) serves the CLI tools and agents of a node; the [`cib`]
-//! manager holds the replica of configuration and status, [`attributes`] the transient node attributes; the
-//! [`scheduler`] plans; [`executor`] and [`fencer`] act on the world. A `remote_node` (internal) has an executor and no more.
-//! What they need of the world is behind traits: [`cib::Store`] is the disk, [`executor::LocalExecutor`] runs agents,
-//! [`fencer::FenceAgents`] those that fence.
+//! In data flow order: `clients` (internal) serves the CLI tools and agents of a node; the [`cib`] manager holds the
+//! replica of configuration and status; [`attributes`] holds the transient node attributes; the [`scheduler`]
+//! calculates transitions; [`executor`] and [`fencer`] run agents. A `remote_node` (internal) has only an executor. I/O
+//! is behind traits: [`cib::Store`] is the disk, [`executor::LocalExecutor`] runs resource agents, and
+//! [`fencer::FenceAgents`] runs fence agents.
 //!
 //! # Example
-//! The scheduler plans for a CIB without nodes: there is nothing to do.
+//! The scheduler calculates an empty transition for a CIB without nodes.
 //!
 //! ```
 //! use cluster_mailbox::{Address, Body, Envelope, NodeId, Now, Outputs, Room, ScheduleRequest, Subsystem, Target};

@@ -1,14 +1,14 @@
-//! Whose the files of a node are.
+//! Ownership of a node's files.
 
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::Path;
 
-/// Gives a new file to the owner of its directory, who may read it next.
+/// Changes the owner of a new file to the owner of its directory, who may need to read it.
 ///
 /// # Errors
-/// As the system says.
+/// When a system call fails.
 pub fn share(file: &File, directory: &Path) -> io::Result<()> {
     let (own, theirs) = (file.metadata()?, fs::metadata(directory)?);
     if (own.uid(), own.gid()) == (theirs.uid(), theirs.gid()) {

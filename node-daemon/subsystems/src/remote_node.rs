@@ -1,4 +1,4 @@
-//! What a Pacemaker Remote node does about cluster nodes, its own programs, and its end. No I/O.
+//! The state machine of a Pacemaker Remote node: connections from cluster nodes, local clients, and shutdown. No I/O.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -18,18 +18,18 @@ const EXECUTOR: &str = "lrmd";
 /// The CIB's endpoint for daemons; on a cluster node it is as good as the usual one.
 const CIB_SHARED: &str = "cib_shm";
 
-/// What is to be done.
+/// An action that the caller must perform.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Output {
     /// Send a text to a cluster node.
     Send(u64, String),
-    /// Answer programs of this machine.
+    /// Answer a local client.
     Answer(RelayAnswer),
-    /// Take no more connections.
+    /// Stop accepting connections.
     Withdraw,
-    /// Everything is done.
+    /// Shutdown is complete; exit.
     End,
-    /// The cluster relies on a watchdog that this machine does not have.
+    /// The cluster relies on watchdog fencing, but this node has no suitable watchdog.
     Unfit(String),
 }
 
@@ -55,7 +55,7 @@ struct Session {
     user: String,
 }
 
-/// See the [module](self).
+/// The state machine of a Pacemaker Remote node. See the [module](self).
 pub struct RemoteNode<E> {
     local: E,
     service: Service,
@@ -69,7 +69,7 @@ pub struct RemoteNode<E> {
 }
 
 impl<E: LocalExecutor> RemoteNode<E> {
-    /// A node to which nobody is connected. `seed` is drawn anew at each start.
+    /// Creates a remote node with no connections. `seed` must be random for each start.
     pub fn new(now: Now, local: E, start_state: Option<String>, seed: u64) -> RemoteNode<E> {
         let began = now.into();
         RemoteNode {
@@ -83,12 +83,12 @@ impl<E: LocalExecutor> RemoteNode<E> {
         }
     }
 
-    /// What runs the agents.
+    /// The backend that runs agents.
     pub fn local(&self) -> &E {
         &self.local
     }
 
-    /// What is to be done next.
+    /// The next action to perform.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
@@ -98,12 +98,12 @@ impl<E: LocalExecutor> RemoteNode<E> {
         self.local.poll_timeout()
     }
 
-    /// A cluster node has connected and has the key.
+    /// Handles a newly connected and authenticated cluster node.
     pub fn connected(&mut self, peer: u64) {
         self.service.connected(ClientId(peer), Standing::Remote);
     }
 
-    /// It has sent a text.
+    /// Handles a message from a cluster node.
     pub fn received(&mut self, now: Now, peer: u64, text: &str) {
         let service = &mut self.service;
         self.local.speak(now, &mut |core, now| {
@@ -112,7 +112,7 @@ impl<E: LocalExecutor> RemoteNode<E> {
         self.settle(now);
     }
 
-    /// It is gone, and with it the way of programs to the cluster.
+    /// Handles the disconnection of a cluster node, which also cuts off the local clients that it proxied.
     pub fn closed(&mut self, now: Now, peer: u64) {
         let peer = ClientId(peer);
         let service = &mut self.service;
@@ -128,13 +128,13 @@ impl<E: LocalExecutor> RemoteNode<E> {
         self.settle(now);
     }
 
-    /// Does what is due, and tells what has ended.
+    /// Handles expired timers and reports completed operations.
     pub fn turn(&mut self, now: Now) {
         self.local.turn(now);
         self.settle(now);
     }
 
-    /// The daemon is asked to end: what runs here must be stopped first, and only the cluster knows how.
+    /// Starts a graceful shutdown by asking the cluster to stop this node's resources first.
     pub fn stop(&mut self) {
         match (self.stage, self.providers.last().copied()) {
             (Stage::Running, Some(provider)) => {
@@ -152,7 +152,7 @@ impl<E: LocalExecutor> RemoteNode<E> {
         }
     }
 
-    /// A program of this machine does or says something.
+    /// Handles a local client's connection, message or disconnection.
     pub fn program(&mut self, now: Now, word: RelayedClient) {
         match word {
             RelayedClient::Began => {}

@@ -1,4 +1,4 @@
-//! A CIB with what a user may do with its parts (`cibadmin --show-access`).
+//! Annotates a CIB with a user's ACL permissions (`cibadmin --show-access`).
 
 use cib_model::acl::{Marks, Permissions, User, is_exempt};
 use cib_model::model::Access;
@@ -30,7 +30,7 @@ impl View {
     }
 }
 
-/// A part of a CIB with what a user may do with its parts; nothing if access control does not apply to the user.
+/// Renders part of a CIB with the user's permissions; `None` if ACLs do not apply to the user.
 pub fn show(cib: &Document, part: &Document, user: &str, view: View) -> Option<String> {
     if is_exempt(user) {
         return None;

@@ -1,4 +1,4 @@
-//! `check`: whether a node could run with the configuration that is there. So does `corosync -t`, by link name.
+//! `check` and `corosync -t`: test whether a node can start with the current configuration.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -60,12 +60,12 @@ struct Classic {
     version: Option<bool>,
 }
 
-/// The options of the classic daemon, for its manual page.
+/// The options of the `corosync` command, for its manual page.
 pub fn classic_command() -> clap::Command {
     Classic::command().version(env!("CARGO_PKG_VERSION"))
 }
 
-/// Runs as the classic daemon, which here only tests its configuration.
+/// Runs as `corosync`, which only supports testing the configuration.
 pub fn run_as_corosync(words: &[OsString]) -> u8 {
     let matches = classic_command().get_matches_from(words);
     let classic = match Classic::from_arg_matches(&matches) {
@@ -92,7 +92,7 @@ fn complain(error: &SettingsError) {
     }
 }
 
-/// Reads what a node would read, and says what it would make of it.
+/// Loads the configuration as a node would and prints the result.
 pub fn run(arguments: &Arguments) -> ExitCode {
     if arguments.example {
         print!("{EXAMPLE}");

@@ -1,4 +1,4 @@
-//! `cibadmin`: looks at and changes the CIB.
+//! `cibadmin`: queries and modifies the CIB.
 
 use std::ffi::OsString;
 use std::path::Path;

@@ -1,8 +1,7 @@
-//! `cibsecret`: parameters that are kept in files of their own and not in the CIB.
+//! `cibsecret`: stores secret parameters in files instead of the CIB.
 //!
-//! The CIB has [`PLACEHOLDER`] in the place of such a value; the node that runs an agent puts in the value
-//! from its own file. So the files of all nodes must be the same: whatever is changed here is
-//! copied to the other nodes by `ssh`.
+//! The CIB contains [`PLACEHOLDER`] instead of the value, and the node that runs an agent substitutes the value from
+//! its local file. The files must therefore match on all nodes, so every change is copied to the other nodes by `ssh`.
 
 use std::ffi::OsString;
 use std::io::Write;

@@ -1,4 +1,4 @@
-//! Command lines in which the last of several commands counts.
+//! Argument parsing for tools in which the last of several command options wins.
 
 use std::ffi::OsString;
 
@@ -42,7 +42,7 @@ pub fn optional(id: &'static str, help: &'static str) -> Arg {
     Arg::new(id).long(id).num_args(0..=1).action(ArgAction::Append).value_name("VALUE").help(help)
 }
 
-/// A command line under construction, with what all tools have.
+/// Starts a command definition with the options that all tools share.
 pub fn tool(name: &'static str, about: &'static str) -> Command {
     Command::new(name)
         .about(about)

@@ -1,4 +1,4 @@
-//! `crm_diff`: what differs between two configurations, and changes made to one.
+//! `crm_diff`: compares two configurations, or applies a patch to one.
 
 use std::ffi::OsString;
 use std::path::Path;

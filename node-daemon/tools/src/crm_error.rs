@@ -1,4 +1,4 @@
-//! `crm_error`: what the numbers mean that tools, logs and programs give.
+//! `crm_error`: explains exit statuses and return codes.
 
 use std::ffi::OsString;
 

@@ -1,7 +1,7 @@
-//! `crm_report`: all that somebody needs who is asked what went wrong, in one archive.
+//! `crm_report`: collects the data needed to troubleshoot a cluster into one archive.
 //!
-//! Each node gets a directory. Values whose names suggest a secret are masked in every file. Others may be missed, so
-//! only the owner can read the result.
+//! Each node gets a directory. Values whose names suggest a secret are masked in every file. Other secrets may be
+//! missed, so only the owner can read the result.
 
 use std::ffi::OsString;
 use std::fs::{self, File};

@@ -1,5 +1,4 @@
-//! `crm_shadow`: copies of the configuration to try changes on. All other tools work on the copy
-//! that `CIB_shadow` names.
+//! `crm_shadow`: shadow copies of the CIB for trying out changes. All other tools use the copy that `CIB_shadow` names.
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;

@@ -104,7 +104,7 @@ fn status(host: &str, patience: Duration, out: &mut Output) -> Result<u8, Client
     Ok(exit::OK)
 }
 
-/// Asks the supervisor how it is: its state, and when it was seen to be so.
+/// Pings the supervisor; returns its state and the time of that state.
 ///
 /// # Errors
 /// When it does not answer.

@@ -149,7 +149,7 @@ pub fn of_error(error: &Error) -> u8 {
     }
 }
 
-/// For what the fencer answered.
+/// The exit code for a result from the fencer.
 pub fn of_fencer(ended: &Ended) -> u8 {
     match (ended.is_ok(), ended.error_number()) {
         (true, _) => OK,

@@ -4,11 +4,11 @@ use cib_model::{Document, Element};
 use cluster_client::ClientError;
 use cluster_client::fencer::{Ended, Fencer, element};
 
-/// How an operation is.
+/// The state of a fencing operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum State {
-    /// It has not ended.
+    /// The operation has not completed.
     Pending,
     /// The target is fenced.
     Success,
@@ -19,7 +19,7 @@ pub enum State {
 /// One operation of the fencing history.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct FencingEvent {
-    /// What was to be done.
+    /// The requested fencing action.
     pub action: String,
     /// The node that was to be fenced.
     pub target: String,
@@ -27,9 +27,9 @@ pub struct FencingEvent {
     pub delegate: Option<String>,
     /// The client that asked for it.
     pub client: String,
-    /// Which node was asked.
+    /// The node that received the request.
     pub origin: String,
-    /// How far it has come, or how it ended.
+    /// The state of the operation.
     pub state: State,
     /// The state's number.
     #[serde(skip)]
@@ -40,12 +40,12 @@ pub struct FencingEvent {
     pub completed_ns: Option<i128>,
 }
 
-/// How much is said of an operation.
+/// The level of detail in the description of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Detail {
-    /// For people: only the last of each kind is there.
+    /// Human-readable, for a list with only the latest operation of each kind.
     Last,
-    /// For people: all are there.
+    /// Human-readable, for a list with all operations.
     All,
 }
 
@@ -69,7 +69,7 @@ pub fn ask(
     Ok((ended, events))
 }
 
-/// Leaves out ended operations that say no more than a later one.
+/// Omits completed operations that a later one makes redundant.
 pub fn reduced(events: &[FencingEvent]) -> Vec<FencingEvent> {
     let mut kept: Vec<FencingEvent> = Vec::new();
     for event in events {
@@ -161,7 +161,7 @@ impl FencingEvent {
         )
     }
 
-    /// One line with all there is to know.
+    /// One line with all details.
     pub fn line(&self, all: &[FencingEvent], detail: Detail) -> String {
         let reason = self.reason.as_ref().map(|reason| format!(" ({reason})")).unwrap_or_default();
         let delegate =

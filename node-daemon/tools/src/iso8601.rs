@@ -1,4 +1,4 @@
-//! `iso8601`: dates, durations and periods as rules and lifetimes take them.
+//! `iso8601`: parses dates, durations and periods as used in rules and constraint lifetimes.
 
 use std::ffi::OsString;
 

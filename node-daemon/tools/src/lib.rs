@@ -1,9 +1,9 @@
-//! The command lines of a cluster node: the classic ones by the names of their links, which resource agents and people
-//! call, and those of Understudy.
+//! The CLI tools of a cluster node: replacements for the Pacemaker and corosync tools, selected by link name, and
+//! Understudy's own commands.
 //!
-//! [`TOOLS`] work on the node's daemons through [`cluster_ipc`], or, where that makes
-//! sense, on the file that `CIB_file` names. [`run`] runs one by name. The subcommands of `node-daemon` are in this crate
-//! too, but their Rust API is internal.
+//! [`TOOLS`] talk to the node's daemons through [`cluster_ipc`] or, where applicable, work on the file that `CIB_file`
+//! names. [`run`] runs one by name. The subcommands of `node-daemon` are in this crate too, but their Rust API is
+//! internal.
 //!
 //! # Example
 //! A program that is the tool by whose name it is called; `examples/tool.rs` is one that takes the name as its first
@@ -86,12 +86,12 @@ use clap::Command;
 #[doc(hidden)]
 pub use options::daemons;
 
-/// A classic command line, which this program is when it is called through a link of that name.
+/// A Pacemaker or corosync CLI tool that the binary implements when invoked through a link of that name.
 pub struct Tool {
     /// The name of the link, such as `crm_mon`.
     pub name: &'static str,
     run: fn(&[OsString]) -> u8,
-    /// Its options, for manual pages and completion.
+    /// Builds the tool's option definitions, for manual pages and shell completion.
     pub command: fn() -> Command,
 }
 
@@ -133,7 +133,8 @@ pub fn links() -> Vec<install::Link> {
     tools.chain([("crm_simulate", Some(simulate::command()))]).chain(of_ring).collect()
 }
 
-/// Runs a tool, if there is one of this name. The first argument is the name, too.
+/// Runs the named tool and returns its exit code, or `None` if the name is unknown. `arguments` starts with the program
+/// name.
 pub fn run(name: &str, arguments: &[OsString]) -> Option<ExitCode> {
     if options::is_daemon(name) {
         return Some(ExitCode::from(options::metadata(arguments)));

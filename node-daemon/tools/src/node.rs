@@ -1,11 +1,11 @@
-//! Which node is meant.
+//! Resolves node names and ids.
 
 use cluster_client::controller::Controller;
 use cluster_client::{ClientError, Cluster, Place};
 
 use super::exit;
 
-/// The code with which to end when a daemon cannot be asked.
+/// The exit code for a failed request to a daemon.
 pub fn exit_of(error: &ClientError) -> u8 {
     match error {
         ClientError::Timeout(_) => exit::TIMEOUT,

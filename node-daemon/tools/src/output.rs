@@ -1,4 +1,4 @@
-//! Where results go, and in which form.
+//! Output formats and destinations of the tools.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -22,7 +22,7 @@ pub enum Format {
     Xml,
     /// A page for browsers.
     Html,
-    /// For other programs.
+    /// JSON.
     Json,
     /// Only the exit code.
     None,
@@ -33,7 +33,7 @@ pub enum Format {
 pub struct Output {
     /// The form asked for.
     pub format: Format,
-    /// No more than asked for.
+    /// Print only the requested value.
     pub quiet: bool,
     text: String,
     request: String,
@@ -46,15 +46,15 @@ pub struct Output {
 }
 
 impl Output {
-    /// How every tool begins that gives text and XML: its command line understood, its output where and as
-    /// wanted; or the code with which it ends.
+    /// Parses the command line and sets up the output of a tool with text and XML formats. On failure returns the exit
+    /// code.
     pub fn begin(command: Command, arguments: &[OsString]) -> Result<(ArgMatches, Output), u8> {
         let matches = commands::parse(command, arguments)?;
         let out = Output::of(&matches, arguments, &[Format::Xml])?;
         Ok((matches, out))
     }
 
-    /// As the command line wants it.
+    /// Creates the output that the command line selects.
     pub fn of(
         matches: &ArgMatches,
         arguments: &[OsString],
@@ -88,7 +88,7 @@ impl Output {
         })
     }
 
-    /// Whether it is for programs.
+    /// Whether the format is XML.
     pub fn is_xml(&self) -> bool {
         self.format == Format::Xml
     }
@@ -101,7 +101,7 @@ impl Output {
         }
     }
 
-    /// Leaves out lines, or no longer.
+    /// Turns the suppression of text lines on or off.
     pub fn hold(&mut self, held: bool) {
         self.held = held;
     }
@@ -113,7 +113,7 @@ impl Output {
         }
     }
 
-    /// An error: at once to standard error, or with the status.
+    /// Reports an error: immediately on standard error, or in the status element of XML output.
     pub fn error(&mut self, text: impl AsRef<str>) {
         match self.format {
             Format::Xml if !self.legacy => self.errors.push(text.as_ref().to_owned()),
@@ -177,7 +177,7 @@ impl Output {
         }
     }
 
-    /// Writes everything; gives the code with which to end.
+    /// Writes the collected output and returns the exit code.
     pub fn finish(self, code: u8) -> u8 {
         if self.format == Format::None {
             return code;

@@ -1,4 +1,4 @@
-//! `pacemakerd`: what version this is, and the end of the node. Agents and scripts ask.
+//! `pacemakerd`: shows the version or shuts the node down, for agents and scripts that call it.
 
 use std::ffi::OsString;
 use std::time::Duration;

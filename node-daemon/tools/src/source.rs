@@ -32,12 +32,12 @@ const SHADOW_DIRECTORY_VARIABLE: &str = "CIB_shadow_dir";
 /// Where root and the cluster's user have them otherwise, as the classic tools do.
 const SHADOW_DIRECTORY: &str = "/var/lib/pacemaker/cib";
 
-/// Why the CIB cannot be had, or refuses.
+/// An error in accessing the CIB, or a request that it rejected.
 #[derive(Debug)]
 pub struct Failure {
     /// Negative code of the CIB manager.
     pub code: i32,
-    /// What came with the refusal.
+    /// The XML returned with the error.
     pub output: Option<Box<Document>>,
 }
 
@@ -46,12 +46,12 @@ impl Failure {
         Failure { code, output: None }
     }
 
-    /// The failure in words, as classic tools print it.
+    /// The error message, as Pacemaker's tools print it.
     pub fn text(&self) -> &'static str {
         exit::text_of_cib(self.code)
     }
 
-    /// The code with which a tool ends.
+    /// The tool's exit code for this error.
     pub fn exit(&self) -> u8 {
         exit::of_cib(self.code)
     }
@@ -82,7 +82,7 @@ impl From<CibError> for Failure {
 pub enum Source {
     /// A file that `CIB_file` or `CIB_shadow` names.
     File(FileCib),
-    /// The cluster's, through this node's CIB manager.
+    /// The live CIB, through this node's CIB manager.
     Live(Box<Cib>),
 }
 
@@ -131,10 +131,10 @@ fn user() -> Option<String> {
     variable(USER_VARIABLE).map(|name| name.to_string_lossy().into_owned())
 }
 
-/// What the user on whose behalf files are read may see of one.
+/// Filters a CIB file by the ACLs of the user on whose behalf it is read.
 ///
 /// # Errors
-/// When that is nothing.
+/// When the user may read none of it.
 pub fn visible(document: Document) -> Result<Document, Failure> {
     match user() {
         None => Ok(document),
@@ -204,7 +204,7 @@ impl Source {
         }
     }
 
-    /// Whether it is the cluster's.
+    /// Whether this is the live CIB.
     pub fn is_live(&self) -> bool {
         matches!(self, Source::Live(_))
     }
@@ -218,10 +218,10 @@ impl Source {
         }
     }
 
-    /// Makes a call; gives what it returns.
+    /// Performs a CIB operation and returns its output.
     ///
     /// # Errors
-    /// As the CIB manager says.
+    /// When the CIB manager returns an error.
     pub fn call(
         &mut self,
         operation: Operation,
@@ -246,10 +246,10 @@ impl Source {
         }
     }
 
-    /// The whole CIB, or what the user may see of it.
+    /// The whole CIB, filtered by the user's ACLs.
     ///
     /// # Errors
-    /// As the CIB manager says.
+    /// When the CIB manager returns an error.
     pub fn whole(&mut self) -> Result<Document, Failure> {
         match self {
             Source::File(file) if file.user.is_none() => Ok(file.document.clone()),
@@ -257,11 +257,11 @@ impl Source {
         }
     }
 
-    /// The same for a tool that makes sense of it. Whoever may not see which schema it conforms to gets it as one that
-    /// is not validated.
+    /// The whole CIB, for a tool that interprets it. If ACLs hide the schema version, the CIB is marked as not
+    /// validated.
     ///
     /// # Errors
-    /// As the CIB manager says.
+    /// When the CIB manager returns an error.
     pub fn legible(&mut self) -> Result<Document, Failure> {
         self.whole().map(with_schema)
     }
@@ -364,11 +364,10 @@ impl FileCib {
     }
 }
 
-/// Puts a file in the place of another, with the same owner and permissions; who reads it meanwhile finds
-/// the old one. One that is new is for its owner alone.
+/// Replaces a file atomically, preserving its owner and permissions. A new file is accessible to its owner only.
 ///
 /// # Errors
-/// As the system says.
+/// When the file cannot be written or renamed.
 pub fn write(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
     // What is no regular file, like a pipe, is written to, and a link stays one.
     let path = match std::fs::metadata(path) {
@@ -401,7 +400,7 @@ fn is_compressed(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "bz2")
 }
 
-/// What an I/O error says, without its number.
+/// The message of an I/O error, without the OS error number.
 pub fn cause(error: &std::io::Error) -> String {
     let text = error.to_string();
     text.split(" (os error").next().unwrap_or(&text).to_owned()
@@ -410,10 +409,10 @@ pub fn cause(error: &std::io::Error) -> String {
 /// Most bytes that are read of a file, decompressed: enough for 64 nodes with 6400 resources and all their history.
 pub const LARGEST: usize = 256 << 20;
 
-/// Reads a file, decompressed if it is compressed by `bzip2`; `-` is standard input.
+/// Reads a file, decompressing `bzip2` if needed; `-` is standard input.
 ///
 /// # Errors
-/// As the system says, or when there is more than [`LARGEST`].
+/// On an I/O error, or when the content exceeds [`LARGEST`].
 pub fn read(path: &Path) -> std::io::Result<Vec<u8>> {
     let bytes = if path == Path::new("-") {
         bounded(std::io::stdin().lock(), 0)?

@@ -1,4 +1,4 @@
-//! `stonith_admin`: fencing by hand.
+//! `stonith_admin`: manual fencing and management of fence devices.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -506,10 +506,10 @@ fn metadata(matches: &ArgMatches, out: &mut Output) -> u8 {
     }
 }
 
-/// What a fence agent says about itself, or why it does not.
+/// A fence agent's metadata.
 ///
 /// # Errors
-/// When there is no such agent, or it says nothing that makes sense.
+/// When the agent does not exist or its metadata is invalid.
 pub fn describe(agent: &str) -> Result<String, String> {
     // `stonith` invents metadata for a plugin that does not exist.
     let may_exist = |name: &AgentName| !name.is_plugin() || plugins().iter().any(|p| p == agent);

@@ -1,4 +1,4 @@
-//! What a configuration does wrong, on standard error.
+//! Prints a configuration's schema violations to standard error.
 
 use cib_model::{Document, schema, validate};
 

@@ -1,4 +1,4 @@
-//! The other end of the [socket](crate::socket): a subsystem in a process of its own, or an observer.
+//! The client side of the [socket](crate::socket), for a subsystem in a separate process or an observer.
 
 use std::io::{self, Write};
 use std::os::unix::net::UnixStream;
@@ -20,10 +20,10 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// Connects as this room.
+    /// Connects as the given subsystem.
     ///
     /// # Errors
-    /// As the system says.
+    /// When the socket cannot be reached.
     pub fn open(state: &Path, room: Room) -> io::Result<Connection> {
         let mut stream = UnixStream::connect(socket(state))?;
         stream.write_all(&frame(&room).map_err(io::Error::other)?)?;
@@ -33,7 +33,7 @@ impl Connection {
     /// Sends an envelope.
     ///
     /// # Errors
-    /// As the system says.
+    /// When encoding or writing fails.
     pub fn send(&mut self, envelope: &Envelope) -> io::Result<()> {
         self.incoming.stream().write_all(&frame(envelope).map_err(io::Error::other)?)
     }
@@ -41,32 +41,32 @@ impl Connection {
     /// Waits for an envelope.
     ///
     /// # Errors
-    /// As the system says, and when the envelope is none.
+    /// When reading fails or the frame is not a valid envelope.
     pub fn receive(&mut self) -> io::Result<Envelope> {
         decode(self.incoming.wait_for_frame()?).map_err(io::Error::other)
     }
 
-    /// Bounds how long [`Connection::receive`] waits.
+    /// Sets the timeout of [`Connection::receive`].
     ///
     /// # Errors
-    /// As the system says.
+    /// When the socket option cannot be set.
     pub fn set_patience(&self, patience: std::time::Duration) -> io::Result<()> {
         self.incoming.stream().set_read_timeout(Some(patience))
     }
 
-    /// The two halves, for a subsystem that reads its own.
+    /// Splits the connection into its receiving and sending halves, for a subsystem that polls the socket itself.
     ///
     /// # Errors
-    /// As the system says.
+    /// When a system call fails.
     pub fn split(self) -> io::Result<(Incoming, Arc<dyn Outbox>)> {
         let outgoing = Outgoing::new(self.incoming.stream().try_clone()?, "to messaging")?;
         Ok((self.incoming, Arc::new(ToHub(Mailbox::There(outgoing)))))
     }
 
-    /// Connects a mailbox: what arrives goes into it, and what is posted goes to messaging.
+    /// Connects a mailbox: received envelopes go into it, and the returned outbox sends to messaging.
     ///
     /// # Errors
-    /// As the system says.
+    /// When a system call fails.
     pub fn wire(self, mailbox: Mailbox) -> io::Result<Arc<dyn Outbox>> {
         let mut incoming = self.incoming;
         let outgoing = Outgoing::new(incoming.stream().try_clone()?, "to messaging")?;

@@ -8,10 +8,10 @@ use cluster_mailbox::{FrameError, MAX_FRAME};
 /// Bytes of the length.
 const HEADER: usize = 4;
 
-/// The bytes of a value as they travel: their number in four bytes, then they.
+/// Encodes a value as a frame with a four-byte length prefix.
 ///
 /// # Errors
-/// When they would be too many.
+/// When the encoded value exceeds the frame size limit.
 pub fn frame<T: serde::Serialize>(value: &T) -> Result<Vec<u8>, FrameError> {
     let mut frame = postcard::to_extend(value, vec![0; HEADER]).map_err(FrameError::Unencodable)?;
     let length = frame.len() - HEADER;

@@ -26,23 +26,23 @@ pub struct Incoming {
 }
 
 impl Incoming {
-    /// Of a connection from which nothing was read yet.
+    /// Wraps a stream from which nothing has been read yet.
     pub fn new(stream: UnixStream) -> Incoming {
         Incoming { stream, buffer: Vec::new(), start: 0 }
     }
 
-    /// Wakes a loop when there is something to read.
+    /// Registers the stream for read readiness.
     ///
     /// # Errors
-    /// As the system says.
+    /// When the registration fails.
     pub fn register(&self, registry: &Registry, token: Token) -> io::Result<()> {
         registry.register(&mut SourceFd(&self.stream.as_raw_fd()), token, Interest::READABLE)
     }
 
-    /// The bytes of the next frame, if all of it has arrived. Until this is [`None`] there may be more.
+    /// The next complete frame, if any. Call repeatedly until it returns [`None`].
     ///
     /// # Errors
-    /// At the end of the connection, when a frame is too long, and as the system says.
+    /// At the end of the stream, when a frame is too long, or on an I/O error.
     pub fn next_frame(&mut self) -> io::Result<Option<&[u8]>> {
         self.receive(RecvFlags::DONTWAIT)
     }

@@ -1,11 +1,11 @@
-//! How envelopes travel between the subsystems of one node: through mailboxes within a process, and through a Unix socket
-//! between processes.
+//! Message transport between the subsystems of one node: mailboxes within a process, and a Unix socket between
+//! processes.
 //!
 //! **Internal to `node-daemon`.** Released items keep working, but none is supported for new programs.
 //!
-//! `Mailboxes` know who is where. The process that speaks with the other nodes has them, and opens the `socket` of
-//! the node. A subsystem that is a process of its own makes a `connection`: it sends through its `outgoing` half and
-//! reads what is `incoming`. What is for other nodes arrives as `Mail` for messaging.
+//! `Mailboxes` is the routing table. The messaging process owns it and listens on the node's `socket`. A subsystem in a
+//! separate process opens a `connection`, which has an `outgoing` and an `incoming` half. Envelopes for other nodes are
+//! delivered to messaging as `Mail`.
 //!
 //! # Example
 //! ```
@@ -45,10 +45,10 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
-/// Makes a directory for its owner only.
+/// Creates a directory that only its owner can access.
 ///
 /// # Errors
-/// As the system says.
+/// When the directory cannot be created.
 pub fn make_private(path: &Path) -> io::Result<()> {
     let made = std::fs::DirBuilder::new().recursive(true).mode(0o750).create(path);
     made.map_err(|error| {

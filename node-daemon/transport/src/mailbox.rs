@@ -1,4 +1,4 @@
-//! Mailboxes, and who finds them.
+//! Mailboxes of subsystems, and routing between them.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -12,7 +12,7 @@ use mio::Waker;
 use crate::frame::frame;
 use crate::outgoing::{MAX_WAITING, Outgoing};
 
-/// What arrives in a mailbox.
+/// A message in a mailbox.
 #[derive(Debug)]
 pub enum Mail {
     /// An envelope for the owner of the mailbox.
@@ -21,11 +21,11 @@ pub enum Mail {
     Sealed(Sealed),
     /// To messaging: a subsystem of this node has started.
     Attach(Room),
-    /// To messaging: a subsystem of this node has ended.
+    /// To messaging: a local subsystem has exited.
     Detach(Room),
 }
 
-/// A mailbox as its owner sees it.
+/// The receiving end of a mailbox.
 #[derive(Debug)]
 pub struct Inbox {
     receiver: Receiver<Mail>,
@@ -83,16 +83,16 @@ impl Inbox {
 #[error("the other side is gone")]
 pub struct Gone;
 
-/// A mailbox as senders see it.
+/// The sending end of a mailbox.
 #[derive(Debug, Clone)]
 pub enum Mailbox {
-    /// Of an owner in this process.
+    /// The receiver is in this process.
     Here(Queue),
-    /// Of an owner at the other end of a connection.
+    /// The receiver is at the other end of a connection.
     There(Arc<Outgoing>),
 }
 
-/// What waits for an owner in this process.
+/// The message queue of a receiver in this process.
 #[derive(Debug, Clone)]
 pub struct Queue {
     sender: Sender<Mail>,
@@ -126,8 +126,8 @@ impl Mailbox {
         (Mailbox::Here(queue), Inbox { receiver, woken, waiting })
     }
 
-    /// The same for an owner that reads all mail once it is woken, and opens [`Mail::Sealed`] itself. That spares
-    /// messaging, and so the token, a system call and the decoding for each envelope.
+    /// Marks the mailbox of a receiver that drains all mail on each wake-up and decodes [`Mail::Sealed`] itself. This
+    /// saves messaging, and so the token rotation, a system call and the decoding for each envelope.
     #[must_use]
     pub fn drained(self) -> Mailbox {
         match self {
@@ -143,8 +143,8 @@ impl Mailbox {
         }
     }
 
-    /// Puts mail in. False if the owner is gone for good. What comes after its connection was cut is
-    /// lost.
+    /// Enqueues mail. Returns false if the receiver is permanently gone. Mail sent after its connection was closed is
+    /// dropped.
     pub fn put(&self, mail: Mail) -> bool {
         match (self, mail) {
             (Mailbox::Here(queue), mail) => return queue.put(mail),
@@ -179,23 +179,23 @@ impl Queue {
     }
 }
 
-/// Where a subsystem puts what it sends.
+/// The sink for a subsystem's outgoing envelopes.
 pub trait Outbox: Send + Sync {
-    /// Takes an envelope on its way.
+    /// Sends an envelope.
     fn post(&self, envelope: Envelope);
 
-    /// From now on other processes are woken for several envelopes at a time, until [`Outbox::let_go`].
+    /// Starts batching envelopes for other processes, until [`Outbox::let_go`].
     fn gather(&self) {}
 
-    /// Sends what was gathered.
+    /// Flushes the batch.
     fn let_go(&self) {}
 }
 
-/// What is posted is gathered until this is dropped.
+/// A guard that batches posted envelopes until it is dropped.
 pub struct Gathering<'p>(&'p dyn Outbox);
 
 impl<'p> Gathering<'p> {
-    /// Gathers from now on.
+    /// Starts batching.
     pub fn new(outbox: &'p dyn Outbox) -> Gathering<'p> {
         outbox.gather();
         Gathering(outbox)
@@ -208,7 +208,7 @@ impl Drop for Gathering<'_> {
     }
 }
 
-/// Knows all mailboxes of a node.
+/// The routing table of a node's mailboxes.
 #[derive(Debug)]
 pub struct Mailboxes {
     me: NodeId,
@@ -216,39 +216,39 @@ pub struct Mailboxes {
 }
 
 impl Mailboxes {
-    /// None yet.
+    /// Creates an empty table.
     pub fn new(me: NodeId) -> Arc<Mailboxes> {
         Arc::new(Mailboxes { me, boxes: Mutex::default() })
     }
 
-    /// Messaging is there from now on.
+    /// Registers the mailbox of messaging.
     pub fn open_messaging(&self, mailbox: Mailbox) {
         self.with(|boxes| boxes.insert(Room::Messaging, mailbox));
     }
 
-    /// A subsystem is there from now on; messaging is told.
+    /// Registers a subsystem and notifies messaging.
     pub fn open(&self, room: Room, mailbox: Mailbox) {
         self.enter(room, mailbox);
         self.put(Room::Messaging, Mail::Attach(room));
     }
 
-    /// A subsystem is gone; messaging is told.
+    /// Unregisters a subsystem and notifies messaging.
     pub fn close(&self, room: Room) {
         self.leave(room);
         self.put(Room::Messaging, Mail::Detach(room));
     }
 
-    /// A subsystem is there from now on. Messaging is told by the one who calls this.
+    /// Registers a subsystem. The caller must notify messaging.
     pub fn enter(&self, room: Room, mailbox: Mailbox) {
         self.with(|boxes| boxes.insert(room, mailbox));
     }
 
-    /// A subsystem is gone. Messaging is told by the one who calls this.
+    /// Unregisters a subsystem. The caller must notify messaging.
     pub fn leave(&self, room: Room) {
         self.with(|boxes| boxes.remove(&room));
     }
 
-    /// Whether a subsystem is there.
+    /// Whether a subsystem is registered.
     pub fn has(&self, room: Room) -> bool {
         self.with(|boxes| boxes.contains_key(&room))
     }
@@ -257,7 +257,7 @@ impl Mailboxes {
         act(&mut self.boxes.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Puts mail into a subsystem's box, if it is there.
+    /// Delivers mail to a subsystem, if it is registered.
     pub fn put(&self, room: Room, mail: Mail) {
         let mailbox = self.with(|boxes| boxes.get(&room).cloned());
         match mailbox {
@@ -282,7 +282,7 @@ impl Mailboxes {
         self.room(to) == Room::Messaging && to.room() != Room::Messaging
     }
 
-    /// Passes an envelope on. It is opened only if its addressee does not do that itself.
+    /// Routes an envelope, decoding it only if the receiver does not do so itself.
     pub fn pass_on(&self, parcel: Parcel) {
         let sealed = match parcel {
             Parcel::Open(envelope) => return self.post(envelope),

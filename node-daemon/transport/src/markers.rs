@@ -1,4 +1,4 @@
-//! Which process a subsystem is, for those who look from outside.
+//! Marker files with each subsystem's process id, for external tools.
 
 use std::path::PathBuf;
 use std::sync::mpsc::{Sender, channel};

@@ -1,10 +1,10 @@
 //! The sending half of a connection between processes of one node.
 //!
-//! Whoever sends hands its bytes to the socket itself, without waiting: on a quiet line no other thread is
-//! woken. What the socket does not take at once waits, in order, for a thread that writes it. A reader
-//! that is hopelessly behind is cut off.
+//! The sender writes to the socket directly without blocking, so an uncongested connection wakes no other thread. Data
+//! that the socket does not accept is queued, in order, for a writer thread. A reader whose backlog exceeds the limits
+//! is disconnected.
 //!
-//! Whoever has several things to send [gathers](Outgoing::gather) them: its reader is woken once for all of them.
+//! A sender with several frames [batches](Outgoing::gather) them, so that the reader is woken only once.
 
 use std::collections::VecDeque;
 use std::io::{self, Write};
@@ -16,9 +16,9 @@ use std::thread;
 use rustix::net::sockopt::{set_socket_send_buffer_size, set_socket_send_buffer_size_force};
 use rustix::net::{SendFlags, send};
 
-/// Most frames that wait for one reader.
+/// Maximum number of frames queued for one reader.
 pub const MAX_WAITING: usize = 200_000;
-/// Most bytes of frames that wait for one reader. A single frame is always taken.
+/// Maximum number of bytes queued for one reader. A single frame is always accepted.
 pub const MAX_WAITING_BYTES: usize = 256 << 20;
 
 /// Frames that wait are written together until they are so many bytes.
@@ -49,10 +49,10 @@ struct State {
 }
 
 impl Outgoing {
-    /// The sending half of a connection, and a thread of this name that writes what has to wait.
+    /// Creates the sending half and a writer thread with this name for the backlog.
     ///
     /// # Errors
-    /// When the thread cannot begin.
+    /// When the thread cannot be spawned.
     pub fn new(stream: UnixStream, thread: &str) -> io::Result<Arc<Outgoing>> {
         // More than the system allows everybody takes a privilege; with less there is only more waiting.
         if set_socket_send_buffer_size_force(&stream, BUFFER).is_err() {
@@ -69,7 +69,7 @@ impl Outgoing {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// From now on what is sent is gathered, until [`Outgoing::let_go`] or until it is much.
+    /// Starts batching frames, until [`Outgoing::let_go`] or until the batch is large.
     pub fn gather(&self) {
         let mut state = self.state();
         if !state.closed {
@@ -77,7 +77,7 @@ impl Outgoing {
         }
     }
 
-    /// Sends what was gathered; nothing is any more.
+    /// Flushes the batch and stops batching.
     pub fn let_go(&self) {
         let mut state = self.state();
         if let Some(gathered) = state.gathered.take().filter(|frames| !frames.is_empty()) {
@@ -85,7 +85,7 @@ impl Outgoing {
         }
     }
 
-    /// Sends a frame, or leaves it to the thread. What comes after the line was closed is lost.
+    /// Sends a frame, or queues it for the writer thread. Frames sent after the connection was closed are dropped.
     pub fn send(&self, frame: Vec<u8>) {
         let mut state = self.state();
         let Some(gathered) = &mut state.gathered else { return self.send_now(&mut state, frame) };
@@ -122,7 +122,7 @@ impl Outgoing {
         self.changed.notify_one();
     }
 
-    /// Nothing is sent any more; the reader of the other half comes to an end too.
+    /// Closes the connection, which also stops the reader of the other half.
     pub fn close(&self) {
         self.end(&mut self.state());
     }

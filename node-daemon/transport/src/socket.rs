@@ -1,9 +1,9 @@
-//! Subsystems and observers in other processes: a Unix socket in the node's state directory, over which
-//! envelopes travel as frames.
+//! The Unix socket in the node's state directory over which subsystems and observers in other processes exchange framed
+//! envelopes.
 //!
-//! The loop of messaging reads them itself: what is for other nodes goes into the ring without another thread,
-//! and what is for a subsystem of this node goes on unopened. It takes a bounded part of what there is at a
-//! time, for the ring must not wait. The other end is a [`connection`](crate::connection).
+//! The messaging loop reads the socket itself: envelopes for other nodes enter the ring without a thread handoff, and
+//! local ones are forwarded undecoded. Each turn reads a bounded amount, so that the ring is not delayed. The client
+//! side is a [`connection`](crate::connection).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
@@ -37,19 +37,20 @@ pub fn socket(state: &Path) -> PathBuf {
     state.join(SOCKET)
 }
 
-/// A file that is there while a subsystem is connected, or messaging there; it names the process.
+/// The path of the file that holds a subsystem's process id while the subsystem is connected or, for messaging,
+/// running.
 pub fn marker(state: &Path, room: Room) -> PathBuf {
     state.join("rooms").join(room.name())
 }
 
-/// What messaging hears of the socket.
+/// An event on the subsystem socket, for messaging to handle.
 #[derive(Debug)]
 pub enum News {
     /// A subsystem has connected.
     Came(Room),
-    /// Its connection has ended.
+    /// A subsystem has disconnected.
     Gone(Room),
-    /// For other nodes.
+    /// An envelope for other nodes.
     Mail(Sealed),
 }
 
@@ -85,10 +86,10 @@ pub struct SubsystemSocket {
 }
 
 impl SubsystemSocket {
-    /// Listens, for the owner of the state directory only. Tokens from `door` on are its own.
+    /// Listens, for the owner of the state directory only. Reserves all poll tokens from `door` upwards.
     ///
     /// # Errors
-    /// As the system says.
+    /// When the socket cannot be created.
     pub fn open(
         me: NodeId,
         state: &Path,
@@ -125,8 +126,7 @@ impl SubsystemSocket {
         })
     }
 
-    /// Reads a part of what has arrived, and passes on what is for this node; to be told which tokens are
-    /// ready.
+    /// Reads a bounded amount of input and forwards local envelopes. `ready` lists the ready poll tokens.
     pub fn turn(&mut self, ready: &[Token], mailboxes: &Mailboxes) {
         if ready.contains(&self.door) {
             self.accept();
@@ -146,7 +146,7 @@ impl SubsystemSocket {
         !self.ready.is_empty()
     }
 
-    /// The next piece of news; drain after every turn.
+    /// The next event; drain after every turn.
     pub fn poll_news(&mut self) -> Option<News> {
         self.news.pop_front()
     }
@@ -223,8 +223,8 @@ impl SubsystemSocket {
         self.find(room).map(|(_, known)| known.pid)
     }
 
-    /// Kills a subsystem. It is cut off at once, however long its process takes to end. False if it is not a
-    /// process of its own.
+    /// Kills a subsystem and disconnects it immediately, however long its process takes to exit. Returns false if it is
+    /// not a separate process.
     pub fn end(&mut self, room: Room, mailboxes: &Mailboxes) -> bool {
         let Some((token, known)) = self.find(room) else { return false };
         if let Some(process) = &known.process

@@ -1,8 +1,8 @@
 //! Decides which partition gets the votes of the quorum device.
 //!
-//! The arbiter decides only when all connected nodes of a partition have reported the same ring.
-//! Partitions that lose the votes are told first. The winner gets them only when all losers have
-//! confirmed, so two partitions never count them at the same time.
+//! The arbiter decides only when all connected nodes of a partition have reported the same ring. Partitions that lose
+//! the votes are notified first. The winner gets them only when all losers have confirmed, so two partitions never
+//! count them at the same time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,10 +19,10 @@ pub enum Algorithm {
     LastManStanding,
 }
 
-/// Result of a node's own checks.
+/// The result of a node's qdevice heuristics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Heuristics {
-    /// No checks are configured.
+    /// No heuristics are configured.
     Disabled,
     /// All commands have succeeded in time.
     Pass,
@@ -30,21 +30,22 @@ pub enum Heuristics {
     Fail,
 }
 
-/// The report of a node.
+/// A node's report to the arbiter: its ring, the ring's members and its heuristics result.
+#[doc(alias = "membership report")]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sighting {
-    /// The ring of which it is a member.
+    /// The ring of which the node is a member.
     pub ring: RingId,
     /// All members of that ring.
     pub members: Vec<NodeId>,
-    /// Result of its heuristics.
+    /// The result of the node's heuristics.
     pub heuristics: Heuristics,
 }
 
 /// The arbiter's decision for one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Answer {
-    /// The ring to which it applies.
+    /// The ring to which the decision applies.
     pub ring: RingId,
     /// Whether the node's partition has the votes.
     pub cast: bool,

@@ -1,8 +1,8 @@
-//! The quorum device: an arbiter at a third place whose votes tip the balance.
+//! The quorum device: an arbiter at a third site whose votes decide between partitions.
 //!
-//! [`QuorumDevice`] is what the votes layer's driver needs of one. [`LocalDevice`] asks an
-//! [`Arbiter`] in the same process: for embedding, for simulation, and as the model of what a
-//! networked one does. `net::NetDevice` asks a `corosync-qnetd` daemon (feature `net`).
+//! [`QuorumDevice`] is the interface that the quorum service's driver uses. [`LocalDevice`] consults an [`Arbiter`] in
+//! the same process, for embedding, for simulation and as a model of the networked device. `net::NetDevice` connects to
+//! a `corosync-qnetd` daemon (feature `net`).
 
 mod arbiter;
 #[cfg(feature = "net")]
@@ -16,9 +16,8 @@ pub use arbiter::{Algorithm, Answer, Arbiter, Heuristics, Sighting};
 use crate::id::{NodeId, RingId};
 use crate::votes::{DeviceRequest, NodeState};
 
-/// A quorum device as one node sees it. Like the votes machine it does no I/O of its own: the
-/// driver tells it of rings and time, and feeds what [`poll`](QuorumDevice::poll) gives into the
-/// votes machine.
+/// The local node's interface to a quorum device. Like the quorum state machine, it is driven from outside: the driver
+/// reports ring changes and time, and passes the results of [`poll`](QuorumDevice::poll) to the quorum state machine.
 pub trait QuorumDevice {
     /// The name under which the device is registered; the same on all nodes.
     fn name(&self) -> &str;
@@ -26,20 +25,20 @@ pub trait QuorumDevice {
     /// A ring is being synchronised ([`Output::Synchronising`](crate::votes::Output)).
     fn synchronising(&mut self, now: Duration, ring: RingId, members: &[NodeId]);
 
-    /// The votes layer gave a verdict ([`Output::Verdict`](crate::votes::Output)). Only arbiters
-    /// that are told of it care.
+    /// Reports a new quorum state ([`Output::Verdict`](crate::votes::Output)). Only devices that forward it to their
+    /// arbiter need to implement this.
     fn verdict(&mut self, _now: Duration, _quorate: bool, _nodes: &[(NodeId, NodeState)]) {}
 
-    /// Does what its connection is ready for. To be called at
-    /// [`poll_timeout`](QuorumDevice::poll_timeout) and when the connection is ready.
+    /// Performs pending I/O on the device's connection. Call it at [`poll_timeout`](QuorumDevice::poll_timeout) and
+    /// when the connection is ready.
     fn turn(&mut self, _now: Duration) {}
 
-    /// The next poll due, if any. To be asked after each of the other calls and at
-    /// [`poll_timeout`](QuorumDevice::poll_timeout), until there is none; each poll must have been
-    /// fed to the votes machine before the next is asked for.
+    /// Returns the next device poll that is due. Call it until it returns `None` after each other method and at
+    /// [`poll_timeout`](QuorumDevice::poll_timeout). Pass each poll to the quorum state machine before requesting the
+    /// next.
     fn poll(&mut self, now: Duration) -> Option<DeviceRequest>;
 
-    /// When `poll` is next worth asking.
+    /// When to call `poll` next.
     fn poll_timeout(&self) -> Option<Duration>;
 }
 
@@ -78,7 +77,7 @@ impl LocalDevice {
         }
     }
 
-    /// The node's own checks have a new result.
+    /// Reports a new result of the node's heuristics.
     pub fn set_heuristics(&mut self, heuristics: Heuristics) {
         if std::mem::replace(&mut self.heuristics, heuristics) != heuristics {
             self.report();

@@ -5,12 +5,12 @@ use std::time::Duration;
 use super::FeatureSet;
 use crate::id::NodeId;
 
-/// One message of an election: a vote, or the agreement with one.
+/// An election message: a vote (the sender wants to be DC) or a no-vote (the sender concedes).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Ballot {
-    /// Whether the sender wants to lead or agrees with the owner.
+    /// Whether this is a vote or a no-vote.
     pub kind: Kind,
-    /// Whose election it belongs to.
+    /// The node that started the election round.
     pub owner: NodeId,
     /// The owner's round, below 2³¹.
     pub round: u32,
@@ -20,32 +20,32 @@ pub struct Ballot {
     pub version: FeatureSet,
 }
 
-/// What a ballot says.
+/// The type of an election message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Kind {
-    /// The sender wants to lead.
+    /// The sender wants to win the election.
     Vote {
-        /// CPU time its process has used.
+        /// The CPU time that the sender's process has used.
         age: Duration,
     },
-    /// The sender agrees with the owner.
+    /// The sender concedes to the node that started the round.
     NoVote,
 }
 
-/// Why attributes are not a ballot.
+/// Why message attributes could not be parsed as a ballot.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BallotError {
     /// An attribute is missing.
     #[error("election message without '{0}'")]
     Missing(&'static str),
-    /// An attribute is not what it should be.
+    /// An attribute has an invalid value.
     #[error("election message with {name}='{value}', expected {accepted}")]
     Invalid {
         /// Name of the attribute.
         name: &'static str,
         /// Its value, cut after 64 characters.
         value: String,
-        /// What would be right.
+        /// A description of the valid values.
         accepted: &'static str,
     },
 }

@@ -31,8 +31,7 @@ impl FromStr for FeatureSet {
 }
 
 impl FeatureSet {
-    /// Compares number by number; a missing one counts as 0, so `3.0` and `3` are equal in age
-    /// though written differently.
+    /// Compares versions component by component. A missing component counts as 0, so `3.0` equals `3`.
     #[must_use]
     pub fn compare(&self, other: &FeatureSet) -> Ordering {
         let at = |set: &FeatureSet, i: usize| set.0.get(i).copied().unwrap_or(0);

@@ -38,7 +38,7 @@ const AGE_KEPT: Duration = Duration::from_secs(2);
 /// Time after which a round is won if no better vote has arrived.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// What this node has to offer in an election.
+/// The local node's identity and settings for elections.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Candidate {
     /// Id of the node.
@@ -54,11 +54,11 @@ pub struct Candidate {
 /// State of the election on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum State {
-    /// No round yet, or this node has to vote because it is better than another one.
+    /// No round has started yet, or this node must start one because it outranks another candidate.
     Start,
     /// Votes are being collected.
     InProgress,
-    /// Another node is better.
+    /// This node lost to a higher-ranking candidate.
     Lost,
     /// All members agreed, or none objected in time.
     Won,
@@ -82,7 +82,7 @@ pub enum Input {
     Left {
         /// The node that left.
         node: NodeId,
-        /// It was the elected controller (or writer).
+        /// Whether the node was the elected DC (or attribute writer).
         was_controller: bool,
     },
     /// Whether this node may win; initially `true`.
@@ -91,14 +91,14 @@ pub enum Input {
     Check,
     /// Discard the round; nobody has won.
     Reset,
-    /// The time of [`Election::poll_timeout`] has come.
+    /// The deadline returned by [`Election::poll_timeout`] has been reached.
     Timeout,
 }
 
 /// Actions for the caller.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Output {
-    /// Send to all members, including this node, in order.
+    /// Send the ballot to all members, including this node, in the total order.
     Broadcast(Ballot),
     /// Send to one member, in order with the broadcasts.
     Send {
@@ -107,20 +107,20 @@ pub enum Output {
         /// The ballot to put on the wire.
         ballot: Ballot,
     },
-    /// Another node voted and is worse: start a round.
+    /// A lower-ranking node has voted; the caller should start a new round.
     Restart,
-    /// Another node is better: if this node leads, it has to stop.
+    /// This node lost to a higher-ranking candidate, and must step down if it is the leader.
     Lost,
     /// This node has won and leads.
     Won,
-    /// There were unusually many wins in a short time. For the log only.
+    /// An election storm: unusually many wins in a short time. For logging only.
     Storm,
 }
 
 /// Why a ballot was not counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CountError {
-    /// An agreement with the round of another node was sent to this one.
+    /// A no-vote for another node's election round was sent to this node.
     #[error("no-vote for the election of node {0}, which is not ours")]
     NotOurs(NodeId),
 }
@@ -175,18 +175,19 @@ impl Election {
         }
     }
 
-    /// When the leader leaves more than so many members behind, the one with the lowest id follows it, unless another
-    /// has an older version. That takes one ballot of each member. By default the ages always decide.
+    /// Enables a faster election for large clusters. If the leader leaves and more than `members` members remain, the
+    /// one with the lowest id succeeds it, unless another runs an older version. This takes one ballot per member. By
+    /// default, process age always decides.
     #[must_use]
     pub fn with_successor_above(self, members: usize) -> Election {
         Election { successor_above: members, ..self }
     }
 
-    /// Handles one input. `now` is the time since any fixed instant and must not go back. `cpu` is
-    /// the CPU time that this process has used so far; it serves as the node's age.
+    /// Handles one input. `now` is monotonic time since an arbitrary origin. `cpu` is the CPU time that this process
+    /// has used so far; it serves as the node's age.
     ///
     /// # Errors
-    /// A ballot that does not belong here; nothing has changed.
+    /// Fails for a ballot that belongs to another node's round. The state is unchanged.
     pub fn handle(&mut self, now: Duration, cpu: Duration, input: Input) -> Result<(), CountError> {
         match input {
             Input::Start => self.start(now, cpu),

@@ -1,8 +1,8 @@
-//! Who votes when the leader of a large group has left.
+//! Selects the node that starts the election after the leader of a large group has left.
 //!
-//! All members notice it at the same point of the order. If all voted, it would take several rotations of the ring to
-//! find the best. So the member with the lowest id votes alone, and the others agree whatever their age. They start
-//! their own rounds only if no vote comes in time.
+//! All members see the departure at the same point in the total order. If all voted, finding the winner would take
+//! several token rotations. Instead only the member with the lowest id votes, and the others concede regardless of
+//! their age. They start their own rounds only if no vote arrives in time.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ const PATIENCE: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Vacancy {
     pub until: Duration,
-    /// This node was told to start a round, and has put it off.
+    /// This node was asked to start a round and has deferred it.
     pub is_round_due: bool,
 }
 

@@ -1,8 +1,8 @@
-//! Agreements that are held back in a large election.
+//! Defers no-votes in a large election.
 //!
-//! If all vote at once and everybody answers every vote, the ballots grow with the square of the members. But a vote
-//! that is worse than one seen just before is about to be contested, and needs no answer once that has happened. In
-//! case it does not happen, the answer is only delayed.
+//! If all members vote at once and each answers every vote, the number of ballots grows quadratically. A vote that
+//! ranks below one seen just before is about to be contested, and then needs no answer. If it is not contested, the
+//! answer is only delayed.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;

@@ -11,7 +11,7 @@ use crate::notice::Notice;
 pub struct NodeVotes {
     /// The id of the node (`nodeid`).
     pub id: NodeId,
-    /// The votes it brings when it is present (`quorum_votes`).
+    /// The node's votes (`quorum_votes`).
     pub votes: u32,
 }
 
@@ -36,7 +36,7 @@ pub struct Settings {
     pub tie_breaker: Option<TieBreaker>,
     /// The tie-breaker at start, which a reload restores.
     pub(crate) tie_breaker_at_start: Option<TieBreaker>,
-    /// Nodes that leave in order reduce expected votes and quorum, but not below `expected_votes`.
+    /// Nodes that leave cleanly reduce expected votes and quorum, but not below `expected_votes`.
     pub allow_downscale: bool,
     /// The highest number of expected votes so far is stored on disk.
     pub expected_votes_tracking: bool,
@@ -47,7 +47,7 @@ pub struct Settings {
 /// Settings of the quorum device.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct DeviceSettings {
-    /// The model, of which there is one: `net`.
+    /// The device model. Only `net` exists.
     pub model: String,
     /// Votes that the device adds to its partition.
     pub votes: u32,
@@ -61,7 +61,7 @@ pub struct DeviceSettings {
     pub enabled: bool,
 }
 
-/// Options that exclude each other. At start the daemon ends; a reload only reports it.
+/// An invalid combination of quorum options. At startup the daemon exits; a reload only logs the error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum ConfigurationError {
     /// There are neither expected votes nor a node list.
@@ -73,26 +73,26 @@ pub enum ConfigurationError {
     /// The sum of the votes does not fit in 32 bits.
     #[error("configuration error: the votes of all nodes must not exceed 4294967295")]
     TooManyVotes,
-    /// `two_node` and a device both decide between two halves.
+    /// `two_node` cannot be combined with a quorum device.
     #[error(
         "configuration error: two_node and quorum device cannot be configured at the same time!"
     )]
     TwoNodeWithDevice,
-    /// A cluster with an odd number of nodes cannot split evenly.
+    /// `auto_tie_breaker` with `last_man_standing` is not available in a cluster with an odd number of nodes.
     #[error(
         "configuration error: auto_tie_breaker & last_man_standing not available in odd sized cluster"
     )]
     OddTieBreakerWithLastMan,
-    /// A device already supports a last remaining node.
+    /// A quorum device cannot be combined with `last_man_standing`.
     #[error("configuration error: quorum.device is not compatible with last_man_standing")]
     DeviceWithLastMan,
-    /// A device already breaks ties.
+    /// A quorum device cannot be combined with `auto_tie_breaker`.
     #[error("configuration error: quorum.device is not compatible with auto_tie_breaker")]
     DeviceWithTieBreaker,
-    /// Expected votes would be reduced, but not those of the device.
+    /// A quorum device cannot be combined with `allow_downscale`, which would not reduce the device's votes.
     #[error("configuration error: quorum.device is not compatible with allow_downscale")]
     DeviceWithDownscale,
-    /// The default for the votes of the device depends on the node list.
+    /// `quorum.device.votes` must be set when `expected_votes` is, because its default is derived from the nodelist.
     #[error(
         "configuration error: quorum.device.votes must be specified when quorum.expected_votes is set"
     )]
@@ -130,10 +130,11 @@ fn read_nodes(me: NodeId, nodes: &[NodeVotes]) -> Result<Option<NodeList>, Confi
 }
 
 impl Settings {
-    /// Settings at start.
+    /// Validates the options and builds the settings at startup.
     ///
     /// # Errors
-    /// A combination that stops the daemon. Those that only disable an option come back as notices.
+    /// Fails for a combination that must stop the daemon. Conflicts that only disable an option are returned as
+    /// notices.
     pub fn start(
         me: NodeId,
         section: &Section,
@@ -175,9 +176,9 @@ impl Settings {
         Ok((settings, notices))
     }
 
-    /// Settings after the file was read again while running: votes, expected votes, `two_node` and
-    /// the device may change, all else stays. What start would refuse is reported and disabled, or
-    /// the running settings stay as they are.
+    /// Computes the settings after a reload. Only votes, expected votes, `two_node` and the device may change. A
+    /// combination that would fail at startup is reported, and either the option is disabled or the running settings
+    /// are kept.
     #[must_use]
     pub fn reload(
         &self,
@@ -317,7 +318,7 @@ impl Settings {
         self.device.as_ref().filter(|d| d.enabled).map_or(0, |d| d.votes)
     }
 
-    /// Digest of all options that must be the same on all nodes for them to reach the same verdict.
+    /// A digest of the options that must be the same on all nodes for them to agree on quorum.
     #[must_use]
     pub fn digest(&self) -> u32 {
         let rules = format!(

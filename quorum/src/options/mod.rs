@@ -34,11 +34,11 @@ pub struct OptionError {
     pub key: String,
     /// The value found, cut after 64 characters.
     pub value: String,
-    /// What would be right.
+    /// A description of the valid values.
     pub accepted: &'static str,
 }
 
-/// The section as written: a field is `None` where the file is silent.
+/// The `quorum` section as written in the file. Options that are not set are `None`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Section {
     /// `provider`: only `corosync_votequorum` counts votes.
@@ -59,13 +59,13 @@ pub struct Section {
     pub auto_tie_breaker: bool,
     /// `auto_tie_breaker_node`, as written: which half that is.
     pub auto_tie_breaker_node: Option<String>,
-    /// `allow_downscale`: nodes that leave in order reduce the expected votes.
+    /// `allow_downscale`: nodes that leave cleanly reduce the expected votes.
     pub allow_downscale: bool,
     /// `expected_votes_tracking`: the highest number of expected votes is stored on disk.
     pub expected_votes_tracking: bool,
     /// `device.model`; a non-empty model means that a device is configured.
     pub device_model: Option<String>,
-    /// `device.votes`: what the device adds to the partition that it chooses.
+    /// `device.votes`: the votes that the device adds to the partition it chooses.
     pub device_votes: Option<u32>,
     /// `device.timeout`, default 10 s.
     pub device_timeout: Option<Duration>,

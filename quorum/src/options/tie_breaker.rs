@@ -10,9 +10,9 @@ use crate::mutation::{self, Mutation};
 pub enum TieBreaker {
     /// The half with the lowest id among the last members that were quorate by votes.
     Lowest,
-    /// The half with the highest such id.
+    /// The half with the highest id among the last members that were quorate by votes.
     Highest,
-    /// The half with the first node of this list that was a member then.
+    /// The half with the first node of this list that was in the last membership that was quorate by votes.
     List(Vec<NodeId>),
 }
 

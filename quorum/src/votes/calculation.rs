@@ -1,11 +1,10 @@
-//! Calculates expected votes, quorum and verdict from the members and their previous state, without
-//! I/O.
+//! Calculates expected votes, the quorum threshold and the quorum state from the members and their previous state,
+//! without I/O.
 //!
-//! A new ring is evaluated in two steps. First each *fragment*, the members that come from one old
-//! ring, is evaluated as if it were alone: only if it still has quorum by itself is its old verdict
-//! valid in the new ring. Then all fragments are evaluated together, starting from those whose
-//! verdict is still valid. Every member calculates this from the same reports, so all reach the
-//! same result whatever their previous states were.
+//! A new ring is evaluated in two steps. First each *fragment*, the members that come from one old ring, is evaluated
+//! alone: it keeps its old quorate state only if it still has quorum by itself. Then all fragments are evaluated
+//! together, starting from those that kept it. Every member calculates this from the same reports, so all reach the
+//! same result regardless of their previous states.
 
 use crate::id::{NodeId, RingId};
 use crate::memory::{LastQuorate, Memory};
@@ -18,7 +17,7 @@ pub fn majority(votes: u32) -> u32 {
     if mutation::planted(Mutation::HalfIsEnough) { votes.div_ceil(2) } else { votes / 2 + 1 }
 }
 
-/// The options on which a verdict depends.
+/// The options that affect the quorum calculation.
 #[derive(Clone, Copy, Debug)]
 pub struct Rules<'a> {
     /// A cluster of two nodes, each of which has quorum alone.
@@ -34,7 +33,7 @@ pub struct Rules<'a> {
 }
 
 impl<'a> Rules<'a> {
-    /// Takes the options that concern verdicts from the settings.
+    /// Extracts the options that affect the quorum calculation from the settings.
     #[must_use]
     pub fn of(settings: &'a Settings) -> Rules<'a> {
         Rules {
@@ -96,18 +95,18 @@ impl Roll {
 /// The basis on which a partition can have quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mandate {
-    /// It did not have quorum; with `wait_for_all` all nodes must be present.
+    /// The partition was not quorate; with `wait_for_all`, all nodes must be present.
     Sought,
-    /// It has had quorum so far.
+    /// The partition has been quorate so far.
     Held,
     /// An administrator changed the votes and is responsible for nodes that run elsewhere.
     Ordered,
-    /// An administrator ended the waiting for all nodes and is responsible for those that run
-    /// elsewhere.
+    /// An administrator cancelled `wait_for_all`, and is responsible for nodes that run elsewhere.
     Released,
 }
 
-/// Result of an evaluation.
+/// The quorum state of a partition, with its vote counts.
+#[doc(alias = "QuorumState")]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Verdict {
     /// Votes of the complete cluster.
@@ -206,22 +205,22 @@ fn continues(rules: &Rules<'_>, roll: &Roll, memory: &Memory) -> bool {
 pub struct Claim<'a> {
     /// The id of the member that reports.
     pub node: NodeId,
-    /// The ring from which it comes; `None` if it has just started.
+    /// The member's previous ring; `None` if it has just started.
     pub origin: Option<RingId>,
-    /// The votes that it brings.
+    /// The member's votes.
     pub votes: u32,
     /// Expected votes in that ring.
     pub expected: u32,
-    /// It had quorum in that ring.
+    /// Whether the member was quorate in its previous ring.
     pub quorate: bool,
-    /// It has the votes of the device.
+    /// Whether the member has the votes of the quorum device.
     pub device_casts: bool,
     /// The earlier memberships with quorum that it remembers.
     pub memory: &'a Memory,
 }
 
-/// Evaluates a new ring from the reports of its members. `claims` is sorted by node. `device_casts`
-/// concerns the caller's own device. Returns the verdict and the common memory of the members.
+/// Evaluates a new ring from the reports of its members. `claims` is sorted by node. `device_casts` refers to the
+/// caller's own device. Returns the quorum state and the members' merged quorum history.
 #[must_use]
 pub fn merge(rules: &Rules<'_>, claims: &[Claim<'_>], device_casts: bool) -> (Verdict, Memory) {
     let memory = Memory::merged(claims.iter().map(|c| c.memory));

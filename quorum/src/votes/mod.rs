@@ -1,8 +1,8 @@
-//! The votes state machine: from views and ordered messages to one agreed verdict per ring.
+//! The quorum state machine, which derives one agreed quorum state per ring from membership views and ordered messages.
 //!
-//! It rides on ordered group messaging with extended virtual synchrony: all members of a view
-//! receive the same messages in the same order, and members that go together from one view to the
-//! next have received the same messages before. The machine does no I/O.
+//! It requires ordered group messaging with extended virtual synchrony: all members of a view receive the same messages
+//! in the same order, and members that move together from one view to the next have received the same messages before.
+//! The state machine does no I/O.
 //!
 //! # Drain contract
 //! After every [`Votes::handle`] take outputs with [`Votes::poll_output`] until there is none, then
@@ -34,23 +34,23 @@ use crate::wire::Message;
 use device_link::DeviceLink;
 use synchronisation::Synchronisation;
 
-/// What happens to the machine.
+/// An input event for the quorum state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
     /// Messaging installed a new view.
     View(View),
-    /// Messaging delivered a message, in order.
+    /// The messaging layer delivered a message in the total order.
     Message {
         /// Its sender, a member of the view.
         from: NodeId,
-        /// The bytes given to messaging there.
+        /// The message payload.
         bytes: Vec<u8>,
     },
-    /// A client asks for something.
+    /// A client request.
     Request {
-        /// Comes back with the reply.
+        /// An identifier that is returned with the reply.
         token: u64,
-        /// What the client asks for.
+        /// The client's request.
         request: Request,
     },
     /// The configuration was read again.
@@ -60,16 +60,16 @@ pub enum Input {
         /// The configured nodes with their votes.
         nodes: Vec<NodeVotes>,
     },
-    /// The time of [`Votes::poll_timeout`] has come.
+    /// The deadline returned by [`Votes::poll_timeout`] has been reached.
     Timeout,
 }
 
-/// What the machine wants done.
+/// An action or notification from the quorum state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Send to all members through ordered messaging, oneself included.
+    /// Multicast this message in the total order to all members, including this node.
     Multicast(Vec<u8>),
-    /// Make durable before going on.
+    /// Persist this state durably before handling later outputs.
     Persist(Persistent),
     /// A ring is being synchronised; the quorum device is to be asked about it now.
     Synchronising {
@@ -78,7 +78,7 @@ pub enum Output {
         /// All nodes of that ring.
         members: Vec<NodeId>,
     },
-    /// A ring has been synchronised; comes before its verdict.
+    /// A ring has been synchronised. Emitted before the ring's quorum state.
     Members {
         /// The ring that has been formed.
         ring: RingId,
@@ -89,9 +89,9 @@ pub enum Output {
         /// Former members that are gone, or restarted since.
         left: Vec<NodeId>,
     },
-    /// The verdict: once for each ring, and at each change between.
+    /// The quorum state, emitted once for each ring and whenever it changes.
     Verdict {
-        /// Whether this node may act.
+        /// Whether this node's partition is quorate.
         quorate: bool,
         /// The ring, `None` before the first.
         ring: Option<RingId>,
@@ -100,13 +100,13 @@ pub enum Output {
         /// All nodes ever seen.
         nodes: Vec<(NodeId, NodeState)>,
     },
-    /// The votes of the complete cluster are now taken to be this many.
+    /// The expected votes changed to this value.
     ExpectedVotes(u32),
     /// The information of a node's device changed; empty if cleared.
     ExtraInfo {
         /// The node that has the device.
         node: NodeId,
-        /// What its daemon has published, at most 4096 bytes.
+        /// The information that the device daemon published, at most 4096 bytes.
         info: Vec<u8>,
     },
     /// Answer to a request.
@@ -123,7 +123,8 @@ pub enum Output {
 /// Requests under way at once; beyond it the answer is [`Refusal::TryAgain`].
 const MAX_PENDING: usize = 64;
 
-/// The votes state machine of one node.
+/// The quorum state machine of one node, equivalent to corosync's votequorum.
+#[doc(alias = "votequorum")]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Votes {
     settings: Settings,
@@ -228,31 +229,32 @@ impl Votes {
         self.outputs.0.pop_front()
     }
 
-    /// When the machine next wants [`Input::Timeout`].
+    /// When to send [`Input::Timeout`] next.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Duration> {
         [self.window, self.device.deadline].into_iter().flatten().min()
     }
 
-    /// Whether this node may act. Holds for the last synchronised ring until the next verdict.
+    /// Whether this node is quorate. The value refers to the last synchronised ring until the next quorum state is
+    /// announced.
     #[must_use]
     pub fn is_quorate(&self) -> bool {
         self.verdict.quorate
     }
 
-    /// The present verdict with its numbers.
+    /// The current quorum state with its vote counts.
     #[must_use]
     pub fn verdict(&self) -> &Verdict {
         &self.verdict
     }
 
-    /// The ring of the present verdict, `None` before the first.
+    /// The ring to which the current quorum state applies; `None` before the first ring.
     #[must_use]
     pub fn ring(&self) -> Option<RingId> {
         self.ring
     }
 
-    /// The members of that ring.
+    /// The members of the ring to which the current quorum state applies.
     #[must_use]
     pub fn members(&self) -> &[NodeId] {
         &self.members
@@ -276,13 +278,13 @@ impl Votes {
         &self.settings
     }
 
-    /// What is remembered of views that had quorum by votes.
+    /// The history of memberships that were quorate by votes.
     #[must_use]
     pub fn memory(&self) -> &Memory {
         &self.memory
     }
 
-    /// What a reload with this section and node list would make of the settings; nothing changes.
+    /// Returns the settings that a reload with this section and nodelist would produce, without applying them.
     #[must_use]
     pub fn settings_after(&self, section: &Section, nodes: &[NodeVotes]) -> Settings {
         self.settings.reload(section, nodes, self.device.flags.registered).0

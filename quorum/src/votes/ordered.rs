@@ -1,5 +1,5 @@
-//! Requests of clients: checked where they are made, ordered by messaging, checked again and
-//! applied where they are delivered, on all members alike.
+//! Handles client requests. A request is validated on the node that receives it, multicast in the total order, and then
+//! validated again and applied identically on all members.
 
 use std::time::Duration;
 

@@ -15,10 +15,9 @@ pub enum Request {
         /// The votes that it has from now on.
         votes: u32,
     },
-    /// End the waiting for all nodes in the whole cluster.
+    /// Cancel `wait_for_all` on all nodes.
     CancelWaiting,
-    /// This node is about to leave in order; with `allow_downscale` the others reduce their
-    /// expected votes.
+    /// This node is about to leave cleanly; with `allow_downscale` the other nodes reduce their expected votes.
     Leave,
     /// A request of the local quorum device daemon.
     Device(DeviceRequest),
@@ -37,15 +36,14 @@ pub enum DeviceRequest {
         /// Name under which it is registered.
         name: String,
     },
-    /// Rename it on all nodes.
+    /// Rename the quorum device on all nodes.
     Rename {
         /// The name under which it is registered.
         old: String,
         /// The name it gets, 1 to 254 bytes.
         new: String,
     },
-    /// Regular message with the decision of the arbiter. If it stays away, the device's votes do
-    /// not count.
+    /// The periodic poll that carries the arbiter's decision. If polls stop, the device's votes no longer count.
     Poll {
         /// The name under which it is registered.
         name: String,
@@ -58,7 +56,7 @@ pub enum DeviceRequest {
     MasterWins {
         /// The name under which it is registered.
         name: String,
-        /// Whether it may do so.
+        /// Whether `master_wins` is allowed.
         allow: bool,
     },
     /// Information to be published on all nodes, at most 4096 bytes; empty removes it.
@@ -107,7 +105,7 @@ pub enum Refusal {
         "Registration of quorum device is disabled by incorrect corosync.conf. See logs for more information"
     )]
     DeviceDisabled,
-    /// Too many requests are under way, or the membership has changed during the request.
+    /// Too many requests are in flight, or the membership changed during the request.
     #[error("try again")]
     TryAgain,
 }

@@ -1,6 +1,6 @@
-//! A new ring: everybody reports what it brings; with all reports at hand everybody knows what the
-//! verdict will be, remembers it and says that it is ready; and when all are ready, at one point of
-//! the message order, everybody gives it.
+//! Synchronises quorum on a new ring. Each member reports its state. With all reports, each computes and records the
+//! new quorum state and announces that it is ready. When all are ready, they activate the state at the same point in
+//! the total order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,7 +20,7 @@ pub struct View {
     together: Vec<NodeId>,
 }
 
-/// Why something is not a view.
+/// Why a membership view is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ViewError {
     /// The ring has no members, or more than the protocol can list.

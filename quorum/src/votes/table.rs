@@ -5,20 +5,20 @@ use std::collections::BTreeMap;
 use crate::id::NodeId;
 use crate::wire::DeviceFlags;
 
-/// Where a node stands.
+/// The membership state of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum NodeState {
     /// In the present ring.
     Member,
-    /// Seen once, not in the ring.
+    /// The node was seen earlier but is not in the current ring.
     Dead,
-    /// In the ring, but about to exit in order; its votes do not count.
+    /// The node is in the ring but is about to exit cleanly; its votes do not count.
     Leaving,
 }
 
 impl NodeState {
-    /// Number in notifications: 1, 2, 3.
+    /// The state's numeric code in notifications: 1 (member), 2 (dead) or 3 (leaving).
     #[must_use]
     pub fn number(self) -> u32 {
         match self {
@@ -29,16 +29,16 @@ impl NodeState {
     }
 }
 
-/// What is known of a node.
+/// The quorum service's record of one node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct NodeRecord {
     /// Whether it is a member now.
     pub state: NodeState,
-    /// The votes it brings when it is present.
+    /// The node's votes.
     pub votes: u32,
     /// Its device, as last announced.
     pub device: DeviceFlags,
-    /// What the daemon of its device has published; empty if nothing.
+    /// The information published by the node's quorum device daemon; empty if there is none.
     pub extra_info: Vec<u8>,
     /// Fingerprint of its settings.
     pub(crate) digest: u32,
@@ -67,7 +67,7 @@ impl NodeTable {
         self.0.iter().map(|(id, record)| (*id, record))
     }
 
-    /// Those in the present ring whose votes count.
+    /// The nodes in the current ring whose votes count.
     pub fn members(&self) -> impl Iterator<Item = (NodeId, &NodeRecord)> {
         self.iter().filter(|(_, record)| record.state == NodeState::Member)
     }

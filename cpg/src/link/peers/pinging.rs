@@ -1,9 +1,9 @@
-//! Pings, and what their answers say.
+//! Sends pings and evaluates the replies.
 //!
-//! A ping asks for an answer, which proves that datagrams travel both ways. Where they do, the peer's next ping is the
-//! answer, and says how long it has waited for that. One node begins each round: its pings wake the others, and those
-//! that are due soon go along. So a node at rest sends each peer one datagram in a round, and wakes once or twice. A
-//! link that is new, in doubt or without an answer for two rounds asks for one at once.
+//! A reply to a ping proves two-way connectivity. On a working link the peer's next ping serves as the reply, and
+//! states how long the reply was held. One node starts each round: its pings wake the others, which also send any pings
+//! that are due soon. An idle node therefore sends each peer one datagram per round, and wakes once or twice. On a link
+//! that is new, suspect or unanswered for two rounds, a ping requests an immediate reply.
 
 use super::{LinkEvent, Links, PeerState, Session, Transmit};
 use crate::link::fragment::Fragments;
@@ -145,7 +145,7 @@ impl Links {
         true
     }
 
-    /// Pings, and judges silence.
+    /// Sends the pings that are due, and detects silent peers.
     pub fn handle_timeout(&mut self, now: Time) {
         if now < self.next {
             return;

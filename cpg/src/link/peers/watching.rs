@@ -1,8 +1,8 @@
-//! Who watches whom in a large cluster.
+//! Selects which peers a node monitors in a large cluster.
 //!
-//! A node pings its neighbours, in the circle of node ids, in every round. Links to the other, distant, peers are
-//! checked in turn, and at once when there is a reason: links to two neighbours fail, a link comes back, the peer
-//! leaves the ring. Time-outs of a distant peer count from the ping that it has not answered.
+//! A node pings its neighbours, in circular node id order, in every round. Links to the other (distant) peers are
+//! checked in rotation, and immediately when links to two neighbours fail, a link recovers, or the peer leaves the
+//! ring. A distant peer's timeouts count from its unanswered ping.
 
 use super::window::Window;
 use super::{Links, PeerState};
@@ -58,8 +58,8 @@ impl PeerState {
 }
 
 impl Links {
-    /// There is a reason to doubt the links to these nodes: they have left the ring, for instance. Those that are not
-    /// pinged in every round, in a cluster of more than 16 nodes, are pinged now.
+    /// Marks the links to these nodes as suspect, for example because the nodes left the ring. In a cluster of more
+    /// than 16 nodes, any of them that is not pinged in every round is pinged now.
     pub fn check(&mut self, nodes: &[NodeId], now: Time) {
         for peer in self.peers.iter_mut().filter(|peer| peer.rests() && nodes.contains(&peer.node))
         {

@@ -1,5 +1,5 @@
-//! How many distant peers are asked at a time. Each answer frees a place, so the network sets the pace when all nodes
-//! ask all others, as they do at the start.
+//! Limits the number of outstanding pings to distant peers. Each reply frees a slot, so the network sets the pace when
+//! all nodes ping all others, as at startup.
 
 use crate::identity::NodeId;
 use crate::time::Time;

@@ -12,7 +12,7 @@ use crate::rule::Rule;
 use crate::table::State;
 
 impl Replica {
-    /// Takes a delivered message, also this node's own.
+    /// Processes a delivered message, including this node's own.
     pub fn receive(&mut self, from: NodeId, message: Message) {
         if self.view.as_ref().is_none_or(|view| view.id != message.view) {
             return;

@@ -15,11 +15,11 @@ use crate::table::{Entry, Stamp, StoredClaims, Table, Ticket};
 
 use views::View;
 
-/// What a [`Replica`] wants done.
+/// An action that the caller must perform for a [`Replica`].
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Output {
-    /// Keep these until the next reboot, for [`Replica::new`]. They need not survive a power cut.
+    /// Store these claims until the next reboot, for [`Replica::new`]. They need not survive a power loss.
     Store(StoredClaims),
     /// Send this to all members, this one included.
     Send(Message),
@@ -113,7 +113,7 @@ impl Replica {
         }
     }
 
-    /// The table as this replica has it. Take the `began` of [`Replica::release`] from its stamp.
+    /// This replica's copy of the table. Its stamp is the `began` argument of [`Replica::release`].
     pub fn table(&self) -> &Table {
         &self.table
     }
@@ -190,21 +190,22 @@ impl Replica {
         }
     }
 
-    /// See [`Table::observe`]. Sends nothing if the claim is held.
+    /// Records that a probe found a resource; see [`Table::observe`]. Sends nothing if the claim is already held.
     pub fn observe(&mut self, holder: Holder, claim: Claim) {
         if self.table.held(&holder, &claim).is_none() || self.is_in_doubt(&claim) {
             self.submit(Change::Observe { holder, claim });
         }
     }
 
-    /// See [`Table::release`]. Sends nothing if the claim is not held.
+    /// Releases a claim after a stop, demotion or negative probe; see [`Table::release`]. Sends nothing if the claim is
+    /// not held.
     pub fn release(&mut self, holder: Holder, claim: Claim, began: Stamp) {
         if self.table.held(&holder, &claim).is_some() || self.is_in_doubt(&claim) {
             self.submit(Change::Release { holder, claim, began });
         }
     }
 
-    /// Removes a claim on the word of an administrator. An absent node states it again when it returns.
+    /// Removes a claim at an administrator's request. An absent node reasserts it when it rejoins.
     pub fn revoke(&mut self, holder: Holder, claim: Claim) {
         self.submit(Change::Revoke { holder, claim, until: self.table.clock });
     }
@@ -214,8 +215,8 @@ impl Replica {
         self.submit(Change::Fenced(ticket));
     }
 
-    /// Declares that a remote node is a guest in the resource `machine`, or is none. A guest's claims end when
-    /// nobody holds that resource.
+    /// Declares that a remote node is a guest node hosted by the resource `machine`, or with `None` that it is not a
+    /// guest. A guest's claims are released when no node holds that resource.
     pub fn set_machine(&mut self, name: String, machine: Option<String>) {
         let entry = self.table.entries.get(&Holder::Remote(name.clone()));
         if entry.and_then(|entry| entry.machine.as_ref()) != machine.as_ref() {

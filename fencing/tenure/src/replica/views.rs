@@ -1,4 +1,4 @@
-//! What a replica keeps, merges and forgets when the membership or quorum changes.
+//! Merges, retains and discards a replica's state when the membership or quorum changes.
 
 use cluster_types::NodeId;
 
@@ -14,7 +14,7 @@ pub(super) struct View {
     pub members: Vec<NodeId>,
     /// Members whose table has not arrived.
     awaited: Vec<NodeId>,
-    /// A message that is delivered now has reached all members.
+    /// Whether a message delivered now is known to have reached all members.
     pub is_stable: bool,
     /// A member has been current in this view, so the merged table misses no grant.
     is_informed: bool,

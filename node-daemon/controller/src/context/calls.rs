@@ -64,12 +64,13 @@ impl Gathered {
 }
 
 impl Calls {
-    /// A controller that is started anew gets the answers to its predecessor, too: their tokens must differ.
+    /// Starts numbering requests after `last_token`. A restarted controller also receives the answers meant for its
+    /// predecessor, so their tokens must differ.
     pub fn beginning_after(last_token: u64) -> Calls {
         Calls { last_token, ..Calls::default() }
     }
 
-    /// What the answer with this token is for.
+    /// The pending call that the answer with this token belongs to.
     pub fn answered(&mut self, token: u64) -> Option<Call> {
         self.awaited.remove(&token);
         self.open.remove(&token)
@@ -79,7 +80,7 @@ impl Calls {
         !self.awaited.is_empty() || self.gathered.is_some()
     }
 
-    /// A new DC does not wait for what was asked before it led.
+    /// Stops waiting for earlier requests: a new DC does not wait for those made before its election.
     pub fn await_none(&mut self) {
         self.awaited.clear();
     }
@@ -107,19 +108,19 @@ impl Context {
         token
     }
 
-    /// Asks the CIB manager; while this controller leads, planning waits for the answer.
+    /// Sends a request to the CIB manager. On the DC, scheduling waits for the answer.
     pub fn await_cib(&mut self, operation: CibOperation, call: Call) {
         let token = self.cib(operation, Some(call));
         self.calls.awaited.insert(token);
     }
 
-    /// Changes the CIB; while this controller leads, planning waits for it.
+    /// Updates the CIB. On the DC, scheduling waits for the update.
     pub fn write(&mut self, updates: Vec<CibUpdate>, call: Call) {
         self.await_cib(CibOperation::Transaction(updates), call);
     }
 
-    /// Records what a joining node has told. Such a change costs every node a copy and a comparison of the CIB, so those
-    /// that come close together share one. No later request overtakes them.
+    /// Records a joining node's confirmation in the CIB. Each such update costs every node a copy and a diff of the
+    /// CIB, so confirmations that arrive close together are batched. No later request overtakes them.
     pub fn write_confirmation(&mut self, node: NodeId, updates: Vec<CibUpdate>) {
         if self.calls.gathered.as_ref().is_some_and(|gathered| gathered.round != self.round) {
             self.write_gathered();

@@ -1,7 +1,7 @@
-//! A node under high load is given fewer actions at once.
+//! Throttling: a node under high load is given fewer concurrent actions.
 //!
-//! Only the load average counts. The classic stack also measures the processor time of its CIB
-//! manager, since all other daemons wait for that process; here they do not.
+//! Only the load average counts. Pacemaker also measures the CPU time of its CIB manager, because all its other daemons
+//! wait for that process; here they do not.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use cluster_mailbox::{ControllerPeer, NodeId, Strain};
 use super::Peers;
 use crate::options::Options;
 
-/// Tells the load average of the last minute.
+/// A function that returns the node's one-minute load average.
 pub type Meter = Box<dyn FnMut() -> f64 + Send>;
 
 /// What a controller knows of load.
@@ -50,7 +50,7 @@ fn limit_under(strain: Strain, most: u32) -> u32 {
 }
 
 impl Load {
-    /// Looks how this node does. Gives what all are to be told, if that has changed.
+    /// Measures this node's load. Returns the report to broadcast, if it has changed.
     pub fn measure(&mut self, options: &Options) -> Option<ControllerPeer> {
         let strain = strain_of(self.meter.as_mut()?(), cores(), options.load_threshold);
         let limit = if self.own_limit > 0 { self.own_limit } else { own_job_limit(options) };
@@ -66,7 +66,7 @@ impl Load {
         self.last_report()
     }
 
-    /// For whoever comes anew into the group.
+    /// The latest load report, for controllers that join the group.
     pub fn last_report(&self) -> Option<ControllerPeer> {
         self.told.map(|(strain, limit)| ControllerPeer::Load { strain, limit })
     }
@@ -75,7 +75,7 @@ impl Load {
         self.reports.insert(from, (strain, limit));
     }
 
-    /// How much each node does at once, by name; and the limit of those that have told nothing.
+    /// The concurrent action limit of each node by name, and the default for nodes that have not reported one.
     pub fn job_limits(&self, peers: &Peers, options: &Options) -> (BTreeMap<String, u32>, u32) {
         let limit = |(node, (strain, most)): (&NodeId, &(Strain, u32))| {
             (peers.name(*node).to_owned(), limit_under(*strain, *most))
@@ -83,7 +83,7 @@ impl Load {
         (self.reports.iter().map(limit).collect(), own_job_limit(options))
     }
 
-    /// How many steps of a transition may be under way when nodes are overloaded; 0 for no limit.
+    /// The limit on actions in flight, reduced when nodes are overloaded; 0 for no limit.
     pub fn batch_limit(&self, peers: &Peers, wanted: usize) -> usize {
         let active = peers.active();
         let overloaded = |node: &&NodeId| {

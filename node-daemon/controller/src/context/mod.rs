@@ -1,4 +1,4 @@
-//! What a controller knows in every role, and how it speaks to the other subsystems.
+//! The state that all controller roles share, and the requests to other subsystems.
 
 mod calls;
 mod load;
@@ -32,22 +32,22 @@ use tenures::Tenures;
 
 /// Given to a role with each input.
 pub(crate) struct Context {
-    /// When the input at hand came.
+    /// When the current input arrived.
     pub now: Now,
     /// When this controller was started.
     pub began: Duration,
-    /// What the input at hand has led to so far.
+    /// The outputs that the current input has produced so far.
     pub out: Outputs,
     pub me: NodeId,
     pub name: String,
-    /// Tells our transitions from others'.
+    /// Distinguishes this controller's transitions from those of others.
     pub uuid: String,
     pub has_watchdog: bool,
-    /// What this release of the cluster's software can do.
+    /// The CRM feature set of this release.
     pub feature_set: String,
-    /// What the command lines on this node understand; the cluster claims no more.
+    /// The feature set that the CLI tools on this node support; the cluster advertises no higher one.
     pub understood: String,
-    /// As messaging has it.
+    /// The cluster name, from the messaging layer.
     pub cluster_name: Option<String>,
     /// Seconds east of UTC.
     pub utc_offset: i32,
@@ -58,15 +58,15 @@ pub(crate) struct Context {
     pub tenures: Tenures,
     pub remotes: Remotes,
     pub load: Load,
-    /// The only node whose orders are taken.
+    /// The current DC, the only node from which actions are accepted.
     pub dc: Option<NodeId>,
     /// The DC of the last action that was accepted. It waits for results also during an election.
     pub ordered_by: Option<NodeId>,
-    /// The last round of joins that this node began; no later term as DC uses a number again.
+    /// The last join round that this node started; numbers are not reused in later terms as DC.
     pub round: u32,
     /// The DC and the round of the last join that this controller has confirmed.
     pub confirmed: Option<(NodeId, u32)>,
-    /// With more nodes than this a DC takes summaries of histories.
+    /// The cluster size above which the DC accepts digests instead of full histories.
     pub summaries_above: usize,
     pub shutting_down: bool,
     /// Failed attempts since the last success, by target.
@@ -125,7 +125,7 @@ impl Context {
         self.membership.as_ref().is_some_and(|membership| membership.settled || early)
     }
 
-    /// Sequence number of the last ring with a verdict.
+    /// Sequence number of the last membership for which quorum is known.
     pub fn ring(&self) -> u64 {
         self.membership.as_ref().map_or(0, |membership| membership.sequence)
     }
@@ -146,7 +146,7 @@ impl Context {
         }
     }
 
-    /// Whose executor a node's name means.
+    /// The executor, local or remote, that belongs to a node name.
     pub fn place_of(&self, node: &str) -> ExecutorPlace {
         if node.is_empty() || node.eq_ignore_ascii_case(&self.name) {
             ExecutorPlace::Here
@@ -173,7 +173,8 @@ impl Context {
         }
     }
 
-    /// Logs a change of state. A node that wants to leave says so again whenever it comes to rest under a DC.
+    /// Logs a state change. A node that is shutting down repeats its shutdown request whenever it reaches a stable
+    /// state under a DC.
     pub fn state_changed(&mut self, before: State, after: State) {
         if before == after {
             return;

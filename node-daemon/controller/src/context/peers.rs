@@ -1,24 +1,25 @@
-//! What a controller knows of the nodes.
+//! The controller's peer cache.
 
 use std::collections::BTreeMap;
 
 use cib_model::Document;
 use cluster_mailbox::{Membership, NodeId};
 
-/// What is expected of a node. A controller derives it from the node's tenure, and uses only `Member` and `Down`.
+/// The expected state of a node (`expected` in its `node_state`), which distinguishes a clean shutdown from a failure.
+/// A controller derives it from the node's tenure, and uses only `Member` and `Down`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Expected {
-    /// To be there.
+    /// The node is expected to be a member.
     Member,
-    /// To be gone soon: it has asked to leave.
+    /// The node has requested a shutdown and is expected to leave.
     Leaving,
-    /// To be gone.
+    /// The node is expected to be down.
     Down,
-    /// It is back from where it was expected to be gone; how it leaves again is open.
+    /// The node has returned after being expected down; whether its next departure is clean is not yet known.
     Back,
-    /// To be there soon.
+    /// The node is expected to join soon.
     Pending,
-    /// To stay away.
+    /// The node is banned from joining.
     Banned,
 }
 
@@ -33,45 +34,46 @@ impl Expected {
     }
 }
 
-/// How far a node has come in joining.
+/// A node's phase in the join protocol.
+#[doc(alias = "JoinPhase")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Phase {
-    /// The DC has not let it in.
+    /// The DC has rejected the node's join request.
     Refused,
-    /// It has no offer yet.
+    /// The node has not received a join offer yet.
     None,
-    /// The DC has offered it membership.
+    /// The DC has sent the node a join offer.
     Welcomed,
-    /// It has accepted the offer.
+    /// The node has answered the offer with a join request.
     Integrated,
-    /// It was let in.
+    /// The DC has accepted the node's join request.
     Finalized,
-    /// It is in, with its history.
+    /// The node has confirmed the join and reported its operation history.
     Confirmed,
 }
 
-/// What a controller knows of one node.
+/// One node in the controller's peer cache.
 #[derive(Debug, Clone)]
 pub struct Peer {
-    /// The name under which the CIB has it.
+    /// The node's name in the CIB.
     pub name: String,
-    /// Whether it is in the ring.
+    /// Whether the node is in the cluster membership.
     pub member: bool,
-    /// Its controller is in the group.
+    /// Whether the node's controller is in the controllers' process group.
     pub online: bool,
-    /// When it came into the ring (epoch seconds); 0 if it is not in it.
+    /// When the node became a member, in epoch seconds; 0 if it is not a member.
     pub when_member: i64,
-    /// When its controller came; 0 if it is not there.
+    /// When the node's controller joined the process group, in epoch seconds; 0 if it is not in the group.
     pub when_online: i64,
-    /// Ever seen in ring or group.
+    /// Whether the node was ever seen in the membership or in the process group.
     pub seen: bool,
-    /// What is expected of it.
+    /// The node's expected state.
     pub expected: Option<Expected>,
-    /// Always false: an open tenure has taken its place.
+    /// Always false; superseded by the node's tenure, which stays open while it may be running resources.
     pub abandons: bool,
-    /// How far it has come in joining.
+    /// The node's phase in the join protocol.
     pub phase: Phase,
-    /// What it last said: its DC, and whether it waits for one.
+    /// The node's last hello message: its DC, and whether it is waiting for one.
     pub hello: Option<(Option<NodeId>, bool)>,
 }
 
@@ -91,13 +93,13 @@ impl Peer {
         }
     }
 
-    /// It was here, is away, and nobody has heard how it left.
+    /// Whether the node was seen earlier and is now absent, with no record of how it left.
     #[deprecated(note = "a node that may run resources has `expected == Some(Expected::Member)`")]
     pub fn is_missing(&self) -> bool {
         self.seen && !self.is_active() && self.expected.is_none()
     }
 
-    /// It runs services: it is not gone until it was led out, or is fenced.
+    /// Records that the node runs resources, so it is expected to be a member until it shuts down cleanly or is fenced.
     #[deprecated(note = "a controller derives `expected` from the node's tenure")]
     pub fn serves(&mut self) {
         if matches!(self.expected, None | Some(Expected::Back)) {
@@ -105,13 +107,13 @@ impl Peer {
         }
     }
 
-    /// It is fenced.
+    /// Records that the node has been fenced.
     #[deprecated(note = "a controller derives `expected` from the node's tenure")]
     pub fn fenced(&mut self) {
         (self.expected, self.abandons) = (Some(Expected::Down), false);
     }
 
-    /// In ring and group.
+    /// Whether the node is a cluster member and its controller is in the process group.
     pub fn is_active(&self) -> bool {
         self.member && self.online
     }
@@ -133,17 +135,18 @@ impl Peer {
     }
 }
 
-/// All nodes that this one has heard of.
+/// The controller's peer cache: all nodes that it knows.
+#[doc(alias = "PeerCache")]
 #[derive(Debug, Clone, Default)]
 pub struct Peers(BTreeMap<NodeId, Peer>);
 
 impl Peers {
-    /// What is known of a node; `None` if it was never heard of.
+    /// The entry of a node; `None` if the node is unknown.
     pub fn get(&self, node: NodeId) -> Option<&Peer> {
         self.0.get(&node)
     }
 
-    /// A node's record, made if it is new.
+    /// The entry of a node, which is created if it is missing.
     pub fn entry(&mut self, node: NodeId) -> &mut Peer {
         self.0.entry(node).or_insert_with(|| Peer::new(format!("node{node}")))
     }
@@ -153,7 +156,7 @@ impl Peers {
         self.0.iter().map(|(node, peer)| (*node, peer))
     }
 
-    /// All nodes by id, to be changed.
+    /// Iterates mutably over all nodes by id.
     pub fn iter_mut(&mut self) -> impl Iterator<Item = (NodeId, &mut Peer)> {
         self.0.iter_mut().map(|(node, peer)| (*node, peer))
     }
@@ -178,7 +181,7 @@ impl Peers {
         self.iter().find(|(_, peer)| peer.name.eq_ignore_ascii_case(name)).map(|(node, _)| node)
     }
 
-    /// The node of an id as the CIB has it.
+    /// The node with this `id` attribute in the CIB.
     pub fn by_xml_id(&self, id: &str) -> Option<NodeId> {
         let node = NodeId::new(id.parse().ok()?)?;
         self.0.contains_key(&node).then_some(node)
@@ -191,12 +194,12 @@ impl Peers {
         }
     }
 
-    /// Whether any node is in this phase.
+    /// Whether any node is in this join phase.
     pub fn any_in(&self, phase: Phase) -> bool {
         self.0.values().any(|peer| peer.phase == phase)
     }
 
-    /// Takes the ring; gives those whose membership changed.
+    /// Applies a new cluster membership. Returns the nodes that joined or left.
     pub fn take_membership(&mut self, membership: &Membership, epoch: i64) -> Vec<(NodeId, bool)> {
         let is_former = |id: &NodeId, peer: &Peer| {
             let configured = &membership.configured;
@@ -224,7 +227,7 @@ impl Peers {
         changed
     }
 
-    /// Takes the group; gives those whose presence changed.
+    /// Applies a new membership of the controllers' process group. Returns the nodes that joined or left.
     pub fn take_group(&mut self, members: &[NodeId], epoch: i64) -> Vec<(NodeId, bool)> {
         for node in members {
             self.entry(*node);
@@ -246,7 +249,7 @@ impl Peers {
         changed
     }
 
-    /// A node's `node_state` as the CIB is to have it; `None` for a node that was never seen.
+    /// The `node_state` element to write to the CIB for a node; `None` for a node that was never seen.
     pub fn node_state(&self, node: NodeId) -> Option<Document> {
         let peer = self.get(node).filter(|peer| peer.seen)?;
         Some(peer.state_document(node, &peer.name))

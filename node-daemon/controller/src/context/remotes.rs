@@ -12,13 +12,13 @@ pub(crate) struct Remote {
     pub up: bool,
     /// The cluster node that has the connection.
     pub host: Option<NodeId>,
-    /// Since when, in milliseconds of this node's clock.
+    /// When the connection was made, in milliseconds of this node's clock.
     pub connected: i64,
     /// When the node that had the connection was lost.
     pub orphaned: Option<Duration>,
-    /// When its executor began, in milliseconds of this node's clock, if it tells.
+    /// When its executor started, in milliseconds of this node's clock, if it reports that.
     pub began: Option<i64>,
-    /// All have heard that it is up.
+    /// Whether all controllers have been notified that it is up.
     pub told: bool,
     /// It is not to be managed: a lost connection is no failure.
     pub in_maintenance: bool,
@@ -39,12 +39,12 @@ impl Remotes {
         self.0.get(node).map(|remote| remote.up)
     }
 
-    /// Those that are up, with the node that is connected to them.
+    /// The remote nodes that are up, each with the cluster node that hosts its connection.
     pub fn connected(&self) -> impl Iterator<Item = (&str, NodeId)> {
         self.0.iter().filter_map(|(name, remote)| Some((name.as_str(), remote.host?)))
     }
 
-    /// Those that one cluster node is connected to.
+    /// The remote nodes whose connections a cluster node hosts.
     pub fn connected_to(&self, host: NodeId) -> Vec<String> {
         self.connected().filter(|(_, at)| *at == host).map(|(node, _)| node.to_owned()).collect()
     }

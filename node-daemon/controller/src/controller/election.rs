@@ -1,4 +1,4 @@
-//! Who leads: elections, and offers of a DC.
+//! DC elections, and the handling of join offers.
 
 use cluster_mailbox::mutation::{Mutation, planted};
 use cluster_mailbox::{ControllerPeer, ElectionBallot, Ending, NodeId};

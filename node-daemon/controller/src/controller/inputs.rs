@@ -1,4 +1,4 @@
-//! Which part takes which envelope.
+//! Dispatches incoming envelopes to their handlers.
 
 use cib_model::{DateTime, Document};
 use cluster_mailbox::tenure::{TenureEvent, Terms};

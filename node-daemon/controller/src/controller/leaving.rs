@@ -1,4 +1,4 @@
-//! Leaving the cluster in order.
+//! Graceful shutdown.
 
 use std::time::Duration;
 

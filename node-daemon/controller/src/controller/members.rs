@@ -1,4 +1,4 @@
-//! Who is in the ring and in the group of controllers, and what their coming and going means.
+//! Handles changes of the cluster membership and of the controllers' process group.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The controller as a whole: it hands each input to the part that it is for, and changes the role.
+//! The top-level controller, which dispatches inputs and switches between roles.
 
 mod election;
 mod inputs;
@@ -83,15 +83,15 @@ impl Controller {
         }
     }
 
-    /// The same, on a node whose watchdog is fed.
+    /// Sets whether this node has an active watchdog.
     #[must_use]
     pub fn with_watchdog(mut self, there: bool) -> Controller {
         self.cx.has_watchdog = there;
         self
     }
 
-    /// With more nodes than this, 16 by default, the lowest node id follows a lost DC, and members tell it only a digest
-    /// of their history.
+    /// Sets the cluster size, 16 by default, above which the node with the lowest id replaces a lost DC, and joining
+    /// nodes send only a digest of their operation history.
     #[must_use]
     pub fn with_summaries_above(mut self, nodes: usize) -> Controller {
         self.cx.summaries_above = nodes;
@@ -99,10 +99,10 @@ impl Controller {
         self
     }
 
-    /// The same of another release, as there are while a cluster is upgraded node by node.
+    /// Makes the controller announce another CRM feature set, as a different release does during a rolling upgrade.
     ///
     /// # Errors
-    /// When it is no feature set.
+    /// When `feature_set` is not a valid feature set version.
     pub fn of_release(mut self, feature_set: &str) -> Result<Controller, FeatureSetError> {
         let own = candidate(self.cx.me, &self.cx.name, Options::default().election_timeout);
         let version = feature_set.parse()?;
@@ -112,29 +112,28 @@ impl Controller {
         Ok(self)
     }
 
-    /// The same on a node with command lines of this feature set.
+    /// Sets the CRM feature set that the CLI tools on this node support.
     #[must_use]
     pub fn with_clients_of(mut self, feature_set: &str) -> Controller {
         feature_set.clone_into(&mut self.cx.understood);
         self
     }
 
-    /// The same in a cluster of this name.
+    /// Sets the cluster name.
     #[must_use]
     pub fn with_cluster_name(mut self, name: Option<String>) -> Controller {
         self.cx.cluster_name = name;
         self
     }
 
-    /// The same with a time zone, in seconds east of UTC, for the times that alerts tell and for rules about
-    /// the calendar.
+    /// Sets the UTC offset for alert timestamps and date-based rules, in seconds east of UTC.
     #[must_use]
     pub fn with_utc_offset(mut self, seconds: i32) -> Controller {
         self.cx.utc_offset = seconds;
         self
     }
 
-    /// The same, with a look at the machine's load.
+    /// Sets the function that measures the node's load average, for throttling.
     #[must_use]
     pub fn with_meter(mut self, meter: Meter) -> Controller {
         self.cx.load.meter = Some(meter);
@@ -149,7 +148,7 @@ impl Controller {
         self
     }
 
-    /// Overrides the cluster option `node-action-limit` for this node; 0 does not.
+    /// Overrides the cluster option `node-action-limit` for this node; 0 keeps the option's value.
     #[doc(hidden)]
     #[must_use]
     pub fn with_action_limit(mut self, limit: u32) -> Controller {
@@ -157,12 +156,12 @@ impl Controller {
         self
     }
 
-    /// The state as tools show it.
+    /// The controller state, as `crmadmin` and the log show it.
     pub fn state(&self) -> State {
         self.role.state()
     }
 
-    /// The DC it follows.
+    /// The current DC, if there is one.
     pub fn dc(&self) -> Option<NodeId> {
         self.cx.dc
     }
@@ -172,7 +171,7 @@ impl Controller {
         matches!(self.role, Role::Leader(_))
     }
 
-    /// Whether it has nothing to do and waits for nothing.
+    /// Whether the controller is idle, with no work or request pending.
     pub fn is_settled(&self) -> bool {
         match &self.role {
             Role::Follower => true,
@@ -181,7 +180,7 @@ impl Controller {
         }
     }
 
-    /// Whether every active node is in.
+    /// Whether every active node has completed the join protocol.
     pub fn all_in(&self) -> bool {
         self.state() >= State::PolicyEngine
             && self
@@ -191,7 +190,7 @@ impl Controller {
                 .all(|(_, peer)| !peer.is_active() || peer.phase == Phase::Confirmed)
     }
 
-    /// What it knows of the nodes.
+    /// The controller's peer cache.
     pub fn peers(&self) -> &Peers {
         &self.cx.peers
     }

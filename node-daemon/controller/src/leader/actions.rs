@@ -1,4 +1,4 @@
-//! How each kind of action is begun.
+//! Starts each kind of transition action.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Circles that the connections to Pacemaker Remote nodes make in a plan, as they do in the reference's. Nothing in a
-//! circle ever runs, and the next plan has it again.
+//! Dependency cycles that connections to Pacemaker Remote nodes cause in a transition, as they do in Pacemaker. No
+//! action in a cycle ever runs, and the next transition has the same cycle.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! What the DC makes of fencing, its own and that of others.
+//! The DC's handling of fencing results, for its own requests and those of other clients.
 
 use cluster_mailbox::mutation::{Mistake, Mutation, planted};
 use cluster_mailbox::{FenceAnswer, FenceVerb, FencerNotice};
@@ -11,7 +11,7 @@ use crate::status::{delete_all, modify_status};
 use crate::{attributes, remote};
 
 impl Leader {
-    /// The end of a fencing action of our transition.
+    /// Handles the result of a fencing action of the current transition.
     pub fn fence_answer(&mut self, cx: &mut Context, answer: FenceAnswer) {
         let FenceAnswer::Ended { token, result } = answer else { return };
         let Some(run) = &mut self.run else { return };

@@ -1,6 +1,5 @@
-//! The join protocol: the DC offers membership, nodes accept, the newest CIB becomes everybody's,
-//! and each node confirms with the history of its resources. This is the DC's side; a node's side
-//! is in `joiner`.
+//! The DC's side of the join protocol: the DC sends offers, nodes accept, the newest CIB is synced to all, and each
+//! node confirms with its operation history. A node's side is in `joiner`.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +46,8 @@ impl Leader {
         }
     }
 
-    /// A node wants in: offer to it, and to this node, whose history is to be as fresh.
+    /// Handles a join announcement: sends an offer to that node, and to the DC itself so that its history is equally
+    /// fresh.
     pub fn announced(&mut self, cx: &mut Context, from: NodeId) {
         // A join waits for the actions in flight. Meanwhile, new offers keep the node from calling an election.
         let is_busy = self.run.as_ref().is_some_and(|run| !run.is_over());
@@ -73,7 +73,7 @@ impl Leader {
         }
     }
 
-    /// Offers to those that said that they wait before they counted as members.
+    /// Sends offers to nodes that announced themselves before they counted as members.
     pub fn let_in_waiting(&mut self, cx: &mut Context) {
         let waits = |peer: &Peer| peer.is_active() && matches!(peer.hello, Some((_, true)));
         let waiting = cx.peers.iter().filter(|(_, peer)| waits(peer)).map(|(node, _)| node);
@@ -202,7 +202,7 @@ impl Leader {
         cx.write(updates, Call::Write { what: "nodes" });
     }
 
-    /// A node is in, and tells what it has.
+    /// Handles a node's join confirmation with its operation history.
     pub fn confirmed(
         &mut self,
         cx: &mut Context,

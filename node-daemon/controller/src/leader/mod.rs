@@ -1,4 +1,4 @@
-//! The DC: it lets nodes `join`, has the next transition calculated (`schedule`), carries it out (`transition`,
+//! The DC role: it admits nodes (`join`), requests the next transition (`schedule`), executes it (`transition`,
 //! `fencing`) and watches the CIB for `results`.
 
 mod actions;
@@ -101,7 +101,7 @@ pub(crate) struct Leader {
 }
 
 impl Leader {
-    /// Leads from now on. A DC that is elected again goes on waiting for the actions that it has in flight.
+    /// Takes over as DC. A re-elected DC keeps waiting for its actions in flight.
     pub fn take_over(cx: &mut Context, previous: Option<Leader>) -> Leader {
         log::info!("controller: this node is now the DC");
         cx.calls.await_none();
@@ -151,7 +151,7 @@ impl Leader {
             && !self.timers.is_armed(&Timer::Recovery)
     }
 
-    /// This node has said again that it wants to leave: no plan is made before that can have been heard.
+    /// Delays scheduling until this node's repeated shutdown request can have been received.
     pub fn await_own_wish(&mut self, cx: &Context) {
         self.timers.arm(Timer::TransitionDelay, cx.now.elapsed + HEARING);
     }
@@ -164,7 +164,7 @@ impl Leader {
         }
     }
 
-    /// Does whatever has become possible.
+    /// Performs all steps that have become possible.
     pub fn proceed(&mut self, cx: &mut Context) -> Next {
         self.check_join(cx);
         let next = self.pass(cx);
@@ -179,7 +179,7 @@ impl Leader {
         self.timers.next().into_iter().chain(action).min()
     }
 
-    /// Handles one time-out that is due.
+    /// Handles one expired timeout.
     pub fn handle_timeout(&mut self, cx: &mut Context) -> Next {
         let now = cx.now.elapsed;
         match self.timers.pop_due(now) {

@@ -1,4 +1,4 @@
-//! Waits that the DC adds to a plan. The planner decides as the reference does, which has none of them.
+//! Extra orderings that the DC adds to a transition. The scheduler matches Pacemaker's, which has none of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What the DC does with results and with changes of the CIB.
+//! The DC's handling of action results and CIB changes.
 
 use std::time::Duration;
 
@@ -66,7 +66,7 @@ impl Appeared<'_> {
 }
 
 impl Leader {
-    /// Looks whether a change needs another transition.
+    /// Checks whether a CIB change requires a new transition.
     pub fn cib_changed(&mut self, cx: &mut Context, changed: &CibChanged) {
         let patch = &changed.patch;
         let client = changed.origin.client.as_str();

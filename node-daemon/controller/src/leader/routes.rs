@@ -1,4 +1,5 @@
-//! Through which cluster node the actions on a Pacemaker Remote node go, where a plan names one without a connection.
+//! Chooses the cluster node that routes actions to a Pacemaker Remote node, when the transition names a node that has
+//! no connection to it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

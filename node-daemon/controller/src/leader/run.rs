@@ -1,4 +1,4 @@
-//! The transition that a DC carries out: how far it is, and what is under way on which node.
+//! The state of the DC's current transition: its progress, and the actions in flight on each node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,19 +22,19 @@ pub(super) struct Run {
     pub fencing_timeout: Duration,
     pub failed_start_offset: Option<String>,
     pub failed_stop_offset: Option<String>,
-    /// Where the input is, for whoever wants to plan again.
+    /// The location of the saved scheduler input.
     pub source: Option<String>,
     recheck_by: Option<i64>,
-    /// Most steps under way; 0 for no limit.
+    /// The maximum number of actions in flight; 0 for no limit.
     pub batch: usize,
     pub over: bool,
-    /// Actions under way per node, and which of them are migrations.
+    /// The number of actions in flight per node, and how many of them are migrations.
     pub jobs: BTreeMap<String, (u32, u32)>,
-    /// Actions under way that burden no node.
+    /// Actions in flight that put no load on any node.
     pub idle: BTreeSet<u32>,
     /// Nodes that are to be down once an action is done, by the action's task.
     pub downed: Vec<(Task, String)>,
-    /// Cancellations under way: operation key and node to action.
+    /// Pending cancellations: the action number by operation key and node.
     pub cancels: BTreeMap<(String, String), u32>,
     pub shutdown: bool,
     /// Another transition is calculated after this one, even if it completes as planned.
@@ -45,7 +45,7 @@ pub(super) struct Run {
     pub closing: BTreeMap<u64, (u32, String)>,
     /// The rules for claims, and whether the transition was scheduled with quorum.
     pub rules: Option<(Arc<StartRules>, bool)>,
-    /// When actions under way count as lost, by their number.
+    /// The deadlines of the actions in flight, by action number.
     pub deadlines: Timers<u32>,
     /// Where the synapse of an action is, by its number.
     positions: BTreeMap<u32, usize>,
@@ -126,8 +126,8 @@ impl Run {
         self.downed.iter().find(|(_, id)| id == xml_id).map(|(task, _)| *task)
     }
 
-    /// How many steps may be under way when so many may burden the nodes; 0 for no limit. To wait for a machine
-    /// that boots, or for a fence device, keeps nothing else from being started.
+    /// The limit on actions in flight, given the limit for those that load a node; 0 for no limit. Waiting for a node
+    /// to boot or for a fence device does not block other actions.
     pub fn batch_limit(&self, burdening: usize) -> usize {
         match (burdening, self.batch) {
             (0, _) => 0,

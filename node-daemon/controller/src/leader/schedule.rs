@@ -86,7 +86,7 @@ impl Leader {
         cx.out.here(Room::Attributes, recent::question(token));
     }
 
-    /// The attribute manager tells what has just changed.
+    /// Handles the attribute manager's report of recently changed values.
     pub fn attributes_told(&mut self, cx: &mut Context, answer: AttributesAnswer) {
         let Stage::Planning(Planning::Gathering { token: asked, recent }) = &mut self.stage else {
             return;
@@ -105,7 +105,7 @@ impl Leader {
         }
     }
 
-    /// The CIB is here: put in what only the controller knows, and ask.
+    /// Adds the state that only the controller knows to the CIB, and sends the result to the scheduler.
     pub fn plan(&mut self, cx: &mut Context, number: u64, mut cib: Document) {
         let Stage::Planning(Planning::Gathering { token, recent }) = &self.stage else { return };
         if *token != number {
@@ -193,7 +193,7 @@ impl Leader {
         }
     }
 
-    /// Tells the CIB, when it changes, whether the cluster has quorum and who leads it.
+    /// Writes the quorum state and the DC to the CIB when they change.
     pub fn tell_quorum(&mut self, cx: &mut Context) {
         let quorate = cx.is_quorate();
         if !cx.is_ring_settled() {

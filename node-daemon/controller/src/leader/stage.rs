@@ -1,4 +1,4 @@
-//! The phases of a DC, each with what is known only in it.
+//! The phases of a DC, each with its own state.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,7 +37,7 @@ impl Stage {
         }
     }
 
-    /// Whether no election or join is under way.
+    /// Whether no election or join is in progress.
     pub fn is_joined(&self) -> bool {
         matches!(self, Stage::Planning(_) | Stage::Executing | Stage::Idle)
     }
@@ -87,7 +87,7 @@ pub(super) struct Finalization {
     /// The node whose CIB the cluster takes.
     source: NodeId,
     began: Duration,
-    /// That CIB is on its way.
+    /// Whether the chosen CIB is being synced.
     pub synchronising: bool,
 }
 

@@ -174,7 +174,7 @@ impl Leader {
         true
     }
 
-    /// Aborts whatever is planned or under way, and plans anew.
+    /// Aborts the current or pending transition, and requests a new one.
     pub fn restart_transition(&mut self, cx: &mut Context, reason: &str) {
         self.abort(cx, INFINITY, CompletionAction::Restart, reason);
     }
@@ -246,7 +246,7 @@ impl Leader {
         self.restart_transition(cx, "Action lost");
     }
 
-    /// A member is gone, in order or not.
+    /// Handles a member that left, cleanly or not.
     pub fn member_lost(&mut self, cx: &mut Context, node: NodeId) {
         let xml_id = node.to_string();
         let name = cx.peers.name(node).to_owned();
@@ -289,7 +289,8 @@ impl Leader {
         }
     }
 
-    /// What was under way on a Pacemaker Remote node will not be heard of, unless it was to go.
+    /// Handles a lost Pacemaker Remote node: the results of its pending actions will not arrive, unless it was due to
+    /// stop.
     pub fn remote_lost(&mut self, cx: &mut Context, node: &str) {
         if self.run.as_ref().is_some_and(|run| run.takes_down(node).is_some()) {
             return;

@@ -1,4 +1,4 @@
-//! The alerts that a configuration asks for.
+//! Parses the `alerts` section of the configuration.
 
 use cib_model::document::References;
 use cib_model::nvpair::{Blocks, NameValues};
@@ -6,10 +6,10 @@ use cib_model::rule::{NextChange, RuleInput};
 use cib_model::scalar::{parse_boolean, parse_interval_ms};
 use cib_model::{DateTime, Element, elements};
 
-/// How the time is written where nothing else is asked for.
+/// The default timestamp format.
 pub const TIMESTAMP_FORMAT: &str = "%H:%M:%S.%06N";
 
-/// What is told of.
+/// The kind of event that triggers an alert.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// Nodes that come and go.

@@ -1,4 +1,4 @@
-//! The cluster options that a controller follows.
+//! The cluster options that the controller uses.
 
 pub(crate) mod alerts;
 
@@ -10,42 +10,42 @@ use cib_model::rule::{NextChange, RuleInput};
 use cib_model::scalar::{parse_boolean, parse_interval_ms};
 use cib_model::{DateTime, Document, Element};
 
-/// The cluster options that matter to controllers, checked.
+/// The validated cluster options that the controller uses.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Options {
     /// How long to wait for a DC before electing one.
     pub dc_deadtime: Duration,
     /// How long an election may take.
     pub election_timeout: Duration,
-    /// How long to wait for nodes to answer an offer.
+    /// How long the DC waits for nodes to answer a join offer.
     pub integration_timeout: Duration,
-    /// How long to wait for nodes to confirm.
+    /// How long the DC waits for nodes to confirm their join.
     pub finalization_timeout: Duration,
-    /// How long an orderly shutdown may take.
+    /// How long a graceful shutdown may take.
     pub shutdown_escalation: Duration,
-    /// A resource waits for its node while that is shut down.
+    /// Whether resources stay locked to their node during its clean shutdown, instead of being recovered elsewhere.
     pub shutdown_lock: bool,
-    /// Pause before a new transition; zero for none.
+    /// The delay before a new transition is calculated; zero for none.
     pub transition_delay: Duration,
-    /// How often to look for changes that only time brings; zero for never.
+    /// How often to rerun the scheduler for time-based changes; zero disables this.
     pub recheck_interval: Duration,
-    /// How long a member may be without a controller before it is fenced; zero for ever.
+    /// How long a member may be without a running controller before it is fenced; zero for no limit.
     pub node_pending_timeout: Duration,
-    /// How often fencing of a node may fail before it is given up.
+    /// How often fencing of a node may fail before the DC stops retrying.
     pub fencing_max_attempts: u32,
-    /// The node goes down hard when it learns that it was fenced, instead of leaving the cluster.
+    /// Whether a node that learns that it was fenced self-fences, instead of only leaving the cluster.
     pub panic_when_fenced: bool,
-    /// The node goes down hard when a quorum that it had is lost, if a watchdog guards it.
+    /// Whether a node with a watchdog self-fences when it loses quorum.
     pub panic_without_quorum: bool,
-    /// Most actions under way per node.
+    /// The maximum number of concurrent actions per node.
     pub node_action_limit: u32,
-    /// Part of the processors' power that may be used, from 0 (no matter how much) to 1.
+    /// The fraction of CPU capacity above which actions are throttled, up to 1; 0 disables throttling.
     pub load_threshold: f64,
     /// Alerts to send.
     pub alerts: Vec<alerts::Alert>,
-    /// Id of the `nvpair` of an option, and its value, for those that a DC writes.
+    /// The `nvpair` id, name and value of each configured cluster option, which the DC needs to update its own options.
     pub written: Vec<(String, String, String)>,
-    /// Id of the set that such options go to.
+    /// Id of the property set to which the DC writes its options.
     pub set: Option<String>,
 }
 
@@ -74,7 +74,7 @@ impl Default for Options {
 }
 
 impl Options {
-    /// Reads them from a `configuration`; what is invalid has its default.
+    /// Reads the options from a `configuration` element. Invalid values are replaced by their defaults.
     pub fn read(configuration: &Document, now: DateTime) -> Options {
         let root = configuration.root();
         let mut options = Options { alerts: alerts::read(root, now), ..Options::default() };
@@ -140,7 +140,7 @@ impl Options {
     }
 }
 
-/// Whether a text says yes.
+/// Whether a string is a boolean true.
 pub fn is_true(text: &str) -> bool {
     parse_boolean(text).unwrap_or(false)
 }

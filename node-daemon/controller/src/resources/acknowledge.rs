@@ -1,4 +1,4 @@
-//! Results that are told to the DC and recorded nowhere: refusals, cancellations, notifications.
+//! Results that are sent directly to the DC and not recorded in the CIB: refusals, cancellations and notifications.
 
 use cluster_mailbox::{
     ActionRequest, AgentName, ControllerPeer, ExecutorPlace, HistoryRecord, NodeId, OperationEnd,

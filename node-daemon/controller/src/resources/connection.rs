@@ -1,4 +1,4 @@
-//! A Pacemaker Remote node as the node sees it that is connected to it.
+//! The state of a Pacemaker Remote node on the cluster node that hosts its connection.
 
 use std::time::Duration;
 

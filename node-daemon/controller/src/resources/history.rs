@@ -1,5 +1,5 @@
-//! What a controller knows of the resources on this node, and on the Pacemaker Remote nodes to which it is
-//! connected, in the form in which the CIB has it.
+//! The controller's cache of operation history, in CIB form, for this node and the Pacemaker Remote nodes to which it
+//! is connected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +28,7 @@ pub(crate) struct Known {
     pub last: Option<Entry>,
     pub last_failure: Option<Entry>,
     pub recurring: BTreeMap<(String, u32), Entry>,
-    /// Operations under way.
+    /// Pending operations.
     pub pending: BTreeMap<(String, u32), Entry>,
     /// Recurring operations that the executor runs.
     pub active: BTreeSet<(String, u32)>,
@@ -133,7 +133,7 @@ impl Places {
         active.map(|(id, _)| id.as_str()).collect()
     }
 
-    /// An operation is under way.
+    /// Records a pending operation.
     pub fn begun(&mut self, place: &ExecutorPlace, accepted: Acceptance) {
         let Acceptance { resource, agent, entry, .. } = accepted;
         let text = |name: &str| {
@@ -192,12 +192,12 @@ impl Places {
         self.0.get(place).map_or(1, |resources| resources.last_call(resource))
     }
 
-    /// Whether operations are under way that are not repeated.
+    /// Whether any non-recurring operation is pending.
     pub fn is_busy(&self) -> bool {
         self.0.values().any(Place::is_busy)
     }
 
-    /// Whether services may run on this node. Connections and fencing devices are none.
+    /// Whether resources may be running on this node, not counting remote connections and fence devices.
     pub fn may_serve(&self) -> bool {
         let here = self.0.get(&ExecutorPlace::Here);
         here.is_some_and(|here| {

@@ -1,4 +1,5 @@
-//! A node's side of transitions: `orders` go to the executor, `results` to the CIB.
+//! A node's side of a transition: `orders` passes actions to the executor, and `results` records their results in the
+//! CIB.
 
 mod acknowledge;
 mod connection;
@@ -31,12 +32,12 @@ pub(crate) struct Confirmation {
 }
 
 impl Resources {
-    /// Whether operations are under way that are not repeated.
+    /// Whether any non-recurring operation is pending.
     pub fn is_busy(&self) -> bool {
         self.places.is_busy()
     }
 
-    /// Whether services may run on this node. Connections and fence devices are none.
+    /// Whether resources may be running on this node, not counting remote connections and fence devices.
     pub fn may_serve(&self) -> bool {
         self.places.may_serve()
     }

@@ -1,4 +1,4 @@
-//! Orders of the DC and of clients, handed to the executor.
+//! Passes actions from the DC and from clients to the executor.
 
 use cluster_mailbox::tenure::Terms;
 use cluster_mailbox::{

@@ -1,4 +1,4 @@
-//! What the executor reports: kept for the next join, and recorded in the CIB.
+//! Caches the executor's results for the next join, and records them in the CIB.
 
 use cluster_mailbox::{
     Acceptance, AgentName, ControllerPeer, ExecutorEvent, ExecutorPlace, OperationEnd,
@@ -181,7 +181,7 @@ impl Resources {
         }
     }
 
-    /// Takes a resource for failed, as if a monitor had said so.
+    /// Marks a resource as failed, as if a monitor had failed.
     pub fn fail_resource(
         &mut self,
         cx: &mut Context,

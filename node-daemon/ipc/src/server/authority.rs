@@ -1,17 +1,17 @@
-//! Who may connect, and with which rights.
+//! Access control: which users may connect, and with which rights.
 
 use nix::unistd::{Gid, Group, Uid, User, getgrouplist};
 
 use crate::{Access, Credentials};
 
-/// The user whose processes have all rights, as root's have.
+/// The cluster user, which is privileged like root.
 pub const CLUSTER_USER: &str = "hacluster";
 /// The group whose members may connect.
 const GROUP: &str = "haclient";
 /// User of a process whose user has no name; no access is granted to it by any ordinary ACL.
 const NAMELESS: &str = "#unprivileged";
 
-/// Whom the machine knows as whom.
+/// Decides the access rights of clients from the system's users and groups.
 #[derive(Debug, Clone)]
 pub struct Authority {
     own: Uid,
@@ -20,19 +20,19 @@ pub struct Authority {
 }
 
 impl Authority {
-    /// As the machine is configured.
+    /// Looks up the cluster user and group on this host.
     pub fn of_system() -> Authority {
         let cluster_user = User::from_name(CLUSTER_USER).ok().flatten().map(|user| user.uid);
         let cluster_group = Group::from_name(GROUP).ok().flatten().map(|group| group.gid);
         Authority { own: Uid::effective(), cluster_user, cluster_group }
     }
 
-    /// The group whose members may connect, if the machine has it.
+    /// The group whose members may connect, if it exists on this host.
     pub fn group(&self) -> Option<Gid> {
         self.cluster_group
     }
 
-    /// What a client may do; nothing if it may not even connect.
+    /// The access rights of a client; `None` if it may not connect.
     pub fn access(&self, client: Credentials) -> Option<Access> {
         let privileged = self.is_privileged(client.uid);
         let known = User::from_uid(Uid::from_raw(client.uid)).ok().flatten();
@@ -41,13 +41,13 @@ impl Authority {
         allowed.then_some(Access { pid: client.pid, user, privileged })
     }
 
-    /// The same for a client of which only the user is known.
+    /// The access rights of a client of which only the user id is known; `None` if it may not connect.
     pub fn access_of_user(&self, uid: u32) -> Option<Access> {
         let gid = User::from_uid(Uid::from_raw(uid)).ok()??.gid.as_raw();
         self.access(Credentials { pid: 0, uid, gid })
     }
 
-    /// Whether [`Authority::access`] would grant any. It looks up no name unless it has to.
+    /// Whether [`Authority::access`] would let this client connect. It avoids name lookups where it can.
     #[doc(hidden)]
     pub fn allows(&self, client: Credentials) -> bool {
         self.is_privileged(client.uid) || self.access(client).is_some()
@@ -72,7 +72,7 @@ fn group_ids(user: &User) -> Vec<Gid> {
     getgrouplist(&name, user.gid).unwrap_or_default()
 }
 
-/// The groups a user is in, as this machine knows them; none if it does not know the user.
+/// The names of a user's groups on this host; empty for an unknown user.
 pub fn groups_of(user: &str) -> Vec<String> {
     let Ok(Some(user)) = User::from_name(user) else { return Vec::new() };
     let groups = group_ids(&user).into_iter().filter_map(|id| Group::from_gid(id).ok().flatten());

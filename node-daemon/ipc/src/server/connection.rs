@@ -1,4 +1,4 @@
-//! One client: its setup socket, and what it has besides once it is let in.
+//! One client connection: its setup socket, and its message channels once it is admitted.
 
 use std::io::{self, Read, Write};
 use std::os::fd::AsRawFd;
@@ -77,7 +77,7 @@ impl Connection {
         Connection { endpoint, class, client, setup, registered: false, state }
     }
 
-    /// When it must have introduced itself.
+    /// The deadline for the client's handshake request.
     pub fn deadline(&self) -> Option<Duration> {
         match &self.state {
             State::Opening { deadline, .. } => Some(*deadline),
@@ -85,10 +85,10 @@ impl Connection {
         }
     }
 
-    /// Reads what it says on its setup socket, and writes what waits for it.
+    /// Reads from the client's setup socket, and flushes queued output.
     ///
     /// # Errors
-    /// When it breaks a rule, or the system fails: it is to be closed.
+    /// On a protocol violation or an I/O error; the connection must then be closed.
     pub fn look(&mut self, registry: &Registry, token: Token) -> io::Result<Sight> {
         if !self.registered {
             registry.register(&mut SourceFd(&self.setup.as_raw_fd()), token, Interest::READABLE)?;
@@ -127,7 +127,7 @@ impl Connection {
         }
     }
 
-    /// Lets it in. Gives the size of the largest message.
+    /// Admits the client. Returns the maximum message size.
     pub fn admit(
         &mut self,
         (endpoint, road): (&str, Road),
@@ -157,7 +157,7 @@ impl Connection {
         Ok(size as usize)
     }
 
-    /// Tells it why it is not let in.
+    /// Rejects the client with this errno.
     pub fn refuse(&mut self, errno: i32) -> io::Result<()> {
         self.setup.write_all(&Answer::refusal(errno))
     }

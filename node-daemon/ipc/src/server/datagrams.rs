@@ -64,7 +64,7 @@ impl Datagrams {
         Ok(Datagrams { uid, response, event, size, base, control, _directory: directory })
     }
 
-    /// What the client has to know.
+    /// The handshake answer for the client.
     pub fn answer(&self) -> Answer {
         Answer {
             message_size: self.size as u32,

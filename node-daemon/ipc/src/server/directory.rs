@@ -37,7 +37,7 @@ impl Directory {
         format!("{}/{name}", self.0.display())
     }
 
-    /// Lets the client in.
+    /// Gives the client access to the directory.
     pub fn give_to(&self, client: Credentials) -> io::Result<()> {
         if may_give() && client.uid != 0 {
             std::os::unix::fs::chown(&self.0, Some(client.uid), Some(client.gid))?;

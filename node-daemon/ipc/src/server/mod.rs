@@ -1,10 +1,10 @@
-//! The server's end: sockets at which clients connect, and a connection for each.
+//! The server side: listening sockets, and one connection per client.
 //!
-//! [`Transport`] knows nothing of what is said. Its owner has a `mio` loop of its own: it registers the
-//! transport there, hands it the events, calls [`Transport::turn`] and then drains [`Transport::poll`].
-//! Messages go through datagram sockets, which all clients of the classic stack speak; no memory is shared with
-//! clients, so they cannot corrupt any. With [`Transport::sharing_memory`] they go through rings in memory that client
-//! and server share, as programs for corosync want it: what stands in it is checked, and copied before it is used.
+//! [`Transport`] does not interpret messages. Its owner runs a `mio` loop: it registers the transport, passes it the
+//! readiness events, calls [`Transport::turn`] and then drains [`Transport::poll`]. By default messages go over
+//! datagram sockets, which all libqb clients support; no memory is shared, so clients cannot corrupt any. With
+//! [`Transport::sharing_memory`] they go over shared-memory ring buffers, as corosync's clients require; their contents
+//! are validated, and copied before use.
 
 mod accept;
 mod admission;
@@ -35,7 +35,7 @@ use crate::endpoint::Place;
 use crate::memory::MAX_SHARING;
 use crate::{Channel, Credentials, Packet};
 
-/// Most connections at a time. Users other than root and the cluster's user get a small part of them.
+/// The maximum number of concurrent connections. Users other than root and the cluster user get a small share of them.
 pub const MAX_CONNECTIONS: usize = 4_096;
 /// Most bytes that wait for one client that shares memory: it may have to do something else for a while, and the others
 /// are not held up.
@@ -45,7 +45,7 @@ const LOOK: [Duration; 2] = [Duration::from_millis(1), Duration::from_millis(64)
 /// Tokens of one connection.
 const STRIDE: usize = 4;
 
-/// A connection, by a number that is never used again.
+/// Identifies a connection. Ids are never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConnectionId(usize);
 
@@ -56,25 +56,26 @@ impl ConnectionId {
     }
 }
 
-/// What a client does.
+/// An event on a client connection.
+#[doc(alias = "event")]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum News {
-    /// It wants to be let in: [`Transport::admit`] or [`Transport::refuse`].
+    /// A client requests admission; answer with [`Transport::admit`] or [`Transport::refuse`].
     Asks {
         /// The connection that waits for the decision.
         id: ConnectionId,
         /// Name of the endpoint.
         endpoint: &'static str,
-        /// Who it is, as the kernel says.
+        /// The client's credentials, as the kernel reports them.
         client: Credentials,
     },
-    /// It may have sent messages: [`Transport::receive`].
+    /// The client may have sent messages; read them with [`Transport::receive`].
     Speaks(ConnectionId),
-    /// Its connection has ended. Also said of clients that were closed because they broke a rule.
+    /// The connection has closed. Also reported for clients that were disconnected for a protocol violation.
     Gone(ConnectionId),
 }
 
-/// See the [module](self).
+/// An IPC server's listeners and connections. See the [module](self).
 pub struct Transport {
     first_token: usize,
     registry: Option<Registry>,
@@ -102,10 +103,10 @@ pub struct Transport {
 }
 
 impl Transport {
-    /// Listens at endpoints of these names. Tokens from `first_token` on are its own.
+    /// Listens on the named endpoints, using `mio` tokens from `first_token` upwards.
     ///
     /// # Errors
-    /// When an address is taken, as by another daemon, or cannot be listened at.
+    /// When an address is in use, for example by another daemon, or listening fails.
     pub fn open(
         place: &Place,
         endpoints: impl IntoIterator<Item = &'static str>,
@@ -139,8 +140,8 @@ impl Transport {
         })
     }
 
-    /// The same, with messages that go through memory that is shared with clients. Its files belong to them.
-    /// [`Transport::settle`] is to be called after messages were sent.
+    /// Uses shared-memory ring buffers instead of datagram sockets. Each client owns the files of its buffers. Call
+    /// [`Transport::settle`] after sending messages.
     #[must_use]
     pub fn sharing_memory(mut self) -> Transport {
         self.admission.limit(MAX_SHARING);
@@ -148,10 +149,10 @@ impl Transport {
         Transport { road: Road::Memory { most: MAX_WAITING }, ..self }
     }
 
-    /// Registers the listeners. Nobody is let in before.
+    /// Registers the listeners with `mio`. No client is accepted before this call.
     ///
     /// # Errors
-    /// As the system says.
+    /// When a system call fails.
     pub fn register(&mut self, registry: &Registry) -> io::Result<()> {
         for (index, (_, listener)) in self.listeners.iter().enumerate() {
             let token = Token(self.first_token + index);
@@ -161,12 +162,12 @@ impl Transport {
         Ok(())
     }
 
-    /// Takes note of an event; the next [`Transport::turn`] does what is to be done about it.
+    /// Records a readiness event, which the next [`Transport::turn`] processes.
     pub fn note(&mut self, event: &Event) {
         self.note_token(event.token());
     }
 
-    /// The same, of an event with this token.
+    /// Like [`Transport::note`], given only the event's token.
     pub fn note_token(&mut self, token: Token) {
         let Some(own) = token.0.checked_sub(self.first_token) else { return };
         match own.checked_sub(self.listeners.len()) {
@@ -180,7 +181,7 @@ impl Transport {
         self.connections.len()
     }
 
-    /// Accepts connections, and ends those whose clients do not say who they are.
+    /// Accepts new connections, and closes those whose handshake has timed out.
     pub fn turn(&mut self, now: Duration) {
         self.turn_for(now, &|_| true);
     }
@@ -205,7 +206,7 @@ impl Transport {
         self.due.append(&mut self.ready);
     }
 
-    /// What a client does; `None` ends the turn.
+    /// The next client event; `None` when this turn has no more.
     pub fn poll(&mut self) -> Option<News> {
         loop {
             if let Some(id) = self.gone.pop_front() {
@@ -243,8 +244,8 @@ impl Transport {
         unknown.chain(self.accept_again).chain(behind).min()
     }
 
-    /// Lets a client in, and gives the size of the largest message that it takes. Members of `group` may
-    /// use the connection of a client that is not root.
+    /// Admits a client, and returns its maximum message size. Members of `group` may use the connection of a client
+    /// that is not root.
     pub fn admit(&mut self, id: ConnectionId, group: Option<Gid>) -> Option<usize> {
         let token = self.token(id);
         let (connection, registry) = (self.connections.get_mut(&id)?, self.registry.as_ref()?);
@@ -261,7 +262,7 @@ impl Transport {
         }
     }
 
-    /// Does not let a client in, for the reason that the error number says.
+    /// Rejects a client with this errno.
     pub fn refuse(&mut self, id: ConnectionId, errno: i32) {
         if let Some(connection) = self.connections.get_mut(&id)
             && let Err(error) = connection.refuse(errno)
@@ -271,8 +272,8 @@ impl Transport {
         self.close(id);
     }
 
-    /// The next message of a client, if there is one. After the last that is taken in this turn, call
-    /// [`Transport::again`] unless there was none left.
+    /// The next message from a client, if there is one. If you stop reading before this returns `None`, call
+    /// [`Transport::again`].
     pub fn receive(&mut self, id: ConnectionId) -> Option<&[u8]> {
         match self.connections.get_mut(&id)?.receive(&mut self.buffer) {
             Ok(length) => length.map(|length| &self.buffer[..length]),
@@ -283,12 +284,12 @@ impl Transport {
         }
     }
 
-    /// There may be more to receive in the next turn.
+    /// Marks a connection as possibly having unread messages, so that the next turn reports it again.
     pub fn again(&mut self, id: ConnectionId) {
         self.ready.insert(id);
     }
 
-    /// The same, as a message of its own.
+    /// Like [`Transport::receive`], but returns an owned message.
     pub fn take(&mut self, id: ConnectionId) -> Option<Vec<u8>> {
         let length = self.receive(id)?.len();
         match self.road {
@@ -297,7 +298,7 @@ impl Transport {
         }
     }
 
-    /// Sends messages, now or later. A client that does not read loses its connection.
+    /// Sends messages, or queues them if they cannot be sent now. A client that does not read is disconnected.
     pub fn send(&mut self, id: ConnectionId, channel: Channel, messages: Vec<Vec<u8>>) {
         self.send_all(id, channel, messages.into_iter().map(Packet::from));
     }
@@ -323,7 +324,7 @@ impl Transport {
         }
     }
 
-    /// Tells clients that share memory what was sent to them since the last time.
+    /// Notifies shared-memory clients of the messages sent since the last call.
     pub fn settle(&mut self) {
         while let Some(id) = self.untold.pop_first() {
             let Some(connection) = self.connections.get_mut(&id) else { continue };
@@ -341,8 +342,8 @@ impl Transport {
         }
     }
 
-    /// Ends connections, first the one for which the most waits, until no more than this waits for all together.
-    /// Those of unprivileged users go before any other.
+    /// Disconnects clients, largest backlog first, until at most `most` bytes are queued for all clients together.
+    /// Clients of unprivileged users are disconnected before any others.
     pub fn relieve(&mut self, most: usize) {
         let rank = |id: &ConnectionId| {
             let connection = self.connections.get(id)?;
@@ -362,7 +363,7 @@ impl Transport {
         self.connections.get(&id).map_or(0, Connection::held)
     }
 
-    /// Ends a connection, of which no more will be said.
+    /// Closes a connection. No further events are reported for it.
     pub fn close(&mut self, id: ConnectionId) {
         let Some(connection) = self.connections.remove(&id) else { return };
         self.admission.leave(id, connection.class);

@@ -1,4 +1,4 @@
-//! What waits to be sent to a client.
+//! The queue of messages to be sent to a client.
 
 use std::collections::VecDeque;
 use std::io;
@@ -51,16 +51,16 @@ impl Outbox {
         Ok(())
     }
 
-    /// Bytes that wait.
+    /// The number of queued bytes.
     pub fn held(&self) -> usize {
         self.bytes
     }
 
-    /// Has the loop tell when the socket can take more, but only while something waits: else every answer
-    /// that is read would wake this process.
+    /// Registers for writability only while messages are queued; otherwise every response that the client reads would
+    /// wake this process.
     ///
     /// # Errors
-    /// As the system says.
+    /// When a system call fails.
     pub fn attend(&mut self, registry: &Registry, token: Token) -> io::Result<()> {
         let wanted = !self.waiting.is_empty();
         if wanted == self.watched {
@@ -73,10 +73,10 @@ impl Outbox {
         Ok(())
     }
 
-    /// Sends what waits, as far as it can be sent.
+    /// Sends queued messages until the socket would block.
     ///
     /// # Errors
-    /// When the client is gone.
+    /// When the client has disconnected.
     pub fn flush(&mut self) -> io::Result<()> {
         if self.waiting.is_empty() {
             return Ok(());

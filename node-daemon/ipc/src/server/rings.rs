@@ -97,7 +97,7 @@ impl Rings {
         Ok(Rings { requests, responses, events, untold: 0, size, most, names, _directory })
     }
 
-    /// What the client has to know.
+    /// The handshake answer for the client.
     pub fn answer(&self) -> MemoryAnswer {
         MemoryAnswer {
             message_size: self.size as u32,
@@ -111,7 +111,7 @@ impl Rings {
         self.responses.bytes + self.events.bytes
     }
 
-    /// Sends messages, now or later; [`Rings::tell`] says it to the client.
+    /// Sends or queues messages; [`Rings::tell`] notifies the client.
     pub fn send(
         &mut self,
         channel: Channel,

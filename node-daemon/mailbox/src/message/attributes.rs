@@ -1,5 +1,5 @@
-//! The attribute manager's messages. Requests, and what managers say to each other, are messages of
-//! the attribute protocol, [`cib_model::attribute_table::Message`], in their XML form.
+//! The attribute manager's messages. Requests and messages between managers use the XML form of the attribute protocol,
+//! [`cib_model::attribute_table::Message`].
 
 use serde::{Deserialize, Serialize};
 
@@ -9,13 +9,13 @@ use crate::SharedDocument;
 /// A request to the attribute manager.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct AttributesRequest {
-    /// Comes back with the answer; zero: no answer is wanted.
+    /// The request id, echoed in the answer; 0 requests no answer.
     pub token: u64,
     /// A message of the attribute protocol.
     pub message: SharedDocument,
 }
 
-/// What one node has for an attribute.
+/// The value of an attribute on one node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttributeValue {
     /// The node's name.
@@ -24,7 +24,7 @@ pub struct AttributeValue {
     pub value: Option<String>,
 }
 
-/// A value of an attribute that came to the CIB.
+/// An attribute value that is written to the CIB.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WrittenValue {
     /// The node's name.
@@ -33,24 +33,24 @@ pub struct WrittenValue {
     pub node_id: String,
     /// The attribute's name.
     pub name: String,
-    /// The value; none if it was taken away.
+    /// The value; `None` if the attribute was deleted.
     pub value: Option<String>,
 }
 
 /// An answer of the attribute manager.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AttributesAnswer {
-    /// The request has come as far as it asked for.
+    /// The request has reached its sync point.
     Accepted {
         /// The request's token.
         token: u64,
     },
-    /// It has not, in time.
+    /// The request did not reach its sync point in time.
     TimedOut {
         /// The request's token.
         token: u64,
     },
-    /// It makes no sense.
+    /// The request was rejected, for example because it is invalid.
     Refused {
         /// The request's token.
         token: u64,
@@ -61,20 +61,20 @@ pub enum AttributesAnswer {
     Values {
         /// The request's token.
         token: u64,
-        /// Its name, if it is known.
+        /// The attribute's name, if the attribute is known.
         name: Option<String>,
         /// One entry for each node that has the attribute.
         values: Vec<AttributeValue>,
     },
-    /// To the controller, unasked: this node's manager is writing these values.
+    /// A notification to the controller: this node's attribute manager is writing these values to the CIB.
     Written(Vec<WrittenValue>),
 }
 
-/// What attribute managers say to each other.
+/// A message between the attribute managers of different nodes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum AttributesPeer {
     /// A message of the attribute protocol.
     Message(SharedDocument),
-    /// The writer's election.
+    /// A ballot in the election of the attribute writer.
     Ballot(ElectionBallot),
 }

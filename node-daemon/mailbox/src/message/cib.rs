@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The configuration has changed since it was asked for.
+/// Notifies a subscriber that the configuration has changed since its last query.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct CibOutdated;
 
-/// More of what the CIB manager gave to its store is durable.
+/// Notifies the CIB manager that its store has made more changes durable.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct CibKept;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Certificate, NodeId, SharedDocument};
 
-/// A ballot of an election, as the attributes of the classic message.
+/// An election ballot, as the XML attributes of Pacemaker's vote message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ElectionBallot(pub Vec<(String, String)>);
 
@@ -21,10 +21,10 @@ impl ElectionBallot {
         )
     }
 
-    /// The ballot.
+    /// Parses the ballot.
     ///
     /// # Errors
-    /// When attributes are missing or wrong.
+    /// When attributes are missing or invalid.
     pub fn read(&self) -> Result<quorum::election::Ballot, quorum::election::BallotError> {
         quorum::election::Ballot::from_attributes(|name| {
             self.0.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
@@ -32,16 +32,16 @@ impl ElectionBallot {
     }
 }
 
-/// Who elects and is elected: the candidate of a node.
+/// The identity with which a node takes part in elections.
 pub fn candidate(me: NodeId, name: &str, timeout: Duration) -> Candidate {
     let version = policy_engine::transition::FEATURE_SET.parse().expect("our own feature set");
     Candidate { id: me.into(), name: name.to_owned(), version, timeout }
 }
 
-/// How new a node's CIB is.
+/// The version of a node's CIB, which the DC compares during a join.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinGeneration {
-    /// How far it is the cluster's: what a majority decided outranks any version that a minority made.
+    /// The last quorate version of the CIB. A CIB that a majority agreed on outranks any version made by a minority.
     pub certificate: Certificate,
     /// `admin_epoch`, `epoch`, `num_updates`; compared in that order.
     pub version: [i64; 3],
@@ -86,7 +86,7 @@ pub struct ActionRequest {
     pub operation: String,
     /// The node it is for; a remote node may be reached through another.
     pub on_node: String,
-    /// The resource, its name in history, and other names.
+    /// The resource's id, and its alternative id if it has one.
     pub resource: Option<(String, Option<String>)>,
     /// The agent that implements the resource.
     pub agent: Option<AgentName>,
@@ -94,7 +94,7 @@ pub struct ActionRequest {
     pub attributes: BTreeMap<String, String>,
     /// Identifies the action and its transition.
     pub transition_key: String,
-    /// Since when the resource waits for its node, which is shut down (epoch seconds).
+    /// When the resource was locked to its node by `shutdown-lock`, in epoch seconds.
     pub shutdown_lock: Option<i64>,
 }
 
@@ -123,44 +123,45 @@ impl HistoryRecord {
     }
 }
 
-/// What a node says of the services on it.
+/// Whether a node reports that it is running resources.
+#[doc(alias = "resources")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Services {
-    /// No service runs there.
+    /// No resource is running on the node.
     None,
-    /// Some run: should the node vanish, nobody else may run them until it is fenced.
+    /// Resources are running. If the node is lost, it must be fenced before they start elsewhere.
     Running,
-    /// Some run that the node leaves behind, or that the CIB does not show. If it goes without another word, it has
-    /// to be fenced, even if it wanted to leave.
+    /// Resources are running that the node leaves behind or that the CIB does not show. Unless it reports otherwise
+    /// before it exits, the node must be fenced, even after a shutdown request.
     Abandoned,
 }
 
-/// How a Pacemaker Remote node stands.
+/// The connection state of a Pacemaker Remote node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RemoteState {
-    /// The sender is connected to it.
+    /// The sender is connected to the remote node.
     Up {
-        /// For how long its executor has been running, in milliseconds, if it tells.
+        /// The uptime of the remote executor in milliseconds, if it reports one.
         running_ms: Option<u64>,
         /// For how long the sender has been connected, in milliseconds.
         connected_ms: u64,
     },
-    /// The sender should be, and is not.
+    /// The sender should be connected to the remote node, but is not.
     Unreachable,
-    /// It was stopped or fenced.
+    /// The remote node was stopped or fenced.
     Down,
 }
 
-/// What controllers say to each other.
+/// A message between the controllers of different nodes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum ControllerPeer {
-    /// Who the sender is and whom it follows; sent when the group changes.
+    /// Announces the sender's state and its DC; sent when the controllers' group membership changes.
     Hello {
-        /// The sender's DC, itself if it leads.
+        /// The sender's DC, which may be the sender itself.
         dc: Option<NodeId>,
-        /// Whether it waits for one.
+        /// Whether the sender is waiting for a DC.
         pending: bool,
-        /// Whether it runs services.
+        /// Whether the sender is running resources.
         services: Services,
     },
     /// A vote, or the answer to one, in the election of the DC.
@@ -169,7 +170,7 @@ pub enum ControllerPeer {
     JoinAnnounce,
     /// The DC offers membership.
     JoinOffer {
-        /// Number of the round of joins; answers of earlier rounds are ignored.
+        /// The join round (join id); answers to earlier rounds are ignored.
         round: u32,
         /// The DC is shutting down.
         leaving: bool,
@@ -182,106 +183,108 @@ pub enum ControllerPeer {
         round: u32,
         /// The node's feature set.
         feature_set: String,
-        /// How new its CIB is.
+        /// The version of the node's CIB.
         generation: JoinGeneration,
     },
-    /// The DC lets a node in or not.
+    /// The DC accepts or rejects a node's join request.
     JoinResult {
         /// The round of the offer.
         round: u32,
-        /// Whether the node is let in.
+        /// Whether the join request was accepted.
         accepted: bool,
         /// The DC is shutting down.
         leaving: bool,
     },
-    /// A node is in; with it comes its `node_state`.
+    /// A node confirms its join and reports its `node_state`.
     JoinConfirm {
         /// The round of the offer.
         round: u32,
         /// The `node_state` with the history of the node's resources.
         state: SharedDocument,
-        /// What happened on Pacemaker Remote nodes since the node is connected to them, and what is still under way on
-        /// others, as parts of the `node_state` of each.
+        /// Operation history of Pacemaker Remote nodes, as fragments of each one's `node_state`: all operations since
+        /// the sender connected, and those still pending on nodes to which it is no longer connected.
         remote: Vec<SharedDocument>,
-        /// The Pacemaker Remote nodes to which the node is connected. What the CIB says is under way there and is
-        /// not in `remote` was ordered by others, and its end is not heard of.
+        /// The Pacemaker Remote nodes to which the sender is connected. An operation that the CIB shows as pending
+        /// there, but that is not in `remote`, was started by another node and its result will never arrive.
         connected: Vec<String>,
     },
     /// The DC wants an action executed.
     Invoke(ActionRequest),
-    /// A result that is not recorded in the CIB, to whoever asked for the action.
+    /// An action result that is sent directly to the requester instead of being recorded in the CIB.
     Acknowledge(HistoryRecord),
-    /// A node wants to leave.
+    /// A node requests a graceful shutdown.
     ShutdownRequest,
-    /// The DC allows a node to leave.
+    /// The DC allows a node to shut down.
     DoShutdown,
-    /// News of a Pacemaker Remote node.
+    /// The state of a Pacemaker Remote node has changed.
     RemoteState {
         /// Name of the Pacemaker Remote node.
         node: String,
-        /// Whether it can be reached.
+        /// The new connection state.
         state: RemoteState,
     },
-    /// Pacemaker Remote nodes that are in maintenance from now on, or no longer.
+    /// Pacemaker Remote nodes that enter (true) or leave (false) maintenance.
     RemoteMaintenance(Vec<(String, bool)>),
     /// A request of a client, passed on.
     Request(Box<ControllerRequest>),
-    /// A peer's cached data shall be forgotten.
+    /// Remove a node from the peer cache.
     Forget {
         /// Id of the node, if known.
         id: Option<NodeId>,
         /// Name of the node, if known.
         name: Option<String>,
     },
-    /// How the sender's machine does.
+    /// Reports the load on the sender's node, for throttling.
     Load {
-        /// Whether it has too much to do.
+        /// The load level.
         strain: Strain,
-        /// How many actions it takes at most at once.
+        /// The maximum number of concurrent actions on the node.
         limit: u32,
     },
 }
 
-/// How much too much a machine has to do.
+/// The load level of a node, which throttles the actions sent to it.
+#[doc(alias = "throttle")]
+#[doc(alias = "load")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Strain {
-    /// It can take as many actions as its limit says.
+    /// No throttling: the node's full action limit applies.
     None,
-    /// It can take half as many.
+    /// Half of the node's action limit applies.
     Low,
-    /// It can take a quarter.
+    /// A quarter of the node's action limit applies.
     Medium,
-    /// It can hardly do anything more.
+    /// The node is overloaded and runs one action at a time.
     High,
 }
 
-/// What a client can ask of a controller.
+/// A client request to a controller.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ControllerRequest {
-    /// The state of a node's controller.
+    /// Query the state of a node's controller.
     Ping {
-        /// Comes back with the answer.
+        /// The request id, echoed in the answer.
         token: u64,
-        /// The node; the local one without.
+        /// The node's name; `None` for the local node.
         node: Option<String>,
     },
-    /// What is known of a node.
+    /// Query the id, name and membership state of a node.
     NodeInfo {
-        /// Comes back with the answer.
+        /// The request id, echoed in the answer.
         token: u64,
         /// Id of the node, if the client gives it.
         id: Option<NodeId>,
         /// Its name; the local node if neither is given.
         name: Option<String>,
     },
-    /// List all nodes that the controller has heard of.
+    /// List all nodes that the controller knows.
     ListNodes {
-        /// Comes back with the answer.
+        /// The request id, echoed in the answer.
         token: u64,
     },
-    /// Forget the history of a resource on a node and look again.
+    /// Erase the operation history of a resource on a node, so that it is probed again.
     CleanUp {
-        /// Comes back with the answer.
+        /// The request id, echoed in the answer.
         token: u64,
         /// Name of the node.
         node: String,
@@ -290,9 +293,9 @@ pub enum ControllerRequest {
         /// The agent that implements it.
         agent: Option<AgentName>,
     },
-    /// Take a resource for failed on a node.
+    /// Mark a resource as failed on a node.
     Fail {
-        /// Comes back with the answer.
+        /// The request id, echoed in the answer.
         token: u64,
         /// Name of the node.
         node: String,
@@ -301,21 +304,21 @@ pub enum ControllerRequest {
         /// The agent that implements it.
         agent: Option<AgentName>,
     },
-    /// Forget the history of all resources of a node and look again.
+    /// Erase the operation history of all resources on a node, so that they are probed again.
     Reprobe {
-        /// Comes back with the answer.
+        /// The request id, echoed in the answer.
         token: u64,
-        /// The node; all without.
+        /// The node's name; `None` for all nodes.
         node: Option<String>,
     },
-    /// Forget a node that is gone.
+    /// Remove an offline node from the peer cache.
     ForgetNode {
         /// Id of the node, if the client gives it.
         id: Option<NodeId>,
         /// Name of the node, if the client gives it.
         name: Option<String>,
     },
-    /// Leave the cluster in order.
+    /// Shut down gracefully and leave the cluster.
     Shutdown,
 }
 
@@ -326,9 +329,9 @@ pub struct PeerListing {
     pub id: String,
     /// Name of the node.
     pub name: String,
-    /// Whether it is in the ring.
+    /// Whether the node is in the cluster membership.
     pub member: bool,
-    /// Its controller is in the group.
+    /// Whether the node's controller is running and in the controllers' process group.
     pub online: bool,
     /// A Pacemaker Remote node.
     pub is_remote: bool,
@@ -341,34 +344,34 @@ pub enum ControllerAnswer {
     State {
         /// The request's token.
         token: u64,
-        /// The node whose it is.
+        /// The node whose controller state is reported.
         node: String,
-        /// As `crmadmin -S` prints it.
+        /// The controller state, as `crmadmin -S` prints it.
         state: String,
-        /// The name of the DC it follows.
+        /// The name of that controller's DC.
         dc: Option<String>,
     },
     /// Answer to a question about one node.
     Node {
         /// The request's token.
         token: u64,
-        /// What is known; nothing if it is not.
+        /// The node; `None` if it is unknown.
         node: Option<PeerListing>,
-        /// Whether this node may act.
+        /// Whether the local partition has quorum.
         quorate: bool,
     },
     /// Answer to a question about all nodes.
     Nodes {
         /// The request's token.
         token: u64,
-        /// Those that the controller knows.
+        /// The nodes that the controller knows.
         nodes: Vec<PeerListing>,
     },
     /// The request was carried out, or failed.
     Done {
         /// The request's token.
         token: u64,
-        /// The reason of a failure.
+        /// Success, or the reason for the failure.
         result: Result<(), String>,
     },
 }

@@ -9,21 +9,21 @@ use super::{AgentName, ExecutorPlace, HiddenValues};
 /// An operation to run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
-    /// On which resource.
+    /// Id of the resource.
     pub resource: String,
     /// The agent that implements the resource.
     pub agent: AgentName,
-    /// What to do.
+    /// The agent action, such as `start` or `monitor`.
     pub action: String,
-    /// How often, in milliseconds; 0 for once.
+    /// The interval in milliseconds; 0 for a non-recurring operation.
     pub interval_ms: u32,
-    /// How long it may take.
+    /// The timeout in milliseconds.
     pub timeout_ms: u64,
-    /// How long to wait first.
+    /// The delay before the operation starts, in milliseconds.
     pub start_delay_ms: u64,
     /// Parameters and meta-attributes.
     pub parameters: HiddenValues,
-    /// Comes back with the result: the transition key.
+    /// The transition key, echoed in the result.
     pub key: String,
 }
 
@@ -32,11 +32,11 @@ pub struct Operation {
 pub struct AlertRun {
     /// Id of the alert, for logs.
     pub id: String,
-    /// Path of the program.
+    /// Path of the alert agent.
     pub path: String,
-    /// How long it may take.
+    /// The timeout in milliseconds.
     pub timeout_ms: u64,
-    /// Variables that tell the program what has happened.
+    /// Environment variables that describe the event to the alert agent.
     pub environment: Vec<(String, String)>,
 }
 
@@ -58,19 +58,20 @@ pub enum ExecutorRequest {
         resource: String,
         /// The action of the operation.
         action: String,
-        /// At which interval.
+        /// The interval of the operation, in milliseconds.
         interval_ms: u32,
     },
-    /// Remove a resource, and cancel what is under way on it.
+    /// Unregister a resource and cancel its pending operations.
     Unregister {
         /// Id of the resource.
         resource: String,
     },
     /// Run an alert agent.
     Alert(AlertRun),
-    /// Tell what ended before the asker began, and what is under way: it may be new, and what runs here is not.
+    /// Report completed and pending operations, so that a restarted controller can recover the state of running
+    /// resources.
     Recall,
-    /// Comes back as it is, after what all earlier requests were accepted with.
+    /// A barrier: the value is echoed back after the acceptances of all earlier requests.
     Echo(u32),
 }
 
@@ -81,13 +82,13 @@ pub struct Acceptance {
     pub resource: String,
     /// The agent that implements the resource.
     pub agent: AgentName,
-    /// Attributes of the `lrm_rsc_op` element that stands for it until it ends.
+    /// Attributes of the `lrm_rsc_op` element that represents the operation while it is pending.
     pub entry: Vec<(String, String)>,
-    /// Whether the CIB is to have it.
+    /// Whether the pending operation is to be recorded in the CIB.
     pub is_recorded: bool,
 }
 
-/// The end of an operation, with what is to be recorded.
+/// The result of an operation, with the history entries to record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperationEnd {
     /// The resource that it acted on.
@@ -96,55 +97,55 @@ pub struct OperationEnd {
     pub agent: AgentName,
     /// The action that was run.
     pub action: String,
-    /// At which interval.
+    /// The interval of the operation, in milliseconds.
     pub interval_ms: u32,
-    /// The key the request carried.
+    /// The transition key of the request.
     pub key: String,
-    /// Number of the request at the executor.
+    /// The executor's call id.
     pub call: u32,
     /// OCF exit code.
     pub exit: i32,
     /// Execution status, by its number in the CIB.
     pub status: i32,
-    /// Why it failed, in the agent's words.
+    /// The agent's exit reason.
     pub reason: Option<String>,
-    /// The registration is gone.
+    /// Whether the resource has been unregistered.
     pub deleted: bool,
-    /// How long it took, in milliseconds.
+    /// The execution time in milliseconds.
     pub exec_ms: u64,
-    /// The timeout it had, in milliseconds.
+    /// The operation's timeout in milliseconds.
     pub timeout_ms: u64,
     /// What to record: attributes of `lrm_rsc_op` elements.
     pub entries: Vec<Vec<(String, String)>>,
 }
 
-/// What the executor tells.
+/// An event that the executor reports to the controller.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ExecutorEvent {
-    /// An operation was accepted: it runs, or will.
+    /// An operation was accepted, and is running or queued.
     Accepted(Acceptance),
-    /// An operation has ended, or could not begin.
+    /// An operation has completed, or failed to start.
     Ended(Box<OperationEnd>),
-    /// A cancelled operation was not known.
+    /// The operation to cancel was not found.
     NotCancelled {
         /// The resource of the operation.
         resource: String,
         /// The action of the operation.
         action: String,
-        /// At which interval.
+        /// The interval of the operation, in milliseconds.
         interval_ms: u32,
     },
-    /// Answer to a recall.
+    /// Answer to [`ExecutorRequest::Recall`].
     Recalled {
-        /// The ends that still count, in the order in which they came.
+        /// The results that are still relevant, in order of completion.
         ended: Vec<OperationEnd>,
-        /// What has not ended, and where. What is said of Pacemaker Remote nodes here will have no end: the
-        /// connections are given up.
+        /// The pending operations and their nodes. Those on Pacemaker Remote nodes will get no result, because the
+        /// connections are dropped.
         under_way: Vec<(ExecutorPlace, Acceptance)>,
     },
     /// Answer to [`ExecutorRequest::Echo`].
     Echo(u32),
-    /// A resource is forgotten.
+    /// A resource was unregistered.
     Unregistered {
         /// Id of the resource.
         resource: String,

@@ -21,21 +21,21 @@ const VERSION: u8 = 1;
 pub enum Extension {
     /// A message of a newer release. Receivers ignore it.
     Unknown,
-    /// From messaging: this subsystem of the local node is not running, and will answer nothing it was asked so far.
+    /// From messaging: this subsystem of the local node is not running, and will not answer its pending requests.
     SubsystemDown(Room),
     /// From messaging: this subsystem of the local node receives messages from now on.
     SubsystemUp(Room),
     /// From messaging, ahead of the group view: these nodes' processes have exited, but the nodes are still in the ring.
     PeersExited(Vec<NodeId>),
-    /// To messaging.
+    /// To messaging: a request about tenures or claims.
     TenureRequest(TenureRequest),
-    /// From messaging.
+    /// From messaging: an event about tenures or claims.
     TenureEvent(TenureEvent),
     /// From the DC to a controller: an action that needs a claim.
     Invoke {
         /// As in `ControllerPeer::Invoke`.
         action: ActionRequest,
-        /// What its claim requires.
+        /// The conditions for granting the claim.
         terms: Terms,
     },
     /// From the controller to the executor: an operation that needs a claim.
@@ -44,7 +44,7 @@ pub enum Extension {
         place: ExecutorPlace,
         /// As in `ExecutorRequest::Execute`.
         operation: Operation,
-        /// What its claim requires.
+        /// The conditions for granting the claim.
         terms: Terms,
     },
     /// From the executor to the controller: an operation did not get its claim, and has not run.
@@ -56,7 +56,7 @@ pub enum Extension {
         /// The reason.
         refusal: Refusal,
     },
-    /// The same from that controller to the DC.
+    /// From a controller to the DC: an action did not get its claim, and has not run.
     ActionRefused {
         /// The action's transition key.
         key: String,

@@ -7,11 +7,11 @@ use super::HiddenValues;
 /// How to fence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FenceVerb {
-    /// Switch the node off, or cut it off from what it shares.
+    /// Power the node off, or cut off its access to shared resources.
     Off,
-    /// Cut off and let come back.
+    /// Power-cycle the node, or cut it off and then let it return.
     Reboot,
-    /// Let the node back in.
+    /// Power the node on, or unfence it.
     On,
 }
 
@@ -36,40 +36,40 @@ impl FenceVerb {
 /// A request to the fencer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FenceRequest {
-    /// Comes back with the answer.
+    /// The request id, echoed in the answer.
     pub token: u64,
     /// Name of the client.
     pub client: String,
-    /// What it asks for.
+    /// The requested task.
     pub task: FencingTask,
 }
 
-/// What a fencer can be asked.
+/// A task that a client can request from the fencer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FencingTask {
-    /// Fence a node, or let it back in.
+    /// Fence or unfence a node.
     Fence {
         /// The node's name.
         target: String,
         /// What to do with the node.
         action: FenceVerb,
-        /// Time for a device without one of its own, in seconds.
+        /// The timeout in seconds, for devices that have none configured.
         timeout_s: u32,
-        /// Delay in seconds; negative for none at all.
+        /// The fencing delay in seconds; a negative value also disables the devices' configured delays.
         delay_s: i32,
-        /// Be content with a success at most so old, in seconds.
+        /// Succeed without fencing if the same action succeeded within this many seconds.
         tolerance_s: u32,
         /// The node may fence itself.
         allow_self: bool,
         /// The node is given by its id in the cluster.
         by_id: bool,
     },
-    /// A human says that the node is off.
+    /// An administrator confirms manually that the node is off.
     Confirm {
         /// The node's name.
         target: String,
     },
-    /// Register a device and see whether it answers.
+    /// Register a device and check that it responds.
     StartDevice {
         /// Id of the device.
         device: String,
@@ -77,10 +77,10 @@ pub enum FencingTask {
         agent: String,
         /// Parameters for the cluster and for the agent.
         parameters: HiddenValues,
-        /// Time for it, in seconds.
+        /// The timeout in seconds.
         timeout_s: u32,
     },
-    /// Register a device, without a look at it.
+    /// Register a device without checking it.
     RegisterDevice {
         /// Id of the device.
         device: String,
@@ -88,21 +88,21 @@ pub enum FencingTask {
         agent: String,
         /// Parameters for the cluster and for the agent.
         parameters: HiddenValues,
-        /// It lets nodes back in.
+        /// Whether the device provides unfencing.
         unfences: bool,
     },
-    /// Forget a device that was registered so.
+    /// Unregister a device that a client registered.
     StopDevice {
         /// Id of the device.
         device: String,
     },
-    /// Ask a device something that fences nobody.
+    /// Run a read-only action of a device: monitor, list or status.
     AskDevice {
         /// Id of the device.
         device: String,
-        /// The question, which changes nothing.
+        /// The read-only action.
         question: DeviceQuestion,
-        /// Time for it, in seconds.
+        /// The timeout in seconds.
         timeout_s: u32,
     },
     /// Add devices to a topology level.
@@ -111,54 +111,54 @@ pub enum FencingTask {
         id: String,
         /// The nodes that the level is for.
         target: Option<LevelTarget>,
-        /// Its index, 1 to 9.
+        /// The index of the level, 1 to 9.
         index: u32,
         /// Devices in the order in which they must succeed.
         devices: Vec<String>,
     },
-    /// Empty a topology level.
+    /// Remove a topology level.
     RemoveLevel {
         /// The nodes of the level.
         target: LevelTarget,
-        /// Its index; 0 for all.
+        /// The index of the level; 0 for all levels.
         index: u32,
     },
-    /// Devices that can fence a node, or all.
+    /// List the devices that can fence a node, or all devices.
     ListDevices {
         /// The node's name; `None` for all devices.
         target: Option<String>,
     },
-    /// Past operations, of one node or of all.
+    /// Query the fencing history of one node or of all.
     History {
         /// The node's name; `None` for all nodes.
         target: Option<String>,
     },
-    /// Forget past operations, of one node or of all.
+    /// Clear the fencing history of one node or of all.
     CleanUpHistory {
         /// The node's name; `None` for all nodes.
         target: Option<String>,
     },
-    /// Compare past operations with those of all peers.
+    /// Synchronise the fencing history with all peers.
     SynchroniseHistory,
 }
 
-/// What a device can be asked.
+/// A read-only action of a fence device.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DeviceQuestion {
-    /// Whether it can be reached.
+    /// Check that the device is reachable.
     Monitor,
-    /// Which targets it knows.
+    /// List the targets that the device can fence.
     List,
-    /// Whether a target is on.
+    /// Query whether a target is powered on.
     Status(String),
 }
 
-/// Nodes of a topology level.
+/// The nodes to which a fencing topology level applies.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LevelTarget {
     /// The node with this name.
     Node(String),
-    /// Nodes in whose name this expression finds a match.
+    /// Nodes whose name matches this regular expression.
     Pattern(String),
     /// Nodes with an attribute of this value.
     Attribute {
@@ -176,39 +176,39 @@ pub struct FenceDevice {
     pub id: String,
     /// Name of its fence agent.
     pub agent: String,
-    /// It has answered since it was registered.
+    /// Whether the device has responded since it was registered.
     pub verified: bool,
 }
 
-/// What a fencer tells clients, besides the ends of operations.
+/// A notification from the fencer, other than the result of a fencing operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FencerEvent {
-    /// It has begun anew: to the executor, which waits for answers of an earlier one in vain.
+    /// The fencer has restarted, so the executor's pending requests will not be answered.
     Began,
     /// A client registered a device.
     DeviceRegistered(String),
-    /// A client made the fencer forget a device.
+    /// A client unregistered a device.
     DeviceRemoved(String),
-    /// Past operations were added or forgotten.
+    /// Entries were added to or removed from the fencing history.
     HistoryChanged,
-    /// Past operations were compared with those of a peer.
+    /// The fencing history was synchronised with a peer.
     HistorySynchronised,
 }
 
-/// How fencing ended.
+/// The result of a fencing request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FencingResult {
-    /// It is certain that it worked.
+    /// Whether the request is known to have succeeded.
     pub ok: bool,
-    /// No device can do it; trying again is of no use.
+    /// Whether no device can fence the target, so that retrying is pointless.
     pub no_device: bool,
     /// Exit status of the agent, or one that stands for the failure.
     pub exit: i32,
-    /// Execution status, by its number on the classic wire.
+    /// The execution status, as numbered in Pacemaker's protocol.
     pub status: i32,
     /// Why it failed, in one line.
     pub reason: Option<String>,
-    /// What an agent printed.
+    /// The output of the fence agent.
     pub output: String,
 }
 
@@ -234,7 +234,7 @@ impl FencingResult {
     }
 }
 
-/// A fencing operation, past or under way.
+/// A completed or pending fencing operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FencingRecord {
     /// Id of the operation.
@@ -243,54 +243,54 @@ pub struct FencingRecord {
     pub target: String,
     /// `off`, `reboot` or `on`.
     pub action: String,
-    /// The node whose fencer conducts the operation.
+    /// The node whose fencer coordinates the operation.
     pub origin: String,
     /// The node whose fencer ran the device.
     pub delegate: Option<String>,
     /// Name of the client that asked for it.
     pub client: String,
-    /// State, by its number on the classic wire.
+    /// The state of the operation, as numbered in Pacemaker's protocol.
     pub state: u8,
-    /// When it ended, in nanoseconds since 1970; 0 while it runs.
+    /// The completion time in nanoseconds since the epoch; 0 while the operation is pending.
     pub completed_ns: u64,
-    /// How it ended; `None` while it runs.
+    /// The result; `None` while the operation is pending.
     pub result: Option<FencingResult>,
 }
 
 /// The fencer's answer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FenceAnswer {
-    /// The request has ended.
+    /// The request has completed.
     Ended {
         /// The request's token.
         token: u64,
-        /// What became of it.
+        /// The result of the request.
         result: FencingResult,
     },
-    /// It may take this long.
+    /// Updates the timeout of a pending request.
     MayTake {
         /// The request's token.
         token: u64,
         /// Seconds from now.
         seconds: u32,
     },
-    /// Answer to a question for devices.
+    /// Answer to [`FencingTask::ListDevices`].
     Devices {
         /// The request's token.
         token: u64,
-        /// They, in the order in which they would be tried.
+        /// The devices, in the order in which they would be tried.
         devices: Vec<FenceDevice>,
     },
-    /// Answer to a question for past operations.
+    /// Answer to [`FencingTask::History`].
     History {
         /// The request's token.
         token: u64,
-        /// Past operations, and those under way.
+        /// The completed and pending fencing operations.
         records: Vec<FencingRecord>,
     },
 }
 
-/// What a fencer tells of an operation's end.
+/// A notification that a fencing operation has completed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FencerNotice {
     /// The operation's id.
@@ -303,9 +303,9 @@ pub struct FencerNotice {
     pub delegate: Option<String>,
     /// Name of the client that asked for it.
     pub client: String,
-    /// Which fencer was asked.
+    /// The node whose fencer received the request.
     pub origin: String,
-    /// How it ended.
+    /// The result of the operation.
     pub result: FencingResult,
 }
 

@@ -6,8 +6,7 @@ use std::ops::Deref;
 
 use serde::{Deserialize, Serialize};
 
-/// Values by name, of which debug output, and so the log, tells the names alone: a password of a device or a
-/// resource may be among them.
+/// A map whose debug output shows only the keys, so that passwords of devices and resources stay out of the log.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HiddenValues(BTreeMap<String, String>);
 

@@ -1,4 +1,4 @@
-//! What messaging tells.
+//! Membership and quorum notifications from the messaging subsystem.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,35 +13,35 @@ pub struct NodeName {
     pub name: String,
 }
 
-/// The ring and what quorum says of it. Sent at every change, and to a subsystem that starts.
+/// The cluster membership and its quorum state. Sent on every change, and to a subsystem when it starts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {
     /// Sequence number of the ring.
     pub sequence: u64,
-    /// The nodes in it, ascending.
+    /// The member nodes, in ascending order.
     pub members: Vec<NodeId>,
-    /// Whether they may act.
+    /// Whether the partition has quorum.
     pub quorate: bool,
-    /// Whether the verdict is that of the present ring; while it is not, nobody may begin anything.
+    /// Whether quorum has been calculated for this membership. Until it has, no action may start.
     pub settled: bool,
     /// All nodes of the cluster's configuration.
     pub configured: Vec<NodeName>,
 }
 
-/// So many more messages that this node has sent to the subsystem's group, in the order in which it got them, are
-/// with every node of the ring: they outlive this one.
+/// The number of further messages from this node to the subsystem's group, counted in sending order, that every member
+/// has now received. They survive the loss of this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stable(pub u64);
 
-/// The group of one kind of subsystem, at its place in the order of messages.
+/// A membership change of one subsystem's process group, delivered in order with its messages.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupView {
     /// The subsystem whose instances form the group.
     pub room: Room,
-    /// Nodes whose subsystem is there, ascending.
+    /// The nodes on which the subsystem is in the group, in ascending order.
     pub members: Vec<NodeId>,
-    /// Those that came with this change.
+    /// The nodes that joined with this change.
     pub joined: Vec<NodeId>,
-    /// Those that went with this change.
+    /// The nodes that left with this change.
     pub left: Vec<NodeId>,
 }

@@ -1,4 +1,4 @@
-//! What subsystems say to each other, one module per addressee.
+//! The messages between subsystems, with one module per recipient.
 
 mod attributes;
 mod cib;
@@ -50,7 +50,7 @@ macro_rules! bodies {
         #[derive(Debug, Clone, Serialize, Deserialize)]
         pub enum Body {
             $($(#[$doc])* $name($content),)*
-            /// To a subsystem: end in order. From one: it is about to end.
+            /// To a subsystem: shut down gracefully. From a subsystem: it is about to exit.
             Stop,
         }
         $(impl From<$content> for Body {
@@ -62,19 +62,19 @@ macro_rules! bodies {
 }
 
 bodies! {
-    /// From messaging: the ring and quorum.
+    /// From messaging: the cluster membership and quorum state.
     Membership(Membership),
-    /// From messaging: the subsystem's own group.
+    /// From messaging: the membership of the subsystem's process group.
     GroupView(GroupView),
-    /// To the CIB manager.
+    /// A request to the CIB manager.
     CibRequest(CibRequest),
-    /// From the CIB manager.
+    /// An answer from the CIB manager.
     CibAnswer(CibAnswer),
-    /// From the CIB manager, to those who subscribed.
+    /// From the CIB manager to its subscribers: the CIB has changed.
     CibChanged(CibChanged),
-    /// From the CIB manager, to those who subscribed to no more.
+    /// From the CIB manager to subscribers that want no diff: the configuration has changed.
     CibOutdated(CibOutdated),
-    /// To the CIB manager, from its store.
+    /// From the store to the CIB manager: more changes are durable.
     CibKept(CibKept),
     /// Between CIB managers.
     CibPeer(CibPeer),
@@ -88,11 +88,11 @@ bodies! {
     ExecutorRequest(ExecutorRequest),
     /// From the executor.
     ExecutorEvent(ExecutorEvent),
-    /// To the executor, from clients that speak its own protocol.
+    /// To the executor, from clients of its own IPC protocol.
     RelayedClient(RelayedClient),
-    /// From the executor, to such clients.
+    /// From the executor, to clients of its own IPC protocol.
     RelayAnswer(RelayAnswer),
-    /// To the executor, for that of a Pacemaker Remote node.
+    /// To the local executor, for forwarding to a Pacemaker Remote node.
     RemoteRequest(RemoteRequest),
     /// From the executor, about a connection to a Pacemaker Remote node.
     RemoteEvent(RemoteEvent),
@@ -102,9 +102,9 @@ bodies! {
     FenceAnswer(FenceAnswer),
     /// From the fencer, to the controller and to clients.
     FencerNotice(FencerNotice),
-    /// From the fencer, to clients, and to the executor when it begins.
+    /// From the fencer to clients, and to the executor when the fencer starts.
     FencerEvent(FencerEvent),
-    /// Between fencers, in their own form.
+    /// Between fencers, in the fencer's own encoding.
     FencerPeer(Vec<u8>),
     /// To the scheduler.
     ScheduleRequest(ScheduleRequest),
@@ -116,10 +116,10 @@ bodies! {
     ControllerRequest(ControllerRequest),
     /// From the controller, to clients.
     ControllerAnswer(ControllerAnswer),
-    /// To a subsystem, from the watchdog's feeder.
+    /// A health check from the watchdog subsystem.
     HealthQuestion(HealthQuestion),
-    /// To the watchdog's feeder.
+    /// The answer to a health check, for the watchdog subsystem.
     HealthAnswer(HealthAnswer),
-    /// From messaging: what the node has sent to the CIB managers is with all of them.
+    /// From messaging: all nodes have received this node's messages to the CIB managers.
     Stable(Stable),
 }

@@ -1,6 +1,8 @@
-//! Attributes that have just changed. An agent sets its promotion score before it ends, so all attribute managers
-//! know the score before any CIB has the agent's result; the score itself comes to the CIB later. The DC asks its
-//! attribute manager for such values before it plans, and waits for those that are missing.
+//! Recently changed attributes that may not have reached the CIB yet.
+//!
+//! An agent sets its promotion score before it exits, so all attribute managers know the score before any CIB has the
+//! agent's result; the score itself reaches the CIB later. Before it runs the scheduler, the DC asks its attribute
+//! manager for such values and waits for the missing ones.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,13 +11,13 @@ use cib_model::Document;
 
 use crate::{AttributeValue, AttributesRequest, SharedDocument};
 
-/// How long after a change the CIB may lack the value. What is still missing then is not waited for.
+/// How long a changed value may take to reach the CIB. The DC does not wait for it any longer than this.
 pub const WRITTEN_WITHIN: Duration = Duration::from_millis(500);
 
 /// The task of the question. It is answered with the values of each attribute, and then with `Accepted`.
 const TASK: &str = "recent";
 
-/// Asks the attribute manager of this node for what has just changed.
+/// A request to the local attribute manager for the recently changed attributes.
 pub fn question(token: u64) -> AttributesRequest {
     let mut message = Document::new("attrd");
     message.set_attribute(message.root_id(), "task", TASK);
@@ -27,17 +29,17 @@ pub fn is_question(message: &Document) -> bool {
     message.root().attribute("task") == Some(TASK)
 }
 
-/// The answer to the question, as far as it has come.
+/// The recently changed attribute values received so far.
 #[derive(Debug, Default)]
 pub struct Recent(BTreeMap<String, Vec<AttributeValue>>);
 
 impl Recent {
-    /// Takes in the values of one attribute.
+    /// Adds the values of one attribute.
     pub fn add(&mut self, name: String, values: Vec<AttributeValue>) {
         self.0.insert(name, values);
     }
 
-    /// Whether a CIB has all these values. Those of nodes without a state in it do not count.
+    /// Whether a CIB contains all these values. Nodes without a `node_state` in it are ignored.
     pub fn are_in(&self, cib: &Document) -> bool {
         if self.0.is_empty() {
             return true;

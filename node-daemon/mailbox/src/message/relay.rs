@@ -1,31 +1,31 @@
-//! What clients say at endpoints that the executor serves: its own, and on a remote node those of
-//! the cluster, too.
+//! Client messages relayed to and from the executor. It serves its own endpoint, and on a remote node also the
+//! cluster's endpoints.
 
 use serde::{Deserialize, Serialize};
 
 use super::HiddenText;
 
-/// From the clients' subsystem.
+/// A client event that the clients subsystem relays to the executor.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RelayedClient {
-    /// It has begun: nobody is connected.
+    /// The clients subsystem has started or restarted, so no client is connected.
     Began,
     /// A client has connected.
     Connected {
-        /// Its number, which is never used again until [`RelayedClient::Began`].
+        /// The client's id, which is not reused until the next [`RelayedClient::Began`].
         client: u64,
         /// The endpoint's name.
         endpoint: String,
-        /// Id of its process.
+        /// The client's process id.
         pid: i32,
-        /// Name of the user that it runs as.
+        /// The name of the client's user.
         user: String,
-        /// It is root's, the cluster user's or the daemon's own.
+        /// Whether the client runs as root, the cluster user or the daemon's own user.
         privileged: bool,
     },
-    /// It has sent a message.
+    /// A client has sent a message.
     Said {
-        /// Number of the client.
+        /// The client's id.
         client: u64,
         /// The message's number.
         number: i32,
@@ -36,19 +36,19 @@ pub enum RelayedClient {
     },
     /// A client has disconnected.
     Gone {
-        /// Number of the client.
+        /// The client's id.
         client: u64,
     },
 }
 
-/// To the clients' subsystem.
+/// An instruction from the executor to the clients subsystem.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RelayAnswer {
-    /// The executor has begun, and knows none of its clients: they are to connect anew.
+    /// The executor has started or restarted and lost its sessions; its clients must reconnect.
     Began,
     /// Answer a message of a client.
     Respond {
-        /// Number of the client.
+        /// The client's id.
         client: u64,
         /// The message's number.
         number: i32,
@@ -57,14 +57,14 @@ pub enum RelayAnswer {
     },
     /// Send an event to a client.
     Tell {
-        /// To which client.
+        /// The client's id.
         client: u64,
         /// The event as it is to be sent.
         text: HiddenText,
     },
-    /// End the connection of a client.
+    /// Disconnect a client.
     Dismiss {
-        /// Number of the client.
+        /// The client's id.
         client: u64,
     },
 }

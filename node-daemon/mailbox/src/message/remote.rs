@@ -1,11 +1,10 @@
-//! Executors on other machines: what goes through this node's connections to Pacemaker Remote
-//! nodes, and what becomes of the connections themselves. A guest node is one of them.
+//! Requests and events on this node's connections to Pacemaker Remote nodes, including guest nodes.
 
 use serde::{Deserialize, Serialize};
 
 use super::{ExecutorEvent, ExecutorRequest};
 
-/// Where an executor is.
+/// The node on which an executor runs: the local node or a Pacemaker Remote node.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ExecutorPlace {
     /// On this node.
@@ -14,51 +13,52 @@ pub enum ExecutorPlace {
     Remote(String),
 }
 
-/// A request that goes through a connection.
+/// A request to be sent over the connection to a Pacemaker Remote node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemoteRequest {
     /// The name of the Pacemaker Remote node.
     pub node: String,
-    /// What its executor is to do.
+    /// The command.
     pub order: RemoteOrder,
 }
 
-/// What can be asked of a connection.
+/// A command for the connection to a Pacemaker Remote node.
+#[doc(alias = "command")]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RemoteOrder {
-    /// Something of the executor there.
+    /// A request to the remote executor.
     Executor(ExecutorRequest),
-    /// The node has asked to leave, and will be let go once nothing runs on it.
+    /// Accept the remote node's shutdown request; it is released once its resources have stopped.
     LetGo,
-    /// The node is gone, as others have found: the connection counts as lost.
+    /// Declare the connection lost, because the cluster has found that the remote node is gone.
     GiveUp,
 }
 
-/// News from a connection.
+/// An event on the connection to a Pacemaker Remote node, with the node's name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemoteEvent {
     /// The name of the Pacemaker Remote node.
     pub node: String,
-    /// What has happened there.
+    /// The event.
     pub news: RemoteNews,
 }
 
-/// What is told of a connection.
+/// An event on the connection to a Pacemaker Remote node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RemoteNews {
-    /// From the executor there.
+    /// An event from the remote executor.
     Executor(ExecutorEvent),
-    /// The connection is made; the result of the action that made it follows.
+    /// The connection is established. The result of the action that opened it follows.
     Connected {
-        /// Another node had it, and hands it over.
+        /// Whether the connection migrated from another cluster node.
         moved: bool,
-        /// For how long the executor there has run, in seconds, if it tells.
+        /// The uptime of the remote executor in seconds, if it reports one.
         uptime_s: Option<u64>,
-        /// With which state the node wants to begin: `standby`, for instance.
+        /// The start state that the node requests, such as `standby`.
         start_state: Option<String>,
     },
-    /// The connection is gone, and what was under way there will not be heard of.
+    /// The connection was lost; the results of its pending operations will not arrive.
     Lost,
-    /// The node wants to leave in order.
+    /// The remote node requests a graceful shutdown.
     Leaving,
 }

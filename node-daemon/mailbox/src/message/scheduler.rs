@@ -4,16 +4,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::{SharedDocument, SharedTransition};
 
-/// A CIB to plan for.
+/// A request to calculate a transition from a CIB.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ScheduleRequest {
-    /// Comes back with the answer.
+    /// The request id, echoed in the answer.
     pub token: u64,
-    /// The CIB to plan for.
+    /// The CIB from which to calculate the transition.
     pub cib: SharedDocument,
 }
 
-/// What the scheduler has planned.
+/// The transition that the scheduler has calculated.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ScheduleAnswer {
     /// The request's token.

@@ -1,4 +1,6 @@
-//! Messages about tenures and claims. Messaging has this node's [`cluster_tenure::Replica`].
+//! Messages about tenures and claims. A tenure is the period in which a node may be running resources; a claim is the
+//! cluster's permission to run a resource on a node. The messaging subsystem holds this node's
+//! [`cluster_tenure::Replica`].
 
 use cluster_tenure::{Claim, Refusal, Requires, Role, Stamp, State, Summary, Ticket};
 use serde::{Deserialize, Serialize};
@@ -6,24 +8,24 @@ use serde::{Deserialize, Serialize};
 use super::{Body, ExecutorPlace, Extension};
 use crate::{NodeId, Outputs, Room};
 
-/// What the configuration requires for the claim of one action.
+/// The conditions, derived from the configuration, under which an action is granted its claim on a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Terms {
-    /// The most holders; `None` for any number.
+    /// The maximum number of nodes that may hold the claim; `None` for no limit.
     pub limit: Option<u32>,
-    /// What is required of absent nodes.
+    /// The condition that absent nodes must meet, such as having been fenced.
     pub requires: Requires,
     /// Whether the partition must have quorum.
     pub needs_quorum: bool,
 }
 
 impl Terms {
-    /// For an action that came without terms.
+    /// The strictest terms, used for an action that arrived without any.
     pub const STRICTEST: Terms =
         Terms { limit: Some(1), requires: Requires::Fencing, needs_quorum: true };
 }
 
-/// An action that needs a claim.
+/// An action that may run only after the cluster has granted a claim on its resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GatedAction {
     /// `start`
@@ -37,38 +39,38 @@ pub enum GatedAction {
 }
 
 impl GatedAction {
-    /// The role that it claims.
+    /// The resource role that the action claims.
     pub fn role(&self) -> Role {
         if *self == GatedAction::Promote { Role::Promoted } else { Role::Active }
     }
 }
 
-/// To messaging, from a subsystem of its node.
+/// A request about tenures or claims, from a local subsystem to messaging.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum TenureRequest {
-    /// Answered with [`TenureEvent::Decided`].
+    /// Request a claim for an action. Answered with [`TenureEvent::Decided`].
     Claim {
         /// The action's transition key.
         key: String,
-        /// Where it is to run.
+        /// The node on which the action is to run.
         place: ExecutorPlace,
-        /// Id of its resource.
+        /// Id of the action's resource.
         resource: String,
-        /// What it does.
+        /// The action.
         action: GatedAction,
-        /// What its claim requires.
+        /// The conditions for granting the claim.
         terms: Terms,
     },
-    /// What the result of an operation shows.
+    /// Report the resource roles that an operation's result confirms or rules out.
     Result {
-        /// Where it ran.
+        /// The node on which the operation ran.
         place: ExecutorPlace,
-        /// Id of its resource.
+        /// Id of the action's resource.
         resource: String,
         /// The roles that the resource has.
         observed: Vec<Role>,
-        /// The roles that it does not have.
+        /// The roles that the resource does not have, whose claims are released.
         released: Vec<Role>,
         /// The last [`TenureEvent::Progress`] before the operation was queued.
         began: Stamp,
@@ -77,30 +79,30 @@ pub enum TenureRequest {
     Arrived {
         /// Name of its target.
         target: String,
-        /// Id of its resource.
+        /// Id of the action's resource.
         resource: String,
     },
-    /// A remote node is a guest in a resource, or is none.
+    /// Record which resource, if any, hosts a remote node as its guest.
     Machine {
         /// Name of the remote node.
         remote: String,
-        /// Id of the resource.
+        /// Id of the VM or container resource; `None` if the node is not a guest node.
         machine: Option<String>,
     },
-    /// Open this node's tenure.
+    /// Open this node's tenure: from now on it may be running resources.
     Open,
-    /// Close this node's tenure.
+    /// Close this node's tenure: it no longer runs resources.
     Close {
         /// Leave it open if the node holds a claim.
         only_if_idle: bool,
     },
     /// A fence operation succeeded.
     Fenced(Ticket),
-    /// Open or close the tenure of a node that has no replica.
+    /// Open or close the tenure on behalf of a node that has no replica of its own.
     Vouch {
-        /// That node.
+        /// Id of the node.
         node: NodeId,
-        /// Whether it may run resources.
+        /// Whether the node may run resources.
         is_open: bool,
     },
     /// Remove the claims of a node on a resource.
@@ -116,13 +118,14 @@ pub enum TenureRequest {
     List,
 }
 
-/// From messaging.
+/// An event about tenures or claims, from messaging to a local subsystem.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum TenureEvent {
-    /// To the controller and the fencer, when they start and at each change.
+    /// The tenures of all nodes. Sent to the controller and the fencer when they start and on each change.
     Tenures(Summary),
-    /// To the executor, when it starts and when a claim changes that it may release.
+    /// The current position in the history of claims. Sent to the executor when it starts, and when a claim that it may
+    /// release changes.
     Progress(Stamp),
     /// The answer to [`TenureRequest::Claim`].
     Decided {
@@ -151,14 +154,14 @@ pub struct Listing {
 pub struct HolderListing {
     /// Name of the node.
     pub name: String,
-    /// Its tenure, and whether it is in the ring; `None` for a remote node.
+    /// The state of the node's tenure, and whether the node is a member; `None` for a remote node.
     pub tenure: Option<(State, bool)>,
-    /// What it holds.
+    /// The claims that the node holds.
     pub claims: Vec<Claim>,
 }
 
 impl TenureRequest {
-    /// Sends it. Messaging takes what is addressed to its own kind in every wiring that carries messages between nodes.
+    /// Sends this request to the local messaging subsystem.
     pub fn send(self, out: &mut Outputs) {
         out.all(Room::Messaging, Extension::TenureRequest(self));
     }

@@ -1,19 +1,19 @@
-//! What is said between the watchdog's feeder and the subsystems it looks after.
+//! Health checks between the watchdog subsystem and the subsystems that it monitors.
 
 use serde::{Deserialize, Serialize};
 
-/// Asks a subsystem of the own node how it is. Its loop answers.
+/// A health check for a local subsystem, which its event loop answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthQuestion {
-    /// Given back in the answer.
+    /// The sequence number of the check, echoed in the answer.
     pub round: u64,
 }
 
-/// How a subsystem is.
+/// A subsystem's answer to a health check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthAnswer {
-    /// Number of the question that is answered.
+    /// The sequence number of the health check being answered.
     pub round: u64,
-    /// Whether the node may go on. One that may not is no longer fed.
+    /// Whether the node may keep running. If not, the watchdog is no longer fed.
     pub is_fit: bool,
 }

@@ -1,4 +1,4 @@
-//! What clients of the configuration service say and hear.
+//! The requests and responses of the cfg service.
 
 use std::net::IpAddr;
 
@@ -16,61 +16,62 @@ const ADDRESS: usize = 256;
 /// The version of the record that describes a node.
 const VERSION: u32 = 1;
 
-/// How a client wants this node to stop.
+/// The mode of a client's request to shut this node down.
+#[doc(alias = "shutdown")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stop {
-    /// When all who follow agree.
+    /// Shut down only if all tracking clients agree.
     Ask,
-    /// Once all who follow were told.
+    /// Shut down after notifying all tracking clients, regardless of their answers.
     Tell,
-    /// At once, without asking or telling anybody.
+    /// Shut down immediately, without notifying clients.
     AtOnce,
 }
 
-/// A request to the configuration service.
+/// A request to the cfg service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
-    /// The links in the old form.
+    /// Query the link status, in the legacy format.
     Links,
-    /// Use links again that are off, as old versions had them.
+    /// Re-enable faulty links (a legacy request).
     EnableLinks,
-    /// Have a node end at once.
+    /// Make a node exit immediately.
     Kill {
-        /// The node; zero is none.
+        /// The node id; 0 is not a valid node.
         node: u32,
-        /// Why it is to end, in the words of the client.
+        /// The client's reason for killing the node.
         reason: String,
     },
-    /// Stop this node in the way that the client wants.
+    /// Shut this node down in the given mode.
     Stop(Stop),
-    /// An answer to the question whether this node may stop.
+    /// A tracking client's answer to a shutdown request: true to allow it.
     Vote(bool),
-    /// The addresses of a node; `None` for this one.
+    /// Query the addresses of a node; `None` for the local node.
     Addresses(Option<NodeId>),
-    /// The id of this node.
+    /// Query the id of the local node.
     LocalId,
-    /// Have all nodes read their configuration again.
+    /// Make all nodes reload `corosync.conf`.
     Reload,
-    /// Open the files of the log anew.
+    /// Reopen the log files.
     ReopenLogs,
-    /// The links to a node.
+    /// Query the status of the links to a node.
     Node {
-        /// The node; zero is none.
+        /// The node id; 0 is not a valid node.
         node: u32,
         /// The version of the record that the client knows.
         version: u32,
     },
-    /// Ask this client before the node stops.
+    /// Subscribe to shutdown requests, so that this client is asked before the node shuts down.
     Track,
-    /// Ask it no more.
+    /// Unsubscribe from shutdown requests.
     StopTracking,
 }
 
 impl Request {
-    /// Reads one; `None` when there is no such request.
+    /// Decodes a request; `None` for an unknown request type.
     ///
     /// # Errors
-    /// When it has an impossible value.
+    /// When the request is truncated or has an invalid field.
     pub fn decode(bytes: &[u8]) -> Result<Option<Request>, Malformed> {
         let fields = Fields(bytes);
         Ok(Some(match fields.u32(0)? {
@@ -122,19 +123,19 @@ impl Request {
 /// A link from this node to another.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Link {
-    /// Its number, from 0.
+    /// The link number, from 0.
     pub number: u8,
-    /// Whether answers come back.
+    /// Whether the peer responds on this link.
     pub connected: bool,
-    /// Bytes of the largest datagram that was answered.
+    /// The link's MTU: the size in bytes of the largest datagram that the peer has acknowledged.
     pub mtu: u32,
-    /// This node's address on it.
+    /// This node's address on the link.
     pub own: String,
-    /// The address of the other node on it.
+    /// The peer's address on the link.
     pub other: String,
 }
 
-/// A node of the cluster's configuration, as this one sees it.
+/// A configured node, with the status of this node's links to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeLinks {
     /// The id of the node.

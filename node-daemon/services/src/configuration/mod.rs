@@ -1,4 +1,4 @@
-//! The configuration service: nodes and their links, reloading, and stopping nodes.
+//! The cfg service: node and link status, configuration reloads, and node shutdown.
 
 mod messages;
 mod stopping;

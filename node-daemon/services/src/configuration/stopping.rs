@@ -1,4 +1,4 @@
-//! The question whether this node may stop, and what those who follow say to it.
+//! Negotiates a shutdown request with the clients that track shutdowns.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,9 +9,9 @@ use crate::{Client, Code};
 /// What came of the question.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Outcome {
-    /// Who wants the node to stop.
+    /// The client that requested the shutdown.
     pub asker: Client,
-    /// Whether it may.
+    /// Whether the shutdown was accepted.
     pub accepted: bool,
 }
 

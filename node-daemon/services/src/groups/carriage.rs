@@ -1,6 +1,7 @@
-//! How messages of clients travel in messages of the ring: behind a byte that says what they are.
+//! Wraps client messages in ring messages, behind a one-byte type tag.
 //!
-//! Clients send up to what the ring takes at once, so that the longest have no room for that byte. They go as two.
+//! A client message may be as long as the ring's limit, which leaves no space for the tag. Such a message is sent as
+//! two.
 
 use bytes::Bytes;
 use cpg::group::MAX_MESSAGE;

@@ -1,4 +1,4 @@
-//! Iterations: a client goes through the groups as they were when it began.
+//! Iterations over a snapshot of the process groups.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

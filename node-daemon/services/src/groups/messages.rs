@@ -1,4 +1,4 @@
-//! What clients of the groups say and hear.
+//! The requests, responses and events of the CPG service.
 
 use bytes::Bytes;
 use cluster_ipc::Packet;
@@ -8,17 +8,17 @@ use cpg::{GroupName, Member};
 use crate::fields::{Fields, HEADER, Layout, Malformed};
 use crate::{Code, Payload};
 
-/// Most members in each list of an event: client libraries copy them to a place of this size.
+/// The maximum number of members in each list of an event; client libraries copy them to an array of this size.
 pub const MAX_MEMBERS: usize = 128;
 
-/// Where in the parts of a long message a part belongs.
+/// The position of a fragment in a fragmented message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Part {
-    /// Its beginning.
+    /// The first fragment.
     First = 1,
-    /// More of it.
+    /// A middle fragment.
     Middle = 2,
-    /// Its end.
+    /// The last fragment.
     Last = 3,
 }
 
@@ -28,7 +28,7 @@ impl Part {
     }
 }
 
-/// What an iteration goes through.
+/// The scope of an iteration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Selection {
     /// The names of all groups.
@@ -39,16 +39,16 @@ pub enum Selection {
     All,
 }
 
-/// A request to the groups.
+/// A request to the CPG service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
     /// Join a group, as the member with this process id.
     Join {
         /// The name of the group.
         group: GroupName,
-        /// The client, as it numbers itself.
+        /// The process id that the client reports.
         process: ProcessId,
-        /// It wants to be told the present ring after its first view.
+        /// Whether the client wants the current ring membership after its first group view.
         wants_ring: bool,
     },
     /// Leave the group that the connection is in.
@@ -64,25 +64,25 @@ pub enum Request {
         /// The bytes of the part.
         payload: Payload,
     },
-    /// Who is in a group.
+    /// Query the members of a group.
     Members(GroupName),
     /// The id of this node.
     LocalId,
     /// Begin an iteration; the answer has its number.
     Iterate(Selection),
-    /// The next of an iteration.
+    /// Get the next entry of an iteration.
     Next(u64),
     /// End the iteration with this number.
     EndIteration(u64),
-    /// The client goes, and wants to hear nothing more.
+    /// The client is disconnecting and wants no further events.
     Finalize,
 }
 
 impl Request {
-    /// Reads one; `None` when there is no such request.
+    /// Decodes a request; `None` for an unknown request type.
     ///
     /// # Errors
-    /// When it has an impossible value.
+    /// When the request is truncated or has an invalid field.
     pub fn decode(bytes: Vec<u8>) -> Result<Option<Request>, Malformed> {
         let fields = Fields(&bytes);
         Ok(Some(match fields.u32(0)? {
@@ -118,14 +118,14 @@ impl Request {
     }
 }
 
-/// An answer of the groups.
+/// A response of the CPG service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
     /// Whether the client is now in the group.
     Joined(Code),
     /// Whether the client has left its group.
     Left(Code),
-    /// To a part of a long message.
+    /// The response to a message fragment.
     Fragment(Code),
     /// The members of a group.
     Members(Vec<Member>),
@@ -137,7 +137,7 @@ pub enum Answer {
     Next(Result<(GroupName, Option<Member>), Code>),
     /// Whether there was an iteration of that number.
     IterationEnded(Code),
-    /// To the end of the client.
+    /// The response to a finalize request.
     Finalized,
 }
 
@@ -208,7 +208,7 @@ pub enum Event {
         /// The bytes of the part.
         payload: Bytes,
     },
-    /// The ring has changed, or is this one.
+    /// The current ring membership, initially and after each change.
     Ring(RingView),
 }
 

@@ -1,7 +1,7 @@
-//! The groups: each client is a process that can be in one.
+//! The CPG (closed process group) service. Each connection can be in one group.
 //!
-//! What needs the ring waits while the ring forms or its queue is full, and the client with it: its next request is
-//! not taken before.
+//! A request that needs the ring waits while the membership is forming or the send queue is full. The client's next
+//! request is not read until then.
 
 mod carriage;
 mod iteration;

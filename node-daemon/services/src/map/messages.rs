@@ -1,11 +1,11 @@
-//! What clients of the map say.
+//! The requests of the cmap service.
 
 use crate::Code;
 use crate::fields::{Fields, HEADER, Layout, Malformed};
 
 use super::Value;
 
-/// Which changes a tracker is told.
+/// A bit mask of the key changes that a tracker reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Changes(pub i32);
 
@@ -16,57 +16,57 @@ impl Changes {
     pub const CHANGED: i32 = 2;
     /// Keys that are new.
     pub const ADDED: i32 = 4;
-    /// The tracker's name is the beginning of keys.
+    /// The tracker's name is a key prefix instead of a whole key.
     pub const PREFIX: i32 = 8;
 }
 
-/// Which map a client looks at.
+/// The cmap database that a client has selected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Which {
-    /// The configuration, and what follows from it.
+    /// The configuration and runtime keys.
     #[default]
     Configuration,
     /// The counters, under `stats.`.
     Statistics,
 }
 
-/// A request to the map.
+/// A request to the cmap service.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Request {
-    /// Set a key; `None` if the bytes are no value of their type.
+    /// Set a key. The value is `None` if its bytes are invalid for its type.
     Set(String, Option<Value>),
     /// Delete the key of this name.
     Delete(String),
-    /// The value of a key, if it has no more bytes than this. Zero asks for its type and length.
+    /// Get the value of a key, if it fits in this many bytes. Zero requests only its type and length.
     Get(String, u64),
-    /// Add to a number.
+    /// Add a step to the integer value of a key.
     Add(String, i32),
-    /// Begin an iteration of the keys that begin like this.
+    /// Start an iteration over the keys with this prefix.
     Iterate(String),
-    /// The next of an iteration.
+    /// Get the next key of an iteration.
     Next(u64),
     /// End the iteration with this number.
     EndIteration(u64),
-    /// Tell of changes of a key, with the client's own number in every event.
+    /// Subscribe to changes of a key or key prefix.
     Track {
-        /// The key, or the beginning of keys; none for all.
+        /// The key or key prefix; empty for all keys.
         key: String,
-        /// The kinds of changes that are told.
+        /// The kinds of change to report.
         changes: Changes,
-        /// The number that every event repeats.
+        /// The client's context value, echoed in every event.
         context: u64,
     },
     /// End the tracker with this number.
     StopTracking(u64),
-    /// Look at a map; `None` if there is no such map.
+    /// Select a database; `None` if the requested one does not exist.
     Select(Option<Which>),
 }
 
 impl Request {
-    /// Reads one; `None` when there is no such request.
+    /// Decodes a request; `None` for an unknown request type.
     ///
     /// # Errors
-    /// When it has an impossible value.
+    /// When the request is truncated or has an invalid field.
     pub fn decode(bytes: &[u8]) -> Result<Option<Request>, Malformed> {
         let fields = Fields(bytes);
         // Names that are no text are none of any key.

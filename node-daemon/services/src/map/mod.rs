@@ -1,4 +1,4 @@
-//! The map: typed values by name, which clients read, follow and change.
+//! The cmap service: a typed key-value store that clients read, track and change.
 
 mod messages;
 mod value;

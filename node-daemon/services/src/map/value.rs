@@ -1,8 +1,8 @@
-//! Values of the map, each with a type that clients ask for exactly.
+//! Typed cmap values. Clients must request a value with its exact type.
 
 use std::fmt;
 
-/// A value of the map.
+/// A typed cmap value.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Value {
     /// A signed number of 8 bits.
@@ -21,9 +21,9 @@ pub enum Value {
     I64(i64),
     /// An unsigned number of 64 bits.
     U64(u64),
-    /// A number with a point, in 32 bits.
+    /// A 32-bit floating-point number.
     Float(f32),
-    /// A number with a point, in 64 bits.
+    /// A 64-bit floating-point number.
     Double(f64),
     /// Text, which ends with a NUL on the wire.
     Text(String),
@@ -77,8 +77,8 @@ impl Value {
         }
     }
 
-    /// Reads a value that a client sets. Numbers may have more bytes than they need; text ends where it says, or
-    /// with the bytes. Nothing if there is no such type, or the bytes are none of it.
+    /// Decodes a value that a client sets. Numbers may have trailing bytes; text ends at a NUL or with the bytes.
+    /// Returns `None` if the type is unknown or the bytes are invalid for it.
     pub fn read(kind: u8, bytes: &[u8]) -> Option<Value> {
         fn number<const N: usize>(bytes: &[u8]) -> Option<[u8; N]> {
             bytes.get(..N)?.try_into().ok()
@@ -103,7 +103,7 @@ impl Value {
         })
     }
 
-    /// Reads a value as it is shown, of a type by its name.
+    /// Parses a value from its display form, given the name of its type.
     pub fn parse(type_name: &str, text: &str) -> Option<Value> {
         Some(match type_name {
             "i8" => Value::I8(text.parse().ok()?),
@@ -122,7 +122,7 @@ impl Value {
         })
     }
 
-    /// A whole number with a step added, which goes round at the end of its type; nothing for other types.
+    /// An integer plus `step`, wrapping on overflow; `None` for other types.
     pub fn stepped(&self, step: i32) -> Option<Value> {
         Some(match self {
             Value::I8(number) => Value::I8(number.wrapping_add(step as i8)),

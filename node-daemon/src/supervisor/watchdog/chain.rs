@@ -1,5 +1,5 @@
-//! From the loss of quorum to the reset, on a virtual clock: questions and late answers, supervisors that are killed
-//! and started again at the worst moments, and a device that is fed by opening and by closing it.
+//! Simulates the path from quorum loss to the watchdog reset on a virtual clock, with late health check replies,
+//! supervisors killed and restarted at the worst moments, and a device for which open and close count as keepalives.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

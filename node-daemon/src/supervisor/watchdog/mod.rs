@@ -1,10 +1,9 @@
-//! The watchdog of the machine: fed while the subsystems answer and the node may go on, disarmed when it has
-//! stopped in order.
+//! The host's watchdog: it gets keepalives while the subsystems are healthy and the node may keep running, and is
+//! disarmed after a clean shutdown.
 //!
-//! Eight times in the watchdog's time those subsystems are asked without which the node could neither be led
-//! nor fence itself. A node that hangs, whose subsystems end, that wants to be taken down, or that has lost
-//! the others who count on its end, is not fed any more. [`fencing::watchdog::FeedingPlan`] counts how long it
-//! then takes until the machine is reset.
+//! The subsystems that the node needs to obey the DC and to self-fence are health-checked eight times per watchdog
+//! timeout. Keepalives stop if the node hangs, its subsystems exit, it requests self-fencing, or it has lost the peers
+//! that rely on its reset. [`fencing::watchdog::FeedingPlan`] calculates the time from then until the reset.
 
 #[cfg(test)]
 mod chain;

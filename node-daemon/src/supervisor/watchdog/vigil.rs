@@ -1,4 +1,4 @@
-//! Who has answered, and so when to arm the watchdog and to feed it.
+//! Tracks health check replies and decides when to arm the watchdog and send keepalives.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -39,8 +39,7 @@ pub(super) struct Vigil {
 }
 
 impl Vigil {
-    /// Over a watchdog that has just been armed, on a node where nothing runs yet. It is to reset the machine
-    /// within twice the time `timeout`.
+    /// For a newly armed watchdog on a node that runs no resources yet. The host must be reset within twice `timeout`.
     pub fn new(now: Duration, timeout: Duration) -> Vigil {
         let plan = FeedingPlan::new(timeout);
         Vigil {
@@ -55,8 +54,8 @@ impl Vigil {
         }
     }
 
-    /// On a node that was guarded before, and may have been given up since: its watchdog runs on, and to open it
-    /// would feed it. If it has not reset the machine when its time is over, it was not armed.
+    /// For a node whose watchdog was armed earlier and that may have been declared dead since. The watchdog is still
+    /// counting, and opening it would send a keepalive. If the timeout passes without a reset, it was not armed.
     pub fn resumed(now: Duration, timeout: Duration) -> Vigil {
         let plan = FeedingPlan::new(timeout);
         let feeder = Feeder::resuming(now, plan.device).trusting(plan.trust);

@@ -1,4 +1,4 @@
-//! What administrators and programs order of a running node.
+//! Handles control requests from administrators and corosync clients.
 
 use cluster_configuration::keys::{Effect, KeyChange};
 use cluster_configuration::orders::{Answer, Caller, Code, Counters, Order};

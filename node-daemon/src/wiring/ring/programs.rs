@@ -1,4 +1,4 @@
-//! Programs written for corosync: their connections with this node, and what they hear of its ring.
+//! Corosync clients: their IPC connections and the ring notifications that they receive.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;

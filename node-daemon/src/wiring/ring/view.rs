@@ -1,4 +1,4 @@
-//! What programs see of a node, worked out from the report that the node's own tools read.
+//! The node's state as corosync clients see it, derived from the ring status report.
 
 use std::net::IpAddr;
 

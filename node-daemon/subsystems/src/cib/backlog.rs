@@ -1,7 +1,7 @@
-//! Other nodes' changes that wait on a node where nobody looks at the CIB.
+//! Batches other nodes' CIB changes on a node where no client is reading the CIB.
 //!
-//! Every node of a large cluster makes every change. Made in a row they find the CIB in the cache, and share one write to the
-//! disk. Any other input has them made first, so no answer is older for it.
+//! Every node of a large cluster applies every change. A batch benefits from the CPU cache and shares one disk write.
+//! Any other input flushes the backlog first, so no answer is stale.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ pub(super) struct Backlog {
 }
 
 impl Backlog {
-    /// Keeps a message, or gives it back if it has to be handled now.
+    /// Queues a message, or returns it if it must be handled immediately.
     pub fn keep(&mut self, now: Duration, from: NodeId, message: CibPeer) -> Option<CibPeer> {
         let CibPeer::Apply { updates, .. } = &message else { return Some(message) };
         let elements = updates.iter().try_fold(self.elements + 1, |sum, update| match update {
@@ -37,12 +37,12 @@ impl Backlog {
         None
     }
 
-    /// When the changes have to be made.
+    /// The deadline for applying the queued changes.
     pub fn until(&self) -> Option<Duration> {
         self.until
     }
 
-    /// All of them in their order, with their senders.
+    /// Removes and returns all queued messages in order, with their senders.
     pub fn take(&mut self) -> Vec<(NodeId, CibPeer)> {
         std::mem::take(self).changes
     }

@@ -1,4 +1,4 @@
-//! What the files of a CIB need of a file system, so that a simulated one can take its place.
+//! The file system operations that CIB storage needs, as traits so that tests can simulate a disk.
 
 use std::fmt::Debug;
 use std::fs::{self, DirBuilder, File, OpenOptions};
@@ -8,43 +8,43 @@ use std::path::{Path, PathBuf};
 
 use crate::ownership::share;
 
-/// A directory. Changes of its names become durable in the order in which they were made, with
-/// [`sync`](Directory::sync) at the latest. Errors are those of the system calls.
+/// A directory that holds CIB files. Changes to its entries become durable in the order in which they were made, at the
+/// latest with [`sync`](Directory::sync). Errors are those of the system calls.
 pub trait Directory: Debug {
-    /// A file of it that is open for writing.
+    /// A file in this directory that is open for writing.
     type File: OpenFile;
 
-    /// Where it is, for messages.
+    /// The path of the directory, for log and error messages.
     fn path(&self) -> &Path;
     /// The whole content of a file.
     fn read(&self, name: &str) -> io::Result<Vec<u8>>;
-    /// Opens a file, which is made if it is missing and emptied if `truncate` is set.
+    /// Opens a file for writing, creating it if it is missing and emptying it if `truncate` is set.
     fn open(&self, name: &str, truncate: bool) -> io::Result<Self::File>;
-    /// Replaces `to` in one step.
+    /// Renames `from` to `to`, replacing `to` atomically.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
-    /// Gives a file a second name.
+    /// Creates a hard link to a file.
     fn link(&self, from: &str, to: &str) -> io::Result<()>;
-    /// Removes one name of a file.
+    /// Unlinks a file.
     fn remove(&self, name: &str) -> io::Result<()>;
-    /// Makes a directory within; fails if the name is taken.
+    /// Creates a subdirectory; fails if the name exists.
     fn create_folder(&self, name: &str) -> io::Result<()>;
-    /// All names, that of the file written last at the front.
+    /// The names of all entries, most recently modified first.
     fn latest_first(&self) -> Vec<String>;
-    /// Makes the names durable, not the content of the files.
+    /// Makes the directory entries durable (`fsync`), but not the contents of the files.
     fn sync(&self) -> io::Result<()>;
 }
 
-/// A file that is open for writing. Any part of what was not synced may be missing after a power cut.
+/// A file that is open for writing. After a power failure, any part of the unsynced data may be missing.
 pub trait OpenFile: Debug {
-    /// Its length in bytes.
+    /// The length of the file in bytes.
     fn size(&self) -> io::Result<u64>;
-    /// Writes all of `bytes`, beginning so many bytes into the file.
+    /// Writes all of `bytes` at byte `offset`.
     fn write(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
-    /// Makes content and length durable, not the name.
+    /// Makes the file's content and length durable, but not its directory entry.
     fn sync(&self) -> io::Result<()>;
 }
 
-/// A directory of this machine. Its files belong to its owner, and nobody else can read them.
+/// A directory on the real file system. Its files belong to the directory's owner, and no other user can read them.
 #[derive(Debug)]
 pub struct SystemDirectory(PathBuf);
 

@@ -1,4 +1,4 @@
-//! What this node decides about requests before they are ordered.
+//! Checks that the local node makes on CIB requests before it multicasts them.
 
 use cib_model::Document;
 use cib_model::manager::{self, Host};
@@ -11,7 +11,7 @@ use crate::fencer::{WatchdogCheck, concerns_watchdog};
 /// Finds the groups of a user.
 pub type GroupsOf = fn(&str) -> Vec<String>;
 
-/// Whether a change has to be judged by the manager of the node that is asked, before it is ordered.
+/// Whether the CIB manager that receives this update must check it locally before multicasting it.
 pub fn concerns_one_node(update: &CibUpdate) -> bool {
     matches!(update, CibUpdate::Upgrade) || concerns_watchdog(update)
 }

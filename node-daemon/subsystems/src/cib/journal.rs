@@ -1,13 +1,13 @@
-//! The journal of the CIB on disk: what changed since the whole CIB was written.
+//! The on-disk CIB journal: the changes since the last full write of the CIB.
 //!
-//! Records behind a header that names, by its digest, the CIB they continue, and its certificate. A record is a
-//! patch with its length, its digest and the certificate of the CIB after it, so that one that a crash has torn
-//! is known and ends the journal. A record without a patch gives a new certificate alone.
+//! The header identifies the base CIB by its digest and holds its certificate (last quorate version). Each record holds
+//! a patch with its length and digest, and the certificate of the resulting CIB. A record torn by a crash is therefore
+//! detected, and ends the journal. A record without a patch only updates the certificate.
 //!
-//! There are two files, of fixed size, in turns. The journal of a new whole CIB is begun before that CIB takes
-//! the place of the old one, so whichever of the two a crash leaves has its journal beside it. Writing to blocks
-//! that the file has already spares the file system's own journal: a record is durable in half the time. What
-//! was in them before is told from records by the header's salt.
+//! Two fixed-size files are used alternately. The journal for a new full CIB is created before that CIB replaces the
+//! old one, so whichever CIB survives a crash has its journal. Overwriting allocated blocks bypasses the file system's
+//! own journal, which halves the time to make a record durable. The salt in the header distinguishes records from stale
+//! data.
 
 use std::io::{self, Write};
 
@@ -27,7 +27,7 @@ const MAGIC: &str = "understudy-cib-journal-3";
 /// What those of all versions begin with.
 const ANY_MAGIC: &str = "understudy-cib-journal-";
 
-/// What one change adds to the journal.
+/// One journal record, which holds one CIB change.
 #[derive(Debug, Clone)]
 pub struct Record {
     /// The patch, empty if there is none.
@@ -42,7 +42,7 @@ impl Record {
         Some(Record { patch: without_status(patch)?, certificate })
     }
 
-    /// The record of a new certificate of the same CIB.
+    /// A record that updates only the CIB's certificate (last quorate version).
     pub fn certified(certificate: Certificate) -> Record {
         Record { patch: String::new(), certificate }
     }
@@ -61,7 +61,7 @@ fn sum(salt: &str, patch: &str, certificate: &str) -> String {
     digest::md5_hex(format!("{salt} {certificate} {patch}"))
 }
 
-/// Which of the two files, and its place among all that were ever begun.
+/// Identifies a journal: which of the two files it uses, and its sequence number.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Turn {
     /// The file that continues the CIB on disk.
@@ -70,7 +70,7 @@ pub struct Turn {
     number: u64,
 }
 
-/// A journal that is added to.
+/// A journal that is open for appending.
 #[derive(Debug)]
 pub struct Journal<F> {
     file: F,
@@ -79,11 +79,11 @@ pub struct Journal<F> {
 }
 
 impl<F: OpenFile> Journal<F> {
-    /// An empty journal that continues `base`, which is about to take the place of the CIB on disk, whose
-    /// journal has the turn `before`.
+    /// Creates an empty journal for `base`, which is about to replace the CIB on disk. `before` identifies the journal
+    /// of the CIB being replaced.
     ///
     /// # Errors
-    /// As the system says.
+    /// When a system call fails.
     pub fn begin(
         directory: &impl Directory<File = F>,
         base: &Document,
@@ -105,15 +105,15 @@ impl<F: OpenFile> Journal<F> {
         Ok((Journal { file, end: header.len(), salt }, turn))
     }
 
-    /// How many bytes can be added.
+    /// The free space in the journal, in bytes.
     pub fn room(&self) -> usize {
         SIZE - self.end
     }
 
-    /// Adds records, durably. False, and nothing is added, when there is no room for them.
+    /// Appends records durably. Returns false, and appends nothing, if they do not fit.
     ///
     /// # Errors
-    /// As the system says.
+    /// When a system call fails.
     pub fn append(&mut self, records: &[Record]) -> io::Result<bool> {
         let mut bytes = Vec::new();
         for record in records {
@@ -214,8 +214,8 @@ fn continued(bytes: &[u8], header: &str, file: usize) -> Option<Found> {
     Some(Found { turn: Turn { file, number }, salt, certificate, records: records.to_vec() })
 }
 
-/// A CIB with what its journal in `directory` says has changed since, as far as it can be read, its
-/// certificate, and the journal's turn.
+/// Applies the readable records of the journal in `directory` to `base`. Returns the resulting CIB, its certificate,
+/// and the journal's identity.
 pub fn replay(directory: &impl Directory, base: Document) -> (Document, Certificate, Turn) {
     let files = [0, 1].map(|file| read(directory, file).unwrap_or_default());
     let highest = files.iter().filter_map(|bytes| number(bytes)).max().unwrap_or(0);

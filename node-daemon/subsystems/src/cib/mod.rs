@@ -31,7 +31,7 @@ use cluster_mailbox::{
 use self::backlog::Backlog;
 use crate::fencer::WatchdogCheck;
 
-/// See the [module](self).
+/// The CIB manager subsystem of one node (Pacemaker's `pacemaker-based`). See the [module](self).
 pub struct CibManager {
     me: NodeId,
     manager: Manager<host::Node>,
@@ -40,7 +40,7 @@ pub struct CibManager {
 }
 
 impl CibManager {
-    /// The manager of a node, with what its disk holds.
+    /// Creates the CIB manager of a node, and loads the CIB from `store`.
     pub fn new(me: NodeId, name: &str, mut store: Box<dyn Store>, schema: &str) -> CibManager {
         let (document, certificate) = match store.load() {
             Loaded::Found(document, _) if planted(Mutation::ForgetCertificate) => {
@@ -67,19 +67,19 @@ impl CibManager {
         self.manager.document()
     }
 
-    /// Groups of users are found so; without it nobody is in any.
+    /// Sets the function that looks up a user's groups, for ACLs. By default users have no groups.
     pub fn with_groups(mut self, groups_of: GroupsOf) -> CibManager {
         self.manager.host_mut().groups_of = groups_of;
         self
     }
 
-    /// A time for watchdog fencing that does not suit this node's watchdog is refused.
+    /// Rejects changes that set a watchdog fencing timeout that is incompatible with this node's watchdog.
     pub fn with_watchdog(mut self, check: WatchdogCheck) -> CibManager {
         self.manager.host_mut().watchdog = Some(check);
         self
     }
 
-    /// An upgrade that is asked of this node goes to this schema at most.
+    /// Sets the newest schema to which an upgrade request on this node may upgrade the CIB.
     pub fn with_newest_schema(mut self, newest_schema: Schema) -> CibManager {
         self.manager.host_mut().newest_schema = newest_schema;
         self
@@ -91,7 +91,7 @@ impl CibManager {
         self
     }
 
-    /// How many ordered changes were applied.
+    /// The number of replicated changes that this manager has applied.
     pub fn applied(&self) -> u64 {
         self.manager.applied()
     }

@@ -1,4 +1,4 @@
-//! The CIB on disk: a crash at any instant leaves the old one or the new one.
+//! Persists the CIB on disk. A crash at any time leaves either the old or the new version.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -19,18 +19,18 @@ const BACKUPS: u32 = 100;
 /// The record of changes that were acknowledged without a majority.
 const LOCAL_CHANGES: &str = "cib.local-changes";
 
-/// Why a file is not used.
+/// Why a CIB file could not be loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
-    /// It cannot be read.
+    /// The file cannot be read.
     #[error("{path}: {source}")]
     Io {
         /// Path of the file.
         path: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
-    /// It is no CIB.
+    /// The file is not a valid CIB.
     #[error("{path}: {reason}")]
     Corrupt {
         /// Path of the file.
@@ -38,7 +38,7 @@ pub enum LoadError {
         /// What is wrong with the content.
         reason: String,
     },
-    /// Its digest is not that of the file beside it.
+    /// The file's digest does not match its `.sig` file.
     #[error("{path}: the content does not match its digest; it was changed by hand or by a fault")]
     Modified {
         /// Path of the file.
@@ -46,41 +46,41 @@ pub enum LoadError {
     },
 }
 
-/// What there is.
+/// The result of loading the CIB from a store.
 #[derive(Debug)]
 pub enum Loaded {
-    /// A CIB, and how far it is the cluster's.
+    /// The stored CIB and its certificate (last quorate version).
     Found(Document, Certificate),
     /// There is no file: the node has never had a CIB.
     Nothing,
-    /// Files, but none that can be used.
+    /// CIB files exist, but none is usable.
     Unusable(LoadError),
 }
 
-/// Where CIBs are kept.
+/// Persistent storage for the CIB.
 pub trait Store: Send {
-    /// What is kept.
+    /// Loads the stored CIB.
     fn load(&mut self) -> Loaded;
 
-    /// Begins to keep a CIB, which `patch` made of the one before; its status is left out.
+    /// Starts persisting a CIB, without its status section. `patch` is the difference from the previous CIB.
     fn save(&mut self, document: &Arc<Document>, patch: &SharedPatch, certificate: Certificate);
 
-    /// Begins to keep a new certificate of the CIB given last.
+    /// Starts persisting a new certificate (last quorate version) for the most recently saved CIB.
     fn certify(&mut self, document: &Arc<Document>, certificate: Certificate);
 
-    /// How many of those given to [`Store::save`] and [`Store::certify`] are durable.
+    /// The number of calls to [`Store::save`] and [`Store::certify`] whose data is durable.
     fn kept(&self) -> u64;
 
-    /// Whether it can keep more. Its owner is to be told when that changes.
+    /// Whether the store can persist further changes. The store must notify its owner when this changes.
     fn health(&self) -> Health {
         Health::Well
     }
 
-    /// Somebody waits for all that was given so far: its owner is to be told when it is durable. One that always
-    /// tells need not be asked.
+    /// Requests a notification of the owner once everything saved so far is durable. A store that always notifies can
+    /// ignore this call.
     fn announce(&mut self) {}
 
-    /// For now nothing more is given. One that writes in the background begins.
+    /// Marks the end of a batch of saves. A store that writes in the background starts writing now.
     fn begin(&mut self) {}
 
     /// The record of changes that were acknowledged without a majority, if there is one.
@@ -88,7 +88,7 @@ pub trait Store: Send {
         None
     }
 
-    /// Carries out an operation on that record, before the next save becomes durable.
+    /// Updates the record of changes acknowledged without a majority. The update is durable before the next save is.
     fn store_local_changes(&mut self, operation: LocalChanges) {
         if matches!(operation, LocalChanges::Superseded(_)) {
             log::warn!(
@@ -98,7 +98,8 @@ pub trait Store: Send {
     }
 }
 
-/// A directory of CIB files: the whole CIB, former ones, and a journal of what changed since the last one.
+/// A directory of CIB files: the full CIB, backups of earlier versions, and a journal of the changes since the last
+/// full write.
 #[derive(Debug)]
 pub struct CibFiles<D: Directory = SystemDirectory> {
     directory: D,
@@ -109,17 +110,17 @@ pub struct CibFiles<D: Directory = SystemDirectory> {
 }
 
 impl CibFiles {
-    /// Files in `directory`, which is made, for its owner only, if it is missing.
+    /// Uses the files in `directory`. A missing directory is created, accessible only to its owner.
     ///
     /// # Errors
-    /// When it cannot be made.
+    /// When the directory cannot be created.
     pub fn new(directory: &Path) -> io::Result<CibFiles> {
         SystemDirectory::create(directory).map(CibFiles::in_directory)
     }
 }
 
 impl<D: Directory> CibFiles<D> {
-    /// Files in a directory of any file system.
+    /// Uses the files in any [`Directory`] implementation, such as a simulated disk.
     pub fn in_directory(directory: D) -> Self {
         CibFiles { directory, journal: None, turn: None }
     }
@@ -259,7 +260,7 @@ impl<D: Directory> CibFiles<D> {
         self.directory.sync()
     }
 
-    /// What is kept: the whole CIB with the changes of the journal.
+    /// Loads the full CIB and replays the journal on it.
     pub fn load(&mut self) -> Loaded {
         match self.load_whole() {
             Loaded::Found(document, _) => {
@@ -300,10 +301,11 @@ impl<D: Directory> CibFiles<D> {
         error.map_or(Loaded::Nothing, Loaded::Unusable)
     }
 
-    /// Adds changes to the journal, durably. False if only the whole CIB can be written.
+    /// Appends changes to the journal durably. Returns false if the journal cannot take them, so that a full write is
+    /// needed.
     ///
     /// # Errors
-    /// When it is not certain to be durable; then the whole CIB has to be written next.
+    /// When the records may not be durable; the next write must then be a full write.
     pub fn append(&mut self, records: &[Record]) -> io::Result<bool> {
         let Some(journal) = &mut self.journal else { return Ok(false) };
         let appended = journal.append(records);
@@ -331,10 +333,11 @@ impl<D: Directory> CibFiles<D> {
         None
     }
 
-    /// Carries out an operation on that record, durably. A superseded CIB goes to a new file that a warning names.
+    /// Durably updates the record of changes acknowledged without a majority. A superseded CIB is saved to a new file,
+    /// whose name is logged as a warning.
     ///
     /// # Errors
-    /// When the result is not certain to be durable. The operation can be repeated.
+    /// When the result may not be durable. The operation can be retried.
     #[doc(hidden)]
     pub fn write_local_changes(&self, operation: &LocalChanges) -> io::Result<()> {
         let replace = |name: &str, text: &str| {
@@ -368,7 +371,7 @@ impl<D: Directory> CibFiles<D> {
         }
     }
 
-    /// How many bytes of changes can be added before the whole CIB has to be written.
+    /// The free space in the journal, in bytes. When it runs out, the full CIB must be written.
     pub fn room(&self) -> usize {
         self.journal.as_ref().map_or(0, Journal::room)
     }
@@ -377,10 +380,11 @@ impl<D: Directory> CibFiles<D> {
         io::Error::new(error.kind(), format!("{}: {error}", self.directory.path().display()))
     }
 
-    /// Keeps a whole CIB and its certificate, durably; its status is left out. Its journal is empty.
+    /// Durably writes the full CIB, without its status section, and its certificate (last quorate version). Starts an
+    /// empty journal.
     ///
     /// # Errors
-    /// When it is not certain to be durable. What was kept before still is.
+    /// When the write may not be durable. The previously stored CIB remains intact.
     pub fn write_whole(&mut self, document: &Document, certificate: Certificate) -> io::Result<()> {
         let mut kept = document.clone();
         let root = kept.root_id();

@@ -29,12 +29,12 @@ const RESERVE: usize = 256 << 10;
 /// A disk that takes longer for one write counts as one that fails.
 pub(super) const PATIENCE: Duration = Duration::from_secs(15);
 
-/// A store that writes in the background. What arrives while the disk is busy is written together afterwards. A
-/// change goes to the journal at once if somebody waits for it, and soon otherwise; the whole CIB is written when
-/// there was no change for a while, and when the journal has grown long.
+/// A store that writes on a background thread, and batches changes that arrive while the disk is busy. A change is
+/// appended to the journal immediately if a request waits for it, and after a short delay otherwise. The full CIB is
+/// written after a quiet period, and when the journal has grown long.
 ///
-/// The journal has its blocks already, so it goes on for a while on a full disk. While the disk takes nothing the
-/// cluster goes on in memory, and what is missing is written as soon as it takes something again.
+/// The journal is preallocated, so it keeps working for a while on a full disk. While writes fail, the cluster
+/// continues in memory; the missing changes are written as soon as the disk recovers.
 pub struct BackgroundStore {
     found: Option<Loaded>,
     local_changes: Option<Document>,
@@ -126,11 +126,11 @@ impl Shared {
 }
 
 impl BackgroundStore {
-    /// Takes files over; `told` is called, in the thread that writes, when what was to be
-    /// [announced](Store::announce) is durable, and when the [health](Store::health) changes.
+    /// Starts the writer thread for `files`. That thread calls `told` when [announced](Store::announce) data is
+    /// durable, and when the [health](Store::health) changes.
     ///
     /// # Errors
-    /// When no thread can be started.
+    /// When the thread cannot be started.
     pub fn new(files: CibFiles, told: impl Fn() + Send + 'static) -> io::Result<BackgroundStore> {
         BackgroundStore::trying_again(files, RETRY, told)
     }

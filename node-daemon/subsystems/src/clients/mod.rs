@@ -1,10 +1,9 @@
-//! What clients say and what they are told. The messages are those of the classic stack, so its
-//! unmodified tools work.
+//! The server side of Pacemaker's client protocols, so that Pacemaker's unmodified tools work.
 //!
-//! [`server`] has the sockets; all else is without. [`Clients`] keeps a session per connection. It turns a client's message into an envelope to a
-//! subsystem, remembers who asked, and turns the subsystem's answer into what the client's protocol
-//! requires. Drain [`Clients::poll_action`] after every call. All tables are bounded: a client that
-//! asks faster than it is answered, or does not read, loses its connection.
+//! [`server`] owns the sockets; the rest does no I/O. [`Clients`] holds one session per connection. It translates a
+//! client's message into an envelope for a subsystem, tracks the pending request, and translates the subsystem's answer
+//! into the client's protocol. Drain [`Clients::poll_action`] after every call. All tables are bounded: a client that
+//! has too many pending requests, or does not read, is disconnected.
 
 mod attributes;
 mod cib;
@@ -43,7 +42,7 @@ use crate::cib::GroupsOf;
 /// Most pending requests of one client, and of all clients of one unprivileged user together.
 const MAX_PENDING: usize = 1_000;
 
-/// What is to be done with connections.
+/// An I/O action that the caller must perform on a client connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
     /// Send frames to a client.
@@ -55,7 +54,7 @@ pub enum Action {
         /// Whole frames, in order.
         frames: Vec<Vec<u8>>,
     },
-    /// End the connection of a session.
+    /// Close the connection of a session.
     Close(SessionId),
 }
 
@@ -81,7 +80,7 @@ enum Kind {
     Supervisor(envelope::Request),
 }
 
-/// See the [module](self).
+/// The client sessions of one node. See the [module](self).
 #[derive(Debug)]
 pub struct Clients {
     me: NodeId,
@@ -110,7 +109,7 @@ pub struct Clients {
 }
 
 impl Clients {
-    /// The clients of a node. Groups of users are found through `groups_of`.
+    /// Creates the session table of a node. `groups_of` looks up a user's groups.
     pub fn new(me: NodeId, node: &str, groups_of: GroupsOf) -> Clients {
         Clients {
             me,
@@ -133,8 +132,7 @@ impl Clients {
         }
     }
 
-    /// The same, for a Pacemaker Remote node: what they have to say to the cluster goes through the
-    /// executor.
+    /// Configures the sessions for a Pacemaker Remote node: requests to the cluster are proxied through the executor.
     pub fn on_remote_node(self) -> Clients {
         Clients { on_remote_node: true, ..self }
     }
@@ -148,7 +146,7 @@ impl Clients {
         id
     }
 
-    /// The same for a client on a Pacemaker Remote node.
+    /// Registers a client that has connected on a Pacemaker Remote node.
     pub fn connected_from(
         &mut self,
         endpoint: Endpoint,
@@ -163,7 +161,7 @@ impl Clients {
         id
     }
 
-    /// A client has gone.
+    /// Handles the disconnection of a client.
     pub fn closed(&mut self, id: SessionId) {
         if let Some(session) = self.sessions.remove(&id) {
             self.relay_departure(id, session.endpoint);
@@ -177,12 +175,12 @@ impl Clients {
         self.sessions.len()
     }
 
-    /// Whether there are none.
+    /// Whether no client is connected.
     pub fn is_empty(&self) -> bool {
         self.sessions.is_empty()
     }
 
-    /// What is to be done next with connections.
+    /// The next I/O action to perform on a connection.
     pub fn poll_action(&mut self) -> Option<Action> {
         self.actions.pop_front()
     }
@@ -231,7 +229,7 @@ impl Clients {
         own.map(|other| other.pending).sum()
     }
 
-    /// A subsystem has sent something.
+    /// Handles a message from a subsystem.
     pub fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         match envelope.body {
             Body::CibAnswer(answer) if self.permission(now, &answer, out) => {}
@@ -258,7 +256,7 @@ impl Clients {
         self.fail_unanswerable(now, out);
     }
 
-    /// When it wants to be called, whatever comes.
+    /// The deadline for the next call of `handle_timeout`.
     pub fn poll_timeout(&self) -> Option<Duration> {
         self.patience.front().map(|(at, _)| *at).into_iter().chain(self.sbd.exit_at()).min()
     }

@@ -1,5 +1,5 @@
-//! Programs on Pacemaker Remote nodes. They have no socket here: the executor, which is connected
-//! with their node, carries their messages in both directions.
+//! Proxied clients, which run on Pacemaker Remote nodes. They have no local socket: the executor relays their messages
+//! in both directions over its connection to their node.
 
 use cluster_ipc::endpoint::Endpoint;
 use cluster_ipc::frame::Layout;

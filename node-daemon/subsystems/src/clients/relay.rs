@@ -1,5 +1,5 @@
-//! Endpoints whose clients speak with the executor: its own, and on a remote node those of the
-//! cluster. Messages are passed on unchanged.
+//! Endpoints that the executor serves: its own, and on a remote node also the cluster's. Messages are relayed
+//! unchanged.
 
 use cluster_ipc::frame::flag;
 use cluster_mailbox::{HiddenText, Outputs, RelayAnswer, RelayedClient, Room};
@@ -38,7 +38,7 @@ impl Clients {
         }
     }
 
-    /// Sends on what has gathered.
+    /// Forwards the queued messages.
     pub fn send_relayed(&mut self, out: &mut Outputs) {
         for word in self.relayed.drain(..) {
             out.here(Room::Executor, word);

@@ -1,4 +1,4 @@
-//! What clients of the CIB manager are told besides the CIB and its parts.
+//! Replies of the CIB manager other than the CIB and its sections.
 
 use cib_model::operation::{CallOptions, Context, Operation, OperationError, Request, process};
 use cib_model::{Document, Element};

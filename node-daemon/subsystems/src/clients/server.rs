@@ -1,6 +1,6 @@
-//! Clients on sockets: [`Clients`] with a listener per endpoint.
+//! Connects [`Clients`] to sockets, with one listener per endpoint.
 //!
-//! [`Server`] is a [`Subsystem`] that runs in the wiring's loop.
+//! [`Server`] is a [`Subsystem`] that runs in the daemon's event loop.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -17,7 +17,7 @@ use cluster_ipc::frame::{DISCONNECT, Frame};
 use cluster_ipc::parts::Assembly;
 use cluster_mailbox::{Envelope, NodeId, Now, Outputs, Room, Subsystem};
 
-/// Most bytes that may be on their way from and to all clients together.
+/// The limit on buffered data from and to all clients together, in bytes.
 pub const MAX_MEMORY: usize = 256 << 20;
 /// Messages of one client that are taken before it is another's turn.
 const TURN: usize = 32;
@@ -34,7 +34,7 @@ struct Guest {
     held: usize,
 }
 
-/// See the [module](self).
+/// The subsystem that serves local clients over IPC. See the [module](self).
 pub struct Server {
     clients: Clients,
     authority: Authority,
@@ -47,10 +47,10 @@ pub struct Server {
 }
 
 impl Server {
-    /// Listens at the endpoints of a node. Tokens from `first_token` on are its own.
+    /// Listens on the IPC endpoints of a node, using `mio` tokens from `first_token` upwards.
     ///
     /// # Errors
-    /// When an address is taken, as by another daemon, or cannot be listened at.
+    /// When an address is in use, for example by another daemon, or listening fails.
     pub fn new(me: NodeId, node: &str, place: &Place, first_token: usize) -> io::Result<Server> {
         let names = Endpoint::ALL.into_iter().map(Endpoint::name);
         Ok(Server {
@@ -64,7 +64,7 @@ impl Server {
         })
     }
 
-    /// The same, for a Pacemaker Remote node.
+    /// Configures the server for a Pacemaker Remote node.
     pub fn on_remote_node(self) -> Server {
         Server { clients: self.clients.on_remote_node(), ..self }
     }
@@ -75,20 +75,20 @@ impl Server {
         self
     }
 
-    /// The same, with another limit than [`MAX_MEMORY`].
+    /// Sets the limit on buffered data in bytes; the default is [`MAX_MEMORY`].
     pub fn with_memory(self, most: usize) -> Server {
         Server { most, ..self }
     }
 
-    /// Registers the listeners.
+    /// Registers the listeners with `mio`.
     ///
     /// # Errors
-    /// As the system says.
+    /// When a system call fails.
     pub fn register(&mut self, registry: &Registry) -> io::Result<()> {
         self.transport.register(registry)
     }
 
-    /// Takes note of an event; [`Subsystem::handle_timeout`] does what is to be done about it.
+    /// Records a readiness event, which the next [`Subsystem::handle_timeout`] processes.
     pub fn note(&mut self, event: &Event) {
         self.transport.note(event);
     }

@@ -9,7 +9,7 @@ use cluster_ipc::frame::Layout;
 use super::fencer::News;
 use super::subscriptions::Subscriber;
 
-/// A connection, by a number that is never used again.
+/// Identifies a client connection. Ids are never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SessionId(pub u64);
 
@@ -20,7 +20,7 @@ pub(super) struct Session {
     pub access: Access,
     /// The Pacemaker Remote node on which it runs; none for this node.
     pub remote: Option<String>,
-    /// Its number at the executor, which carries what it says, if it has no socket here.
+    /// The executor's id for a proxied client, which has no local socket.
     pub proxy: Option<u64>,
     /// Bytes of the largest frame it takes.
     pub size: usize,
@@ -32,11 +32,11 @@ pub(super) struct Session {
     pub uuid: String,
     /// Number of the last event.
     pub events: i32,
-    /// Requests under way.
+    /// The number of requests in flight.
     pub pending: usize,
     /// Its subscription to changes of the CIB.
     pub subscriber: Option<Subscriber>,
-    /// What it wants to know of fencing.
+    /// The fencing notifications to which the client subscribed.
     pub fencing: BTreeSet<News>,
 }
 
@@ -59,7 +59,7 @@ impl Session {
         }
     }
 
-    /// For records: the name it gave, else its process.
+    /// The client's name for logs and records, or its process if it gave no name.
     pub fn name(&self) -> String {
         self.client.clone().unwrap_or_else(|| self.access.pid.to_string())
     }

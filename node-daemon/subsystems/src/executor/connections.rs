@@ -1,7 +1,6 @@
-//! The agent `ocf:pacemaker:remote`: connections to Pacemaker Remote nodes as resources. A start
-//! connects, a monitor checks that the other side answers, a stop disconnects. What runs on the
-//! remote node does not depend on the connection: it may break, or move to another node, and be
-//! made again.
+//! The built-in agent `ocf:pacemaker:remote`, which manages connections to Pacemaker Remote nodes as resources. Start
+//! connects, monitor checks that the remote executor responds, and stop disconnects. Resources on the remote node keep
+//! running while the connection is lost, moves to another node, or is re-established.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -109,7 +108,7 @@ impl Connections {
         Connections { links, core: queue(), table: BTreeMap::new(), told: VecDeque::new() }
     }
 
-    /// Closes all, and knows of none.
+    /// Closes and forgets all connections.
     pub fn forget_all(&mut self, now: Now) {
         for node in std::mem::take(&mut self.table).into_keys() {
             self.links.order(now, &node, LinkOrder::Close);
@@ -157,7 +156,7 @@ impl Connections {
         self.core.resource(resource).is_some()
     }
 
-    /// Forgets the actions of a connection, which stays as it is.
+    /// Drops the operations of a connection resource without closing the connection.
     pub fn unregister(&mut self, now: Now, resource: &ResourceId) {
         if let Some(connection) = self.table.get_mut(resource.as_str()) {
             connection.monitors.clear();
@@ -166,7 +165,7 @@ impl Connections {
         self.work(now);
     }
 
-    /// Sends an order through an open connection. False if there is none; then it counts as lost.
+    /// Sends a command over an open connection. Returns false if there is none; the connection then counts as lost.
     pub fn send(&mut self, now: Now, node: &str, order: LinkOrder) -> bool {
         if self.is_open(node) {
             self.links.order(now, node, order);
@@ -176,7 +175,7 @@ impl Connections {
         false
     }
 
-    /// Tells a program on a Pacemaker Remote node something, if that is connected.
+    /// Sends a message to a proxied client, if its remote node is connected.
     pub fn tell_program(&mut self, now: Now, node: &str, message: ProxyMessage) {
         if self.is_open(node) {
             self.links.order(now, node, LinkOrder::Program(message));
@@ -194,7 +193,7 @@ impl Connections {
         self.links.settle(registry, first)
     }
 
-    /// Takes a connection for broken.
+    /// Declares a connection lost.
     pub fn give_up(&mut self, now: Now, node: &str) {
         if self.is_open(node) {
             self.links.order(now, node, LinkOrder::Close);
@@ -231,7 +230,7 @@ impl Connections {
             .min()
     }
 
-    /// What there is to tell next.
+    /// The next event to report.
     pub fn poll(&mut self, now: Now) -> Option<Told> {
         while let Some((node, event)) = self.links.poll_event() {
             self.link_event(now, node, event);

@@ -1,5 +1,5 @@
-//! What is said between a cluster node and the executor of a Pacemaker Remote node: orders become
-//! messages, and messages events. There is no I/O here.
+//! The protocol between a cluster node and the executor of a Pacemaker Remote node: translates commands into messages,
+//! and messages into events. No I/O.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -47,7 +47,7 @@ pub(super) struct Conversation {
 }
 
 impl Conversation {
-    /// Begins one, as this node.
+    /// Starts a protocol session on behalf of the named local node.
     pub fn new(name: &str) -> Conversation {
         let mut conversation = Conversation::default();
         let hello = Hello { name: name.to_owned(), version: VERSION, is_provider: true };
@@ -63,7 +63,7 @@ impl Conversation {
         self.messages.push_back((ClientMessage::Proxy(message), Asked::Nothing));
     }
 
-    /// What is to be sent next; tell its number with [`Conversation::sent`].
+    /// The next message to send. Report its sequence number with [`Conversation::sent`].
     pub fn poll_message(&mut self) -> Option<(ClientMessage, Asked)> {
         self.messages.pop_front()
     }
@@ -75,12 +75,12 @@ impl Conversation {
         }
     }
 
-    /// What there is to tell.
+    /// The next event to report.
     pub fn poll_event(&mut self) -> Option<LinkEvent> {
         self.events.pop_front()
     }
 
-    /// Takes an order to a connection that is open.
+    /// Handles a command for the open connection.
     pub fn order(&mut self, order: LinkOrder) {
         match order {
             LinkOrder::Open { .. } | LinkOrder::Close => {}
@@ -110,7 +110,7 @@ impl Conversation {
         self.say(command, Asked::Execute { agent, request, again });
     }
 
-    /// Takes a message of the other side.
+    /// Handles a message from the remote executor.
     pub fn received(&mut self, message: Numbered<ServerMessage>) {
         match message.message {
             ServerMessage::Reply(reply) => {

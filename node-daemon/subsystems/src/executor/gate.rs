@@ -136,7 +136,7 @@ impl Gate {
         }
     }
 
-    /// No result will come of what was queued on this remote node.
+    /// Drops the operations queued on a disconnected remote node, whose results will never arrive.
     pub fn disconnected(&mut self, node: &str) {
         self.in_flight.retain(|(at, _), _| !matches!(at, ExecutorPlace::Remote(at) if at == node));
     }

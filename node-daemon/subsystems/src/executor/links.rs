@@ -1,5 +1,4 @@
-//! What carries requests to the executors of Pacemaker Remote nodes: TLS connections, or in a simulation
-//! something that stands for them.
+//! The transport to the executors of Pacemaker Remote nodes: TLS connections, or a simulation of them.
 
 use std::io;
 use std::sync::Arc;
@@ -12,24 +11,24 @@ use lrm::operation::{Action, Interval, Request, ResourceId};
 use lrm::protocol::ProxyMessage;
 use mio::Registry;
 
-/// What a link to one node is asked for.
+/// A command for the connection to one Pacemaker Remote node.
+#[doc(alias = "command")]
 #[derive(Debug, Clone)]
 pub enum LinkOrder {
-    /// Make the connection; answered with [`LinkEvent::Opened`] or [`LinkEvent::Failed`]. An earlier one is
-    /// closed.
+    /// Connect, closing any earlier connection. Answered with [`LinkEvent::Opened`] or [`LinkEvent::Failed`].
     Open {
-        /// Name or address of the machine.
+        /// Host name or address of the remote node.
         server: String,
         /// TCP port at which its executor listens.
         port: u16,
-        /// How long it may take.
+        /// The connection timeout.
         within: Duration,
     },
-    /// End it, or the attempt; nothing more is told of it.
+    /// Close the connection, or abort the attempt to connect. No further events are reported for it.
     Close,
-    /// See whether the other side answers; [`LinkEvent::Answered`] if so.
+    /// Check that the remote executor responds. Answered with [`LinkEvent::Answered`] if it does.
     Poke,
-    /// Run an operation, registering the resource if need be. Its result, or that it could not begin, comes as
+    /// Run an operation, registering the resource if necessary. Its result, or the failure to start it, is reported as
     /// [`LinkEvent::Completed`].
     Execute {
         /// The agent that the resource is registered with.
@@ -37,88 +36,88 @@ pub enum LinkOrder {
         /// The operation to run.
         request: Box<Request>,
     },
-    /// Cancel a waiting or recurring operation. One that is not known is told.
+    /// Cancel a queued or recurring operation. An unknown operation is reported as [`LinkEvent::NotCancelled`].
     Cancel {
         /// The resource of the operation.
         resource: ResourceId,
         /// The action of the operation.
         action: Action,
-        /// At which interval.
+        /// The interval of the operation.
         interval: Interval,
     },
-    /// Remove a resource from the other executor.
+    /// Unregister a resource from the remote executor.
     Unregister(ResourceId),
-    /// The node may leave once the connection is closed.
+    /// Accept the remote node's shutdown request: it may exit once the connection is closed.
     LetGo,
-    /// For a program on that node.
+    /// A message for a proxied client on the remote node.
     Program(ProxyMessage),
 }
 
-/// What a link tells.
+/// An event on the connection to a Pacemaker Remote node.
 #[derive(Debug, Clone)]
 pub enum LinkEvent {
-    /// Both sides have proven who they are.
+    /// The connection is established, and both sides are authenticated.
     Opened {
-        /// For how long the executor has run, if it tells.
+        /// The uptime of the remote executor, if it reports one.
         uptime: Option<Duration>,
-        /// The state with which the node wants to begin.
+        /// The start state that the node requests, such as `standby`.
         start_state: Option<String>,
     },
-    /// It cannot be made.
+    /// The attempt to connect failed.
     Failed {
         /// What went wrong, for logs and results.
         reason: String,
-        /// Another attempt would fail as well: the key is wrong, for instance.
+        /// Whether a retry would also fail, for example because the key is wrong.
         is_final: bool,
     },
-    /// The answer to a poke.
+    /// The remote executor responded to [`LinkOrder::Poke`].
     Answered,
-    /// A result; also of recurring operations that another node had asked for.
+    /// The result of an operation, which may be a recurring one that another cluster node requested.
     Completed(Box<OperationResult>),
-    /// There was nothing to cancel.
+    /// The operation to cancel was not found.
     NotCancelled {
         /// The resource of the operation.
         resource: ResourceId,
         /// The action of the operation.
         action: Action,
-        /// At which interval.
+        /// The interval of the operation.
         interval: Interval,
     },
-    /// Another node of the cluster has connected.
+    /// Another cluster node has taken over the connection to the remote node.
     TakenOver,
-    /// The node wants to leave in order.
+    /// The remote node requests a graceful shutdown.
     Leaving,
-    /// From a program on that node, for a daemon of the cluster.
+    /// A message from a proxied client on the remote node to a cluster daemon.
     Program(ProxyMessage),
-    /// A connection that worked has broken.
+    /// An established connection was lost.
     Lost,
 }
 
-/// Links to Pacemaker Remote nodes, by the nodes' names.
+/// Connections to Pacemaker Remote nodes, identified by node name.
 pub trait Links {
-    /// Registers what there is to wait for, now and later, with tokens from `first` on.
+    /// Registers current and future connections with `mio`, using tokens from `first` upwards.
     ///
     /// # Errors
-    /// As the system says.
+    /// When a system call fails.
     fn settle(&mut self, registry: &Registry, first: usize) -> io::Result<()> {
         let _ = (registry, first);
         Ok(())
     }
 
-    /// Takes an order. One for a link that is not open is ignored, unless it opens it.
+    /// Handles a command. Commands other than [`LinkOrder::Open`] are ignored unless the connection is open.
     fn order(&mut self, now: Now, node: &str, order: LinkOrder);
 
-    /// The next event, and from which node.
+    /// The next event, with the name of its remote node.
     fn poll_event(&mut self) -> Option<(String, LinkEvent)>;
 
-    /// Does what is due, and takes what has come.
+    /// Handles expired timers and received data.
     fn turn(&mut self, now: Now);
 
     /// When to call [`Links::turn`] at the latest.
     fn poll_timeout(&self) -> Option<Duration>;
 }
 
-/// For a node that connects to no other machine.
+/// A [`Links`] implementation for a node that never connects to Pacemaker Remote nodes.
 #[derive(Debug, Default)]
 pub struct NoLinks(Vec<String>);
 

@@ -1,4 +1,4 @@
-//! What runs agents for the executor: processes, or in a simulation something that stands for them.
+//! The executor's backend for running agents: child processes, or a simulation of them.
 
 use std::collections::VecDeque;
 use std::io;
@@ -17,9 +17,9 @@ use lrm::outcome::Outcome;
 
 use crate::fencer::BootMark;
 
-/// An lrm executor with something that runs agents. The calls are those of [`lrm::executor::Executor`].
+/// An lrm executor together with a backend that runs agents. The methods mirror [`lrm::executor::Executor`].
 pub trait LocalExecutor {
-    /// Registers a resource. An event with this number says so.
+    /// Registers a resource. An event with the returned call id confirms the registration.
     fn register(&mut self, now: Now, resource: Resource) -> CallId;
 
     /// Removes a resource; its operations are cancelled.
@@ -28,14 +28,14 @@ pub trait LocalExecutor {
     /// Queues an operation.
     ///
     /// # Errors
-    /// When the resource is unknown or too much waits.
+    /// When the resource is unknown or the queue is full.
     fn execute(&mut self, now: Now, client: ClientId, request: Request)
     -> Result<(), ExecuteError>;
 
-    /// Cancels a waiting or recurring operation.
+    /// Cancels a queued or recurring operation.
     ///
     /// # Errors
-    /// When there is none.
+    /// When there is no such operation.
     fn cancel(
         &mut self,
         now: Now,
@@ -44,10 +44,10 @@ pub trait LocalExecutor {
         interval: Interval,
     ) -> Result<(), CancelError>;
 
-    /// Asks an agent for its metadata.
+    /// Requests an agent's metadata.
     ///
     /// # Errors
-    /// When too much runs.
+    /// When too many agents are running.
     fn metadata(
         &mut self,
         now: Now,
@@ -58,22 +58,22 @@ pub trait LocalExecutor {
     /// Runs an alert agent.
     ///
     /// # Errors
-    /// When too much runs.
+    /// When too many agents are running.
     fn alert(&mut self, now: Now, alert: Alert) -> Result<(), ExecuteError>;
 
-    /// Hands in how the fencer has answered the request of a run.
+    /// Delivers the fencer's answer to the request that was made for `run`.
     fn fence_answered(&mut self, now: Now, run: RunId, outcome: Outcome);
 
-    /// The fencer has begun anew, and knows nothing of what it was asked.
+    /// Reports that the fencer has restarted and lost its pending requests.
     fn fencer_lost(&mut self, now: Now);
 
-    /// Lets somebody speak with the executor itself, who answers programs that know its protocol. There
-    /// may be none to speak with.
+    /// Calls `speaker` with the underlying executor, in order to serve clients of the executor's own protocol. An
+    /// implementation without one does not call it.
     fn speak(&mut self, now: Now, speaker: &mut dyn FnMut(&mut Executor, lrm::executor::Now)) {
         let _ = (now, speaker);
     }
 
-    /// Does what is due, and takes what has ended.
+    /// Handles expired timers and collects the results of agents that have exited.
     fn turn(&mut self, now: Now);
 
     /// The next event; `None` when all were taken.
@@ -91,7 +91,7 @@ pub trait LocalExecutor {
     /// When to call [`LocalExecutor::turn`] at the latest.
     fn poll_timeout(&self) -> Option<Duration>;
 
-    /// How many alerts run. An executor that ends waits for them, but for no monitor, which may
+    /// The number of running alert agents. On shutdown the executor waits for them, but not for monitors, which may
     /// hang.
     fn alerts_running(&self) -> usize;
 }
@@ -109,7 +109,7 @@ impl Fencer for Requests {
     }
 }
 
-/// Agents as processes.
+/// A [`LocalExecutor`] that runs agents as child processes.
 pub struct RealExecutor {
     driver: Driver,
     requests: Requests,
@@ -121,10 +121,10 @@ pub struct RealExecutor {
 }
 
 impl RealExecutor {
-    /// Starts a driver. `began` is the origin of [`Now::elapsed`].
+    /// Starts the process driver. `began` is the origin of [`Now::elapsed`].
     ///
     /// # Errors
-    /// When the kernel refuses what it needs.
+    /// When a system call fails.
     pub fn new(config: DriverConfig, began: Instant) -> io::Result<RealExecutor> {
         let requests = Requests::default();
         let no_alert_user = rustix::process::geteuid().is_root() && config.alert_user.is_none();
@@ -132,7 +132,7 @@ impl RealExecutor {
         Ok(RealExecutor { driver, requests, began, no_alert_user, mark: None })
     }
 
-    /// The same on a node that remembers whether services may run there.
+    /// Sets the boot mark, in which the executor records that resources may be running on this node.
     #[must_use]
     pub fn with_boot_mark(self, mark: BootMark) -> RealExecutor {
         RealExecutor { mark: Some(mark), ..self }

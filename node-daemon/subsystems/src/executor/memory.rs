@@ -1,5 +1,5 @@
-//! What a controller that begins anew has to be told: what has ended on this node and still counts, and what is
-//! under way here and on the Pacemaker Remote nodes to which it is connected.
+//! The state that the executor reports to a restarted controller: the completed local operations that are still
+//! relevant, and the operations in flight on this node and on connected Pacemaker Remote nodes.
 
 use std::collections::BTreeMap;
 
@@ -22,13 +22,13 @@ impl Memory {
         self.under_way.insert(id, accepted.clone());
     }
 
-    /// An accepted operation could not begin.
+    /// Records that an accepted operation failed to start.
     pub fn refused(&mut self, place: &ExecutorPlace, operation: &Operation) {
         let id = (place.clone(), operation.resource.clone(), operation.key.clone());
         self.under_way.remove(&id);
     }
 
-    /// An operation has ended. On this node the end takes the place of those that it makes obsolete.
+    /// Records a completed operation. A local result replaces the results that it makes obsolete.
     pub fn ended(&mut self, place: &ExecutorPlace, end: &OperationEnd) {
         self.under_way.remove(&(place.clone(), end.resource.clone(), end.key.clone()));
         if *place != ExecutorPlace::Here || !history::is_recordable(&end.action) || end.deleted {
@@ -61,16 +61,16 @@ impl Memory {
         self.ended.retain(|end| end.resource != resource);
     }
 
-    /// The connection to a Pacemaker Remote node is another one now, or lost: what was ordered through it has no end
-    /// here.
+    /// Drops the pending operations of a Pacemaker Remote node whose connection was lost or replaced; their results
+    /// will not arrive.
     pub fn disconnected(&mut self, node: &str) {
         let there =
             |place: &ExecutorPlace| matches!(place, ExecutorPlace::Remote(at) if at == node);
         self.under_way.retain(|(place, _, _), _| !there(place));
     }
 
-    /// All of it, as far as remote nodes are still `connected`: of others somebody else knows better. All connections
-    /// are given up with that.
+    /// Returns all recorded state, leaving out remote nodes that are no longer `connected`, for which another node has
+    /// newer state. All connections are dropped with this call.
     pub fn recall(
         &mut self,
         connected: impl Fn(&str) -> bool,

@@ -1,4 +1,4 @@
-//! What agents say of themselves, and the requests that wait for it.
+//! The cache of agent metadata, and the requests that wait for it.
 
 use std::collections::{BTreeMap, VecDeque};
 

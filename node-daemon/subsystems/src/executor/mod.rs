@@ -1,6 +1,6 @@
-//! The executor: crate lrm behind a subsystem's face. It registers resources, runs operations on them and
-//! tells their results in the form in which the CIB's history records them. The same for the executors of
-//! Pacemaker Remote nodes, through connections that are resources themselves.
+//! The executor subsystem (Pacemaker's execd), built on the `lrm` crate. It registers resources, runs operations on
+//! them, and reports results as CIB history entries. It does the same on Pacemaker Remote nodes, over connections that
+//! are resources themselves.
 
 mod connections;
 mod conversation;
@@ -49,7 +49,9 @@ use self::visitors::Visitors;
 /// The only client: the controller.
 const CONTROLLER: ClientId = ClientId(1);
 
-/// See the [module](self).
+/// The executor subsystem of one node. See the [module](self).
+#[doc(alias = "execd")]
+#[doc(alias = "ExecutorSubsystem")]
 pub struct ExecutorRoom<E> {
     name: String,
     local: E,
@@ -82,27 +84,27 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
         }
     }
 
-    /// The same with links to Pacemaker Remote nodes.
+    /// Sets the transport for connections to Pacemaker Remote nodes.
     #[must_use]
     pub fn with_links(mut self, links: Box<dyn Links + Send>) -> ExecutorRoom<E> {
         self.connections = Connections::new(links);
         self
     }
 
-    /// Registers what connections to other machines wait for, with tokens from `first` on.
+    /// Registers the connections to Pacemaker Remote nodes with `mio`, using tokens from `first` upwards.
     ///
     /// # Errors
-    /// As the system says.
+    /// When a system call fails.
     pub fn settle_links(&mut self, registry: &mio::Registry, first: usize) -> std::io::Result<()> {
         self.connections.settle(registry, first)
     }
 
-    /// What runs the agents.
+    /// The backend that runs agents, mutably.
     pub fn local_mut(&mut self) -> &mut E {
         &mut self.local
     }
 
-    /// What runs the agents.
+    /// The backend that runs agents.
     pub fn local(&self) -> &E {
         &self.local
     }

@@ -37,7 +37,7 @@ enum Stage {
     Connected(Box<RemoteExecutor>),
 }
 
-/// Every connection of this node with a remote node, made, kept and given up as the controller orders.
+/// This node's TLS connections to Pacemaker Remote nodes, opened and closed at the controller's request.
 pub struct NetworkLinks {
     /// This node's, for the logs of the others.
     name: String,
@@ -51,8 +51,8 @@ pub struct NetworkLinks {
 }
 
 impl NetworkLinks {
-    /// The links of a node. The key is read anew for each connection; `priorities` are the ciphers that it may
-    /// be used with, as GnuTLS names them.
+    /// Creates the connection table of a node. The `key` file is reread for each connection. `priorities` is the GnuTLS
+    /// priority string that selects the ciphers.
     pub fn new(name: &str, key: PathBuf, priorities: &str) -> NetworkLinks {
         NetworkLinks {
             name: name.to_owned(),

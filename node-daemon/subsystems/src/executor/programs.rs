@@ -1,4 +1,4 @@
-//! Programs of this node that speak the executor's own protocol.
+//! Local clients of the executor's own IPC protocol.
 
 use std::collections::BTreeSet;
 
@@ -37,7 +37,7 @@ impl Programs {
         }
     }
 
-    /// Takes what a program does or says.
+    /// Handles a client's connection, message or disconnection.
     pub fn hear(&mut self, now: Now, local: &mut impl LocalExecutor, word: RelayedClient) {
         let service = &mut self.service;
         match word {
@@ -69,12 +69,12 @@ impl Programs {
         self.untold.insert(call);
     }
 
-    /// The controller wants to know no more of a resource.
+    /// Handles the controller unregistering a resource.
     pub fn forgotten_by_cluster(&mut self, resource: &ResourceId) {
         self.clusters.remove(resource);
     }
 
-    /// Tells programs of an event. Gives whether it is the controller's business, too.
+    /// Notifies clients of an event. Returns whether the controller must receive it too.
     pub fn tell(&mut self, event: &Event) -> bool {
         self.service.event(event);
         match &event.kind {
@@ -95,7 +95,7 @@ impl Programs {
         true
     }
 
-    /// Sends what there is to say.
+    /// Sends the queued replies and notifications.
     pub fn answer(&mut self, out: &mut Outputs) {
         while let Some(output) = self.service.poll_output() {
             match output {

@@ -1,5 +1,5 @@
-//! Programs on Pacemaker Remote nodes that speak with the daemons of the cluster. Each has a
-//! session with the clients' subsystem, as a program of this node has, but no socket.
+//! Proxied clients: processes on Pacemaker Remote nodes that use the cluster's daemons. Like a local client, each has a
+//! session in the clients subsystem, but it has no socket.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +32,7 @@ impl Visitors {
         self.table.iter().find(|(_, visitor)| is_it(visitor)).map(|(client, _)| *client)
     }
 
-    /// Takes what one does or says; what is to be answered at once.
+    /// Handles a message from a proxied client. Returns an immediate reply, if there is one.
     pub fn hear(
         &mut self,
         node: &str,
@@ -78,7 +78,7 @@ impl Visitors {
         }
     }
 
-    /// What a daemon has to tell one, and on which node that is.
+    /// Translates a daemon's answer into a message for a proxied client, with the name of the client's node.
     pub fn answer(&mut self, answer: RelayAnswer) -> Option<(String, ProxyMessage)> {
         let payload = |text: &HiddenText| match Payload::new(&text.0) {
             Ok(payload) => Some(payload),
@@ -107,13 +107,13 @@ impl Visitors {
         })
     }
 
-    /// The clients' subsystem has begun anew and knows none of them.
+    /// Closes all sessions, because the clients subsystem has restarted and lost them.
     pub fn dismiss_all(&mut self) -> impl Iterator<Item = (String, ProxyMessage)> {
         let all = std::mem::take(&mut self.table).into_values();
         all.map(|Visitor { node, session }| (node, ProxyMessage::Close { session }))
     }
 
-    /// Ends the sessions of those whose node is not connected any more.
+    /// Closes the sessions of clients whose remote node is no longer connected.
     pub fn see_off(&mut self, is_connected: impl Fn(&str) -> bool, out: &mut Outputs) {
         self.table.retain(|client, visitor| {
             let stays = is_connected(&visitor.node);

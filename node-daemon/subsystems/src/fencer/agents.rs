@@ -1,4 +1,4 @@
-//! What runs fence agents: processes, or in a simulation something that stands for them.
+//! The fencer's backend for running fence agents: child processes, or a simulation of them.
 
 use std::io;
 use std::time::Duration;
@@ -12,23 +12,23 @@ use mio::{Registry, Token};
 
 /// Runs fence agents.
 pub trait FenceAgents {
-    /// Starts an agent, and returns without waiting for its end.
+    /// Starts a fence agent without waiting for it to exit.
     fn run(&mut self, now: Now, run: AgentRun);
 
-    /// Asks an agent about itself.
+    /// Requests a fence agent's metadata.
     fn read_metadata(&mut self, now: Now, agent: AgentName);
 
-    /// Does what is due.
+    /// Handles expired timers.
     fn turn(&mut self, now: Now);
 
-    /// The agents that have ended and were not taken yet.
+    /// Returns the results of the agents that have exited since the last call.
     fn take_finished(&mut self) -> Vec<Finished>;
 
     /// When to call [`FenceAgents::turn`] at the latest.
     fn poll_timeout(&self) -> Option<Duration>;
 }
 
-/// Fence agents as processes.
+/// A [`FenceAgents`] backend that runs fence agents as child processes.
 pub struct RealAgents {
     processes: ProcessDriver,
     registry: Registry,
@@ -36,10 +36,11 @@ pub struct RealAgents {
 }
 
 impl RealAgents {
-    /// A driver whose descriptors are registered, from `first_token` up, with the loop around it.
+    /// Creates a driver that registers its descriptors with the caller's `mio` loop, using tokens from `first_token`
+    /// upwards.
     ///
     /// # Errors
-    /// When the registry cannot be shared.
+    /// When the registry cannot be cloned.
     pub fn new(
         processes: ProcessDriver,
         registry: &Registry,
@@ -48,12 +49,12 @@ impl RealAgents {
         Ok(RealAgents { processes, registry: registry.try_clone()?, first_token })
     }
 
-    /// Whether an event is about an agent.
+    /// Whether a `mio` token belongs to a fence agent.
     pub fn owns(&self, token: Token) -> bool {
         token.0 >= self.first_token
     }
 
-    /// Takes an event about an agent.
+    /// Handles a readiness event of a fence agent.
     pub fn ready(&mut self, event: &Event) {
         self.processes.handle_event(&self.registry, event);
     }

@@ -1,7 +1,7 @@
-//! Whether services were started on this node since its machine was booted.
+//! Records whether resources have been started on this node since it booted.
 //!
-//! They may outlive the subsystems that started them. A subsystem that begins anew has to know that others may
-//! rely on this node's end, and must not take it for one that has only been switched on.
+//! Resources can outlive the subsystems that started them. A restarted subsystem must know that other nodes may rely on
+//! this node self-fencing, and must not treat it as freshly booted.
 
 use std::fs;
 use std::io;
@@ -10,8 +10,7 @@ use std::path::{Path, PathBuf};
 /// Names the boot of a machine.
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
-/// A file with the id of the boot in which services were started. After the next boot it says
-/// nothing any more.
+/// A marker file with the id of the boot during which resources were started. A reboot invalidates it.
 #[derive(Debug, Clone)]
 pub struct BootMark {
     path: PathBuf,
@@ -19,18 +18,18 @@ pub struct BootMark {
 }
 
 impl BootMark {
-    /// That of the node with this directory, which had better wait for no disk.
+    /// The marker in `directory`, which should be on a file system that never blocks on a disk, such as tmpfs.
     pub fn of(directory: &Path) -> BootMark {
         let boot = fs::read_to_string(BOOT_ID).unwrap_or_default();
         BootMark { path: directory.join("services-started"), boot }
     }
 
-    /// Whether services were started, so that some may run here.
+    /// Whether resources were started during this boot, and so may be running on this node.
     pub fn is_set(&self) -> bool {
         fs::read_to_string(&self.path).is_ok_and(|boot| boot == self.boot)
     }
 
-    /// A service is about to be started.
+    /// Sets the marker. Call it before starting a resource.
     pub fn set(&self) {
         let new = self.path.with_extension("new");
         let written = || -> io::Result<()> {
@@ -44,7 +43,7 @@ impl BootMark {
         }
     }
 
-    /// The node has stopped in order, and with it what it ran.
+    /// Removes the marker after the node has stopped its resources and shut down cleanly.
     pub fn clear(&self) {
         if let Err(error) = fs::remove_file(&self.path)
             && error.kind() != io::ErrorKind::NotFound

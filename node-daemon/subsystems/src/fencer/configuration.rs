@@ -7,16 +7,16 @@ use cluster_mailbox::{CibUpdate, Scope};
 use fencing::fencer::Configuration;
 use fencing::watchdog::WatchdogMismatch;
 
-/// What a CIB says at some time.
+/// The fencing configuration that a CIB yields at a given time.
 pub struct Reading {
-    /// What the fencer needs of the CIB.
+    /// The fencer's configuration.
     pub configuration: Configuration,
-    /// Epoch seconds at which rules may give another answer.
+    /// When date-based rules may evaluate differently, in epoch seconds.
     pub recheck_by: Option<i64>,
 }
 
-/// Reads a CIB, or its `configuration`, for the node of this name. `own_watchdog` is the time after which
-/// its watchdog resets it, if it has one.
+/// Reads the fencing configuration for the named node from a CIB or its `configuration` element. `own_watchdog` is the
+/// timeout of the node's watchdog, if it has one.
 pub fn read(
     document: &Document,
     node: &str,
@@ -27,12 +27,12 @@ pub fn read(
     Reading { configuration: read.configuration, recheck_by: read.recheck_by }
 }
 
-/// The time for watchdog fencing as it is configured: the first value of that name, whatever rules say.
+/// The configured watchdog fencing timeout: the first value of the cluster option, ignoring rules.
 pub fn watchdog_option(document: &Document) -> Option<&str> {
     cluster_fence_config::watchdog_option(document)
 }
 
-/// Whether a change may be one of the time for watchdog fencing. Ids are made of the names they stand for.
+/// Whether an update may change the watchdog fencing timeout. Assumes that ids contain the name of their option.
 pub fn concerns_watchdog(update: &CibUpdate) -> bool {
     let tells = |document: &Document| {
         let mut attributes = document.root().descendants().flat_map(|element| element.attributes());
@@ -48,20 +48,20 @@ pub fn concerns_watchdog(update: &CibUpdate) -> bool {
     }
 }
 
-/// Sees that a changed time for watchdog fencing suits this node.
+/// Validates a changed watchdog fencing timeout against this node's watchdog.
 #[derive(Debug, Clone)]
 pub struct WatchdogCheck {
     /// This node's name.
     pub node: String,
-    /// The time after which its watchdog resets it, if it has one.
+    /// The timeout of this node's watchdog, if it has one.
     pub own: Option<Duration>,
 }
 
 impl WatchdogCheck {
-    /// Whether a CIB may follow another one.
+    /// Validates the CIB change from `before` to `after`.
     ///
     /// # Errors
-    /// When others would rely on a watchdog here that there is not, or for too short a time.
+    /// When it enables watchdog fencing although this node has no watchdog, or sets too short a timeout.
     pub fn judge(&self, before: &Document, after: &Document) -> Result<(), WatchdogMismatch> {
         if watchdog_option(after) == watchdog_option(before) {
             return Ok(());

@@ -1,4 +1,4 @@
-//! The fencer: crate fencing behind a subsystem's face.
+//! The fencer subsystem (Pacemaker's fenced), built on the `fencing` crate.
 
 mod agents;
 mod boot_mark;
@@ -51,7 +51,10 @@ struct Call {
     then_monitor: Option<(DeviceId, u32)>,
 }
 
-/// See the [module](self).
+/// The fencer subsystem of one node. See the [module](self).
+#[doc(alias = "fenced")]
+#[doc(alias = "stonith")]
+#[doc(alias = "FencerSubsystem")]
 pub struct FencerRoom<A> {
     name: String,
     fencer: Fencer,
@@ -114,10 +117,10 @@ const FEW: usize = cluster_mailbox::SMALL_CLUSTER;
 const BURST: u32 = 6;
 
 impl<A: FenceAgents> FencerRoom<A> {
-    /// The fencer of a node. `seed` must differ between nodes and starts.
+    /// Creates the fencer of a node. `seed` must differ between nodes and between starts.
     ///
     /// # Errors
-    /// When the name cannot be a node's.
+    /// When `name` is not a valid node name.
     pub fn new(me: NodeId, name: &str, agents: A, seed: u64) -> Result<FencerRoom<A>, String> {
         let local = NodeName::new(name).map_err(|error| error.to_string())?;
         Ok(FencerRoom {
@@ -142,15 +145,15 @@ impl<A: FenceAgents> FencerRoom<A> {
         })
     }
 
-    /// The same on a machine whose watchdog, if it has one, resets it after this time.
+    /// Sets the timeout of this node's watchdog; `None` if it has no watchdog.
     #[must_use]
     pub fn with_watchdog(mut self, timeout: Option<Duration>) -> Self {
         self.own_watchdog = timeout;
         self
     }
 
-    /// The same on a node that remembers whether services were started there. If so, quorum counts as lost
-    /// until it is held: what happened while there was no fencer is unknown.
+    /// Sets the boot mark, which records whether resources were started on this node. If they were, quorum counts as
+    /// lost until it is regained, because events while the fencer was down are unknown.
     #[must_use]
     pub fn with_boot_mark(mut self, mark: BootMark) -> Self {
         if mark.is_set() {
@@ -160,22 +163,21 @@ impl<A: FenceAgents> FencerRoom<A> {
         self
     }
 
-    /// The same in a cluster whose two nodes both hold quorum when they are apart (`two_node`). Each goes on being
-    /// fed then, so neither may take the other for reset.
+    /// Sets whether both nodes keep quorum in a split brain (`two_node`). Both then keep feeding their watchdogs, so
+    /// neither may assume that the other has self-fenced.
     #[must_use]
     pub fn with_shared_quorum(self, is_shared: bool) -> Self {
         Self { quorum_is_shared: is_shared, ..self }
     }
 
-    /// The same with a time zone, in seconds east of UTC, for rules about the calendar.
+    /// Sets the UTC offset for date-based rules, in seconds east of UTC.
     #[must_use]
     pub fn with_utc_offset(mut self, seconds: i32) -> Self {
         self.utc_offset = seconds;
         self
     }
 
-    /// Whether the watchdog of this machine may be fed: not where the other nodes, out of reach, rely on it
-    /// to end this one.
+    /// Whether this node's watchdog may be fed. False when unreachable nodes rely on this node self-fencing.
     pub fn may_live(&self) -> bool {
         let has_lost = match self.quorum {
             Quorum::Held => false,
@@ -247,12 +249,12 @@ impl<A: FenceAgents> FencerRoom<A> {
         };
     }
 
-    /// What runs the agents.
+    /// The backend that runs fence agents.
     pub fn agents_mut(&mut self) -> &mut A {
         &mut self.agents
     }
 
-    /// The fencer, to be looked at.
+    /// The underlying fencer state machine, for inspection.
     pub fn fencer(&self) -> &Fencer {
         &self.fencer
     }

@@ -1,4 +1,4 @@
-//! Requests in the words of crate fencing, and its answers in ours.
+//! Translates requests and answers between mailbox messages and the types of the `fencing` crate.
 
 use cluster_mailbox::{
     DeviceQuestion, FenceVerb, FencingRecord, FencingResult, FencingTask, HiddenValues, LevelTarget,

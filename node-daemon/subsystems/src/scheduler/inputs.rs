@@ -1,9 +1,8 @@
-//! The inputs of the scheduler, kept so that its plans can be repeated offline.
+//! Saves scheduler inputs (`pe-input` files), so that transitions can be reproduced offline.
 //!
-//! Inputs are numbered in three series: those with errors, with warnings, and others. A series
-//! starts again at the limit that a cluster option sets for it. Of inputs without consequences only
-//! the last in a second is kept, so that a quick succession of them does not displace those worth a
-//! look.
+//! Inputs are numbered in three series: with errors, with warnings, and the rest. A series wraps around at the limit
+//! that its cluster option sets. Of the inputs that lead to no action, only the last in each second is saved, so that a
+//! burst of them does not displace the interesting ones.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -28,21 +27,21 @@ const WAITING: usize = 4;
 /// How long an input without consequences may be replaced by the next before it is written.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// What came of a calculation.
+/// The file series of a scheduler input, chosen by the most severe message of its calculation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Series {
-    /// Nothing was wrong.
+    /// The calculation had no warnings or errors.
     Input,
-    /// Something deserves a look.
+    /// The calculation had warnings.
     Warning,
-    /// Something in the configuration was ignored, or could not be done.
+    /// The calculation had errors: part of the configuration was ignored or could not be carried out.
     Error,
 }
 
 impl Series {
     const ALL: [Series; 3] = [Series::Input, Series::Warning, Series::Error];
 
-    /// How its files are called.
+    /// The file name prefix of the series.
     pub const fn name(self) -> &'static str {
         match self {
             Series::Input => "pe-input",
@@ -52,28 +51,29 @@ impl Series {
     }
 }
 
-/// An input to be kept.
+/// A scheduler input to save.
 #[derive(Debug, Clone)]
 pub struct Input {
-    /// The CIB that was planned for.
+    /// The CIB from which the transition was calculated.
     pub cib: SharedDocument,
-    /// When it was planned for (epoch seconds).
+    /// The time of the calculation, in epoch seconds.
     pub epoch: i64,
     /// The series in which it is numbered.
     pub series: Series,
-    /// Most files in the series; negative for no limit, 0 for none.
+    /// The maximum number of files in the series; negative for no limit, 0 to save none.
     pub limit: i64,
-    /// Whether anything is to be done.
+    /// Whether the transition has no actions.
     pub idle: bool,
 }
 
-/// Where inputs are kept.
+/// Storage for scheduler inputs.
 pub trait Inputs: Send {
-    /// Keeps an input; gives where, if it is kept.
+    /// Saves an input. Returns its location, or `None` if it is not saved.
     fn keep(&mut self, input: Input) -> Option<String>;
 }
 
-/// A directory of compressed files. They are written by a thread of its own: nothing waits for them.
+/// Stores scheduler inputs as compressed files in a directory. A background thread writes them, so the scheduler never
+/// blocks.
 pub struct InputFiles {
     directory: PathBuf,
     writer: Option<SyncSender<Job>>,
@@ -105,10 +105,10 @@ struct Job {
 }
 
 impl InputFiles {
-    /// Files in this directory, which is made if there is none.
+    /// Stores the files in `directory`, which is created if it is missing.
     ///
     /// # Errors
-    /// When no thread can be started.
+    /// When the writer thread cannot be started.
     pub fn new(directory: &Path) -> io::Result<InputFiles> {
         let (writer, jobs) = sync_channel::<Job>(WAITING);
         let write_all = move || write_all(&jobs);

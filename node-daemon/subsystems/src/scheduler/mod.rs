@@ -1,5 +1,5 @@
-//! The scheduler: the policy engine behind a message. It knows nothing but what it is asked, and keeps what it
-//! was asked for whoever wants to know later.
+//! The scheduler subsystem, which runs the policy engine on request. Each transition depends only on the CIB in its
+//! request. Inputs can be saved for later analysis.
 
 mod blocked_shutdown;
 mod decisions;
@@ -22,7 +22,7 @@ use policy_engine::transition::Transition;
 use self::decisions::Decisions;
 use self::inputs::{Input, Inputs, Series};
 
-/// See the [module](self).
+/// The scheduler subsystem of one node. See the [module](self).
 pub struct Scheduler {
     transitions: u32,
     utc_offset: i32,
@@ -43,14 +43,14 @@ impl Scheduler {
         }
     }
 
-    /// The same, with a place for what it plans for.
+    /// Saves the scheduler's inputs to `inputs`.
     #[must_use]
     pub fn keeping(mut self, inputs: Box<dyn Inputs>) -> Scheduler {
         self.inputs = Some(inputs);
         self
     }
 
-    /// Logs what the function finds in an input, once for each finding.
+    /// Logs a warning, once each, for the unsupported features that the function finds in an input.
     #[doc(hidden)]
     #[must_use]
     pub fn warning_of(mut self, unsupported: fn(&cib_model::Document) -> Vec<String>) -> Scheduler {
@@ -90,8 +90,8 @@ fn series_limit(cib: &cib_model::Document, series: Series) -> i64 {
     pair.and_then(|pair| pair.attribute("value")?.parse().ok()).unwrap_or(default)
 }
 
-/// The transition of this number for a CIB at a time, and what deserves a look in it. There is none when the CIB
-/// cannot be brought to the latest schema.
+/// Calculates the transition with this number for a CIB at a given time, and the series in which to save the input.
+/// There is no transition if the CIB cannot be upgraded to the latest schema.
 pub fn calculate(
     cib: cib_model::Document,
     now: DateTime,

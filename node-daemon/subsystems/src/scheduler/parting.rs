@@ -1,5 +1,7 @@
-//! Without quorum the connections to Pacemaker Remote nodes are stopped, and the plan has no probes on those nodes. But
-//! their history is dropped whenever they are connected again: what has not been found since would go on running.
+//! Adds final probes before connections to Pacemaker Remote nodes are stopped.
+//!
+//! Without quorum these connections are stopped, and the transition has no probes on those nodes. But their history is
+//! erased on every reconnect, so a resource that was not probed since then would keep running.
 
 use std::sync::Arc;
 

@@ -59,7 +59,7 @@ pub fn master_command() -> Command {
         .arg(value("resource", 'r', "The resource, instead of the one whose agent calls"))
 }
 
-/// Runs `crm_master`: the promotion score of the resource whose agent calls, which is kept with the node.
+/// Runs `crm_master`, which manages the node attribute with the promotion score of the calling agent's resource.
 pub fn run_as_master(arguments: &[OsString]) -> u8 {
     run_as(master_command(), arguments)
 }
@@ -334,7 +334,7 @@ pub fn standby_command() -> Command {
         .arg(flag("quiet", 'q', "Print the value only").short_alias('Q'))
 }
 
-/// Runs `crm_standby`: the attribute of that name, for ever or until reboot.
+/// Runs `crm_standby`, which manages the `standby` node attribute, permanently or until reboot.
 pub fn run_as_standby(arguments: &[OsString]) -> u8 {
     let matches = match commands::parse(standby_command(), arguments) {
         Ok(matches) => matches,

@@ -1,4 +1,4 @@
-//! Which settings are meant, and where they are in the CIB.
+//! Selects the attributes that the options refer to and locates them in the CIB.
 
 use cib_model::operation::Operation;
 use cluster_client::edit::attribute::{Selector, Setting, query};
@@ -63,7 +63,7 @@ pub fn node_id(source: &mut Source, name: &str) -> Result<Option<(String, String
 }
 
 impl Subject {
-    /// Finds the node whose attribute it is, unless it is an option.
+    /// Resolves the node that owns the attribute, unless the attribute is a cluster option.
     pub fn find_node(
         &mut self,
         name: Option<&str>,
@@ -94,7 +94,7 @@ impl Subject {
         Ok(())
     }
 
-    /// The settings there are.
+    /// The matching attributes in the CIB.
     pub fn find(&self, source: &mut Source) -> Result<Vec<Setting>, Failure> {
         let mut settings = find(source, &self.selector)?;
         if let Some(pattern) = &self.pattern {

@@ -1,4 +1,4 @@
-//! The status for programs: XML and JSON.
+//! Machine-readable status output: XML and JSON.
 
 use cib_model::{Document, ElementId};
 use policy_engine::report::monitor::{Details, NodeAttribute, PastOperation};

@@ -1,4 +1,4 @@
-//! What was fenced, and what is being fenced.
+//! The fencing history and pending fencing actions.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::fencing_events::{self, Detail, FencingEvent, State};
 /// How long the fencer may take: the rest of the status is there without it.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// Past and pending operations, or why they cannot be had.
+/// Past and pending fencing operations, or the error from fetching them.
 #[derive(Debug, Default)]
 pub struct Fencing {
     events: Vec<FencingEvent>,
@@ -23,7 +23,7 @@ pub struct Fencing {
 }
 
 impl Fencing {
-    /// Whether any of it is to be shown.
+    /// Whether any fencing section is selected.
     pub fn is_shown(sections: &Sections) -> bool {
         [Section::FencingFailed, Section::FencingPending, Section::FencingSucceeded]
             .into_iter()
@@ -81,7 +81,7 @@ fn list(title: &str, items: Vec<Entry>) -> Vec<Entry> {
     if items.is_empty() { Vec::new() } else { vec![Entry::list(title, items)] }
 }
 
-/// What comes after failed resource actions.
+/// The failed fencing actions, shown after the failed resource actions.
 pub fn failed(view: &View, look: &Look) -> Vec<Entry> {
     if let Some(error) = &look.fencing.error {
         let text = format!("Failed to get fencing history: {error}");
@@ -90,7 +90,7 @@ pub fn failed(view: &View, look: &Look) -> Vec<Entry> {
     list("Failed Fencing Actions", look.fencing.lines(view, &[State::Failed]))
 }
 
-/// What comes last.
+/// The remaining fencing sections, shown last.
 pub fn rest(view: &View, look: &Look) -> Vec<Entry> {
     if view.sections.has(Section::FencingSucceeded) {
         let rest = [State::Pending, State::Success];

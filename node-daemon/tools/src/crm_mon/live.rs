@@ -1,4 +1,4 @@
-//! The status in a terminal, as it changes.
+//! Live status display in a terminal.
 
 use std::io::{self, Write};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};

@@ -56,7 +56,7 @@ const SUMMARY: [Section; 5] = [Stack, Dc, Times, Counts, MaintenanceMode];
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sections {
     shown: BTreeSet<Section>,
-    /// With what the ids of the listed negative location constraints begin.
+    /// Id prefix that selects the negative location constraints to list.
     pub bans: Option<String>,
 }
 
@@ -71,10 +71,10 @@ const SWITCHES: [(&str, &[Section]); 6] = [
 ];
 
 impl Sections {
-    /// As the command line says; `data` for forms that programs read.
+    /// Selects the sections from the command line; `data` is true for machine-readable formats.
     ///
     /// # Errors
-    /// When it names what does not exist.
+    /// When the command line names an unknown section.
     pub fn of(matches: &ArgMatches, data: bool) -> Result<Sections, String> {
         let bans = text(matches, "neg-locations").map(str::to_owned);
         let mut shown = Sections { shown: defaults(data), bans };
@@ -189,7 +189,7 @@ impl Sections {
     }
 }
 
-/// How much of fencing is to be shown, if it is said.
+/// The fencing history level, if specified.
 pub fn fencing_level(matches: &ArgMatches) -> Option<u8> {
     if !given(matches, "fence-history") {
         return None;

@@ -1,4 +1,4 @@
-//! Which agents there are, and what they say of themselves.
+//! Lists the installed agents and shows their metadata.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use super::refused;
 use crate::exit;
 use crate::output::{Output, escape};
 
-/// Where agents are, as the environment says.
+/// The agent search paths, from the environment.
 pub fn paths() -> AgentPaths {
     let mut paths = AgentPaths::default();
     if let Some(directory) = std::env::var_os(crate::stonith_admin::AGENTS_VARIABLE) {
@@ -88,10 +88,10 @@ pub fn agents(of: &str, out: &mut Output) -> u8 {
     exit::OK
 }
 
-/// What an agent says of itself.
+/// An agent's metadata.
 ///
 /// # Errors
-/// When there is none of this name, or it does not answer.
+/// When the agent does not exist or returns no metadata.
 pub fn described(agent: AgentSpec) -> Result<String, String> {
     match agent.standard() {
         Standard::Stonith => crate::stonith_admin::describe(agent.kind()),

@@ -9,7 +9,7 @@ use crate::commands::given;
 use crate::output::Output;
 use crate::{exit, source};
 
-/// Shows them; `all`: those of the resources that it is placed with, too.
+/// Shows a resource's constraints; with `all`, also those of the resources that it is colocated with.
 pub fn show(work: &Work, matches: &ArgMatches, name: &str, all: bool, out: &mut Output) -> u8 {
     let exactly = given(matches, "force");
     let found = relations(&work.current, source::now(), name, exactly, all).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Agents run here and now, behind the cluster's back: `--validate`, `--force-check` and the like.
+//! Runs agents locally, bypassing the cluster: `--validate`, `--force-check` and similar options.
 
 use std::ffi::OsString;
 use std::sync::Arc;

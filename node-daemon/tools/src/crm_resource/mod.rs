@@ -1,4 +1,4 @@
-//! `crm_resource`: resources, where they run, and where they shall run.
+//! `crm_resource`: queries, configures and moves resources.
 
 pub(super) mod agents;
 mod changes;

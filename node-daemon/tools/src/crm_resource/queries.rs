@@ -1,4 +1,4 @@
-//! Looking at resources.
+//! Read-only queries of resources.
 
 use std::cmp::Reverse;
 

@@ -87,7 +87,7 @@ impl Checks {
     }
 }
 
-/// Tells what keeps a resource from running anywhere.
+/// Prints the reasons that prevent a resource from running on any node.
 pub fn tell(work: &Work, name: &str, instances: &[&PrimitiveStatus], out: &mut Output) {
     Checks::of(work, name, None, instances).tell(out);
 }

@@ -35,7 +35,7 @@ pub struct AgentArguments {
     pub rest: Vec<String>,
 }
 
-/// Runs an agent of the demonstration; the status is what the agent ends with.
+/// Runs a demo agent and returns its exit status.
 pub fn agent(arguments: &AgentArguments) -> ExitCode {
     let action = arguments.rest.first().map_or("", String::as_str);
     let code = match arguments.kind.as_str() {

@@ -1,4 +1,4 @@
-//! A client that keeps asking every node for the service, and notes who answers when.
+//! A client that continuously polls every node for the demo service and records which node answers when.
 
 use std::io::{BufRead, BufReader};
 use std::net::{SocketAddr, TcpStream};
@@ -12,7 +12,7 @@ const PAUSE: Duration = Duration::from_millis(4);
 /// How long a node may take to answer.
 const PATIENCE: Duration = Duration::from_millis(100);
 
-/// What was answered.
+/// Statistics of the replies received.
 #[derive(Debug, Default, Clone)]
 pub struct Answers {
     /// Rounds in which all nodes were asked.
@@ -21,12 +21,12 @@ pub struct Answers {
     pub silent: u64,
     /// Rounds in which more than one node answered.
     pub double: u64,
-    /// Answers of one instance of the service: who, first, last, how many.
+    /// For each instance of the service: its name, the times of its first and last reply, and the number of replies.
     pub instances: Vec<(String, Instant, Instant, u64)>,
 }
 
 impl Answers {
-    /// Who answered last.
+    /// The instance that replied last.
     pub fn last(&self) -> Option<&str> {
         self.instances.last().map(|(name, ..)| name.as_str())
     }

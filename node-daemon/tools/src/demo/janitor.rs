@@ -12,7 +12,8 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 
 use super::layout::kill_node;
 
-/// Starts the janitor of a directory. It works when its standard input ends, which the system sees to.
+/// Starts the cleanup process for a directory. It acts when its standard input closes, which happens however the demo
+/// exits.
 pub fn start(directory: &Path) -> io::Result<Child> {
     Command::new(env::current_exe()?)
         .args(["demo-agent", "janitor"])
@@ -24,7 +25,7 @@ pub fn start(directory: &Path) -> io::Result<Child> {
         .spawn()
 }
 
-/// Waits for the end of the demonstration, then ends its nodes and removes its files.
+/// Waits for the demo to exit, then kills its nodes and removes its files.
 pub fn wait(directory: &Path) -> io::Result<()> {
     for signal in [SIGHUP, SIGINT, SIGTERM] {
         // What ends the demonstration must not end its janitor.

@@ -163,7 +163,7 @@ impl Cluster {
         write(&agents.join("fence/fence_demo"), 0o700, script("fence").as_bytes())
     }
 
-    /// Writes a file for the shell that makes the classic commands of these names work with the first node.
+    /// Writes a shell environment file that points the named CLI tools at the first node.
     pub fn write_environment(&self, links: &[&str]) -> io::Result<PathBuf> {
         let commands = self.directory.join("commands");
         private(&commands)?;
@@ -219,7 +219,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Takes a node's power away: SIGKILL to every process of it.
+    /// Simulates a power loss by sending SIGKILL to every process of a node.
     pub fn kill(&mut self, index: usize) -> usize {
         let killed = kill_node(&self.nodes[index].home);
         self.reap(index);

@@ -1,5 +1,5 @@
-//! `demo`: a cluster of real processes on this machine, without privileges: it starts, runs a service, loses
-//! a node to SIGKILL and goes on.
+//! `demo`: an unprivileged cluster of real processes on this host. It starts a service, loses a node to SIGKILL and
+//! fails over.
 
 mod agents;
 mod client;
@@ -57,8 +57,8 @@ pub fn run(arguments: &Arguments) -> ExitCode {
     run_with_links(arguments, &[])
 }
 
-/// Runs the demonstration. If it is kept, it offers the classic commands of these names, which this program
-/// must be when it is called through a link of that name.
+/// Runs the demo. With `--keep` it provides the CLI tools named in `links`, which this binary must implement when
+/// invoked under those names.
 pub fn run_with_links(arguments: &Arguments, links: &[&str]) -> ExitCode {
     let told = Interrupted::watch().and_then(|interrupted| {
         let cluster = layout::Cluster::build(arguments)?;

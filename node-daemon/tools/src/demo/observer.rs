@@ -1,4 +1,4 @@
-//! What the nodes say of themselves: status through their hubs, events from their logs.
+//! Observes the demo nodes: status through their subsystem sockets, events from their logs.
 
 use std::fs;
 use std::io;
@@ -78,7 +78,7 @@ impl Observer {
 }
 
 impl View {
-    /// The status as operators know it.
+    /// The status in the format of `crm_mon`.
     pub fn listing(&self) -> String {
         let mut cib = self.cib.clone();
         if cib_model::schema::upgrade(&mut cib).is_err() {
@@ -98,12 +98,12 @@ impl View {
         listing
     }
 
-    /// Whether the cluster has come to rest.
+    /// Whether the cluster is idle.
     pub fn is_idle(&self) -> bool {
         self.state == "S_IDLE" || self.state == "S_NOT_DC"
     }
 
-    /// Nodes whose membership and controller the CIB records as there.
+    /// The number of nodes that the CIB records as members with a running controller.
     pub fn online(&self) -> usize {
         let status = self.cib.root().child("status");
         let states = status.into_iter().flat_map(|status| status.children_named("node_state"));
@@ -120,7 +120,7 @@ impl View {
     }
 }
 
-/// A line of a log that tells part of the story.
+/// A log line that is shown in the demo's timeline.
 pub struct Told {
     /// When, in milliseconds since 1970.
     pub at: i64,
@@ -128,7 +128,7 @@ pub struct Told {
     pub text: String,
 }
 
-/// What a node logged since a moment that a spectator wants to know.
+/// The notable lines that a node logged since `since_ms`.
 pub fn events(log: &Path, since_ms: i64) -> Vec<Told> {
     const WANTED: [&str; 3] = ["messaging: ring", "this node is DC now", "terminated"];
     let text = fs::read_to_string(log).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! The demonstration from beginning to end.
+//! The demo scenario.
 
 use std::io;
 use std::net::SocketAddr;
@@ -29,7 +29,7 @@ struct Teller<'t> {
     shown: String,
 }
 
-/// Tells it. True if all went as it must. `links` are the names under which this program is a classic command.
+/// Runs the scenario; returns true if it succeeded. `links` are the names of the CLI tools that this binary implements.
 pub fn tell(
     arguments: &Arguments,
     links: &[&str],

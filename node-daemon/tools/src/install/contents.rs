@@ -1,4 +1,4 @@
-//! What belongs to an installed node.
+//! The files that make up an installation.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -31,7 +31,7 @@ const DAEMONS: [&str; 2] = ["/usr/lib/pacemaker", "/usr/libexec/pacemaker"];
 const REMOTE_DAEMON: &str = "pacemaker-remoted";
 /// Keeps corosync-qdevice from starting beside the node's own client.
 const QDEVICE_DROP_IN: &str = "corosync-qdevice.service.d/understudy.conf";
-/// Is in every text that is installed, so that it is known for ours.
+/// Marker in every installed text file, which identifies the file as ours.
 pub const MARK: &str = "Understudy";
 
 /// Where completions of a shell are looked for, and what comes before and after the command's name.
@@ -64,17 +64,17 @@ impl Part {
 /// One file.
 #[derive(Debug)]
 pub struct Item {
-    /// What it is installed with.
+    /// The component that the file belongs to.
     pub part: Part,
     /// The command that it belongs to: this program, or the name of a link to it.
     pub command: String,
-    /// Where it is on a system.
+    /// The installation path.
     pub path: PathBuf,
-    /// What it is.
+    /// The file's content.
     pub content: Content,
 }
 
-/// What a file is.
+/// The content of an installed file.
 #[derive(Debug)]
 pub enum Content {
     /// A copy of the program that installs it.
@@ -136,7 +136,7 @@ fn node(is_debian: bool) -> Vec<Item> {
     items
 }
 
-/// A name under which the program is another command, and its options if they are known.
+/// The name of a link to the binary, and the options of that command if known.
 pub type Link = (&'static str, Option<Command>);
 
 /// All files, those of a command together and its program or link first; `program` is the command line of this

@@ -1,7 +1,7 @@
-//! `install`: puts this program where a node is run from, and takes it away again.
+//! `install`: installs or removes the binary and its supporting files.
 //!
-//! Nothing of somebody else is touched: where the classic stack's own command lines are installed, they stay,
-//! and work with our node as well. Configuration, keys and the state directory are never written.
+//! Files of other packages are never touched: installed Pacemaker and corosync CLI tools stay, and work with this node
+//! too. Configuration, keys and the state directory are never written.
 
 mod contents;
 mod files;

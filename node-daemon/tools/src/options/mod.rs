@@ -1,5 +1,5 @@
-//! The options of a configuration, described for people and for programs: `--list-options`, and `metadata` of
-//! the classic daemons, which `pcs` asks.
+//! Descriptions of configuration options: `--list-options`, and the `metadata` command of Pacemaker's daemons, which
+//! `pcs` calls.
 
 use std::borrow::Cow;
 use std::ffi::OsString;
@@ -70,7 +70,7 @@ pub struct Listing {
     pub options: fn() -> Vec<Described>,
 }
 
-/// `--list-options`: in text without what is seldom needed, unless `all` is asked for.
+/// Implements `--list-options`. Text output omits advanced options unless `all` is set.
 pub fn list(listings: &[Listing], word: &str, all: bool, program: &str, out: &mut Output) -> u8 {
     let Some(listing) = listings.iter().find(|listing| listing.word == word) else {
         let allowed: Vec<&str> = listings.iter().map(|listing| listing.word).collect();
@@ -134,12 +134,12 @@ fn tell(option: &Described, present: Option<&str>, out: &mut Output) {
     out.line(format!("    * {values}{}", default.unwrap_or_default()));
 }
 
-/// Whether a program of this name is a classic daemon that is only asked for its metadata.
+/// Whether this is the name of a Pacemaker daemon for which only `metadata` is implemented.
 pub fn is_daemon(name: &str) -> bool {
     daemons().any(|daemon| daemon == name)
 }
 
-/// The classic daemons that have metadata.
+/// The names of the Pacemaker daemons that have metadata.
 pub fn daemons() -> impl Iterator<Item = &'static str> {
     DAEMONS.iter().map(|(name, ..)| *name)
 }

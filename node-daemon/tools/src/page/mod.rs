@@ -1,4 +1,4 @@
-//! `page`: a cluster, a file or a report on a page that answers questions.
+//! `page`: serves the web UI for a live cluster, a CIB file or a report.
 
 mod archive;
 mod report;
@@ -62,7 +62,7 @@ pub struct Arguments {
     state: PathBuf,
 }
 
-/// Serves the page for ever.
+/// Serves the web UI until the process is terminated.
 pub fn run(arguments: &Arguments) -> ExitCode {
     match serve(arguments) {
         Ok(()) => ExitCode::SUCCESS,

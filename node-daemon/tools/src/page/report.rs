@@ -1,4 +1,4 @@
-//! Finds the planner's inputs in a `crm_report` or a folder, and puts them in the order of time.
+//! Finds the scheduler inputs in a `crm_report` archive or a directory and sorts them by time.
 
 use std::fs::{self, File};
 use std::io::{self, Read};

@@ -1,5 +1,5 @@
-//! `ring`: a running node's ring, its counters, its process groups; its votes changed, its configuration
-//! read again.
+//! `ring`: shows a running node's membership, counters and process groups, changes votes, and reloads the
+//! configuration.
 
 pub(crate) mod classic;
 mod order;
@@ -64,7 +64,7 @@ pub struct Arguments {
 /// Status of `ring status` without quorum, as the classic quorum tool ends.
 const NOT_QUORATE: u8 = 2;
 
-/// Shows or does what the arguments say.
+/// Runs the `ring` subcommand.
 pub fn run(arguments: &Arguments) -> ExitCode {
     let state = &arguments.state;
     let status = match &arguments.part {

@@ -1,4 +1,4 @@
-//! What `ring` orders of a node, and how it tells what came of it, in the words of the classic tools.
+//! Sends the control requests of `ring` and prints the results in the wording of corosync's tools.
 
 use std::path::Path;
 use std::thread;

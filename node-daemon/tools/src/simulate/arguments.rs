@@ -153,7 +153,7 @@ impl Arguments {
         self.xml_file.as_deref().or(self.input.as_deref())
     }
 
-    /// Of several sources the last one that was given counts, as with the classic tool.
+    /// If several input sources are given, selects the last, as Pacemaker's `crm_simulate` does.
     pub fn with_last_source(self, given: &ArgMatches) -> Arguments {
         let place = |id: &str| {
             let typed = given.value_source(id) == Some(ValueSource::CommandLine);

@@ -21,10 +21,10 @@ const LIMITS: ParseLimits = ParseLimits {
 /// Findings that are printed at most.
 const SHOWN_FINDINGS: usize = 10;
 
-/// Why there is nothing to simulate.
+/// An error in reading or validating the simulator's input.
 #[derive(Debug, thiserror::Error)]
 pub enum InputError {
-    /// Cannot be read, or is no XML.
+    /// The input is unreadable or is not XML.
     #[error("{tool}: Could not read input XML: {reason}")]
     Unreadable {
         /// Name of the tool, for the message.
@@ -32,28 +32,28 @@ pub enum InputError {
         /// What is wrong, where, and what would be right.
         reason: String,
     },
-    /// The running cluster's cannot be had.
+    /// The live CIB cannot be fetched.
     #[error("{tool}: CIB query failed: {}", live_reason(.failure, *.classic))]
     Live {
         /// Name of the tool, for the message.
         tool: String,
-        /// What the CIB manager, or the way to it, said.
+        /// The error from the CIB manager or the connection to it.
         failure: Failure,
-        /// In the classic tool's words.
+        /// Whether to use the wording of Pacemaker's `crm_simulate`.
         classic: bool,
     },
-    /// Cannot be brought to an acceptable schema.
+    /// The input cannot be upgraded to a supported schema.
     #[error("{error}{}", listed(findings))]
     Schema {
-        /// What the upgrade of the schema failed at.
+        /// The schema upgrade error.
         error: UpgradeError,
-        /// What is wrong with it by the schema it claims.
+        /// The input's violations of its declared schema.
         findings: Vec<Finding>,
     },
     /// Does not conform to its schema.
     #[error("the configuration does not conform to its schema:{}", listed(findings))]
     Invalid {
-        /// What is wrong.
+        /// The schema violations.
         findings: Vec<Finding>,
     },
 }
@@ -69,7 +69,7 @@ fn listed(findings: &[Finding]) -> String {
 }
 
 impl InputError {
-    /// Exit code that tells them apart.
+    /// The exit code for this error.
     pub fn exit_code(&self) -> u8 {
         match self {
             InputError::Unreadable { .. } => 65,

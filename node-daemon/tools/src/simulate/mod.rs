@@ -31,12 +31,12 @@ mod exit {
     pub const NO_SUCH: u8 = 105;
 }
 
-/// How a run speaks of itself.
+/// The program name and message style of a run.
 #[derive(Debug, Clone, Copy)]
 pub struct Voice {
     /// Name in messages.
     pub tool: &'static str,
-    /// Silent about whatever the classic tool is silent about.
+    /// Suppresses the messages that Pacemaker's `crm_simulate` does not print.
     pub classic: bool,
 }
 

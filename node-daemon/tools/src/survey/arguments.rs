@@ -72,13 +72,13 @@ impl Arguments {
         Some(self.cib.as_path()).filter(|path| *path != Path::new("-"))
     }
 
-    /// What the page is called.
+    /// The title of the HTML report.
     pub fn title(&self) -> String {
         let name = self.cib.file_name().map(|name| name.to_string_lossy().into_owned());
         name.filter(|name| name != "-").unwrap_or_else(|| "standard input".to_owned())
     }
 
-    /// What is asked for.
+    /// The survey that the options describe.
     pub fn survey(&self) -> Survey {
         let depth = if self.single { Depth::Single } else { Depth::Pairs };
         let resources = match () {

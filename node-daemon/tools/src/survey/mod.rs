@@ -1,4 +1,4 @@
-//! `survey`: what would come of every failure, and every pair of failures.
+//! `survey`: predicts the outcome of every single failure and every pair of failures.
 
 mod arguments;
 mod findings;

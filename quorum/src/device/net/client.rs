@@ -1,12 +1,12 @@
-//! The client's state machine: connects, introduces the node, reports rings, keeps the lease.
+//! The qnetd client state machine: connects, performs the handshake, reports rings and renews the lease.
 //!
-//! The arbiter's word is a lease. The client asks for a sign of life twice per heartbeat interval
-//! and withdraws the votes when the newest request that was answered is one interval old. The
-//! arbiter, which has heard that request no earlier than it was sent, takes the node for gone only
-//! 1.5 intervals later, so it never gives the votes to others while they count here.
+//! The arbiter's vote is a lease. The client sends an echo request twice per heartbeat interval, and withdraws the
+//! votes when the newest answered request is one interval old. The arbiter received that request no earlier than it was
+//! sent and declares the node dead only 1.5 intervals later, so it never grants the votes to another partition while
+//! they still count here.
 //!
-//! A "no" is confirmed to the arbiter only after the votes layer has been told, because the arbiter
-//! says "yes" elsewhere once it is confirmed.
+//! A NACK is acknowledged only after the quorum service has been notified, because the acknowledgement lets the arbiter
+//! grant the votes to another partition.
 
 mod checks;
 mod handshake;
@@ -22,53 +22,54 @@ use crate::votes::{DeviceRequest, NodeState};
 use super::message::{Complaint, HEADER, ListKind, Malformed, Message, Stream, Verdict};
 use super::settings::NetSettings;
 
-/// Name under which the reference registers its device; nodes of both kinds share it.
+/// The device name that `corosync-qdevice` registers. Understudy uses the same name.
 pub const DEVICE_NAME: &str = "Qdevice";
 /// Most "no" of the arbiter that may wait to be confirmed.
 const MAX_UNCONFIRMED: usize = 16;
 /// Shortest wait before the next attempt to connect; up to twice as much, by node and attempt.
 const RECONNECT: Duration = Duration::from_secs(1);
 
-/// What happens to the client.
+/// An input event for the qnetd client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input<'a> {
-    /// The connection asked for stands.
+    /// The requested connection is established.
     Connected,
-    /// It could not be made, or is gone.
+    /// The connection attempt failed, or the connection was lost.
     Closed(String),
-    /// Bytes came over it.
+    /// Data was received from the arbiter.
     Received(&'a [u8]),
-    /// From here on the connection is encrypted and the arbiter is who it says it is.
+    /// The TLS handshake completed: the connection is encrypted and the arbiter is authenticated.
     Secured,
-    /// The checks asked for have ended.
+    /// The requested heuristics have finished.
     Checked {
-        /// As it came with [`Output::Check`].
+        /// The round number from [`Output::Check`].
         round: u32,
         /// All commands succeeded in time.
         passed: bool,
     },
-    /// The time of `poll_timeout` has come.
+    /// The deadline returned by `poll_timeout` has been reached.
     Timeout,
 }
 
-/// What the client wants done, in order.
+/// An action that the caller must perform for the qnetd client. Actions must be performed in sequence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Connect to the arbiter; answer with [`Input::Connected`] or [`Input::Closed`].
     Connect,
     /// Send these bytes to the arbiter.
     Send(Vec<u8>),
-    /// After what was sent so far, begin TLS; answer with [`Input::Secured`] or [`Input::Closed`]. What
-    /// is received until then is the handshake's.
+    /// Start TLS after the data sent so far; answer with [`Input::Secured`] or [`Input::Closed`]. Until then, received
+    /// data belongs to the TLS handshake.
     Secure,
-    /// Run the node's own checks, in place of those that still run; answer with [`Input::Checked`].
+    /// Run the heuristics, cancelling any that are still running; answer with [`Input::Checked`].
     Check {
-        /// Number for the answer.
+        /// The round number to return with the result.
         round: u32,
-        /// What runs longer is killed and has failed.
+        /// A command that runs longer than this is killed and counts as failed.
         timeout: Duration,
     },
-    /// Drop the connection, or the attempt; it is not spoken of again. The same holds for checks.
+    /// Close the connection or abort the connection attempt, and cancel running heuristics. Report no further events
+    /// for either.
     Disconnect,
     /// Write this to the log.
     Notice(NetNotice),
@@ -82,14 +83,16 @@ pub enum NetNotice {
         /// Whether the connection uses TLS.
         encrypted: bool,
     },
-    /// The node's own checks have another result than before.
+    /// The result of the heuristics has changed.
     Checked {
         /// All commands succeeded in time.
         passed: bool,
     },
-    /// There is no connection, and the votes are withdrawn. Told once per reason.
+    /// The arbiter is disconnected, and its votes are withdrawn. Reported once per cause.
+    #[doc(alias = "Disconnected")]
     Apart(Problem),
-    /// The arbiter's word on a ring.
+    /// The arbiter granted or denied its votes for a ring.
+    #[doc(alias = "Vote")]
     Word {
         /// The ring that the arbiter has decided about.
         ring: RingId,
@@ -98,39 +101,39 @@ pub enum NetNotice {
     },
 }
 
-/// Why there is no connection.
+/// Why the client is not connected to the arbiter (qnetd).
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Problem {
-    /// It cannot be reached, or has closed the connection.
+    /// The arbiter is unreachable, or closed the connection.
     #[error("{0}")]
     Closed(String),
-    /// It takes too long to accept this node.
+    /// The arbiter did not accept this node within the connect timeout.
     #[error("no answer within {} ms", .0.as_millis())]
     TimedOut(Duration),
-    /// It was not heard for a heartbeat interval.
+    /// Nothing was received from the arbiter for a heartbeat interval.
     #[error("not heard for {} ms", .0.as_millis())]
     Silent(Duration),
-    /// It does not want this node.
+    /// The arbiter rejected this node.
     #[error("refused: {0}")]
     Refused(Complaint),
-    /// It speaks only TLS.
+    /// The arbiter requires TLS, but TLS is off on this node.
     #[error("it requires TLS; use tls: on or tls: required")]
     TlsRequired,
-    /// It does not speak TLS.
+    /// This node requires TLS, but the arbiter does not support it.
     #[error("it does not offer TLS, and tls: required is configured")]
     TlsMissing,
-    /// It does not take lists of this many nodes.
+    /// The node list exceeds the arbiter's maximum message size.
     #[error("it takes messages of at most {limit} bytes, a list of nodes needs {needed}")]
     TooManyNodes {
-        /// The longest message that it accepts, in bytes.
+        /// The arbiter's maximum message size, in bytes.
         limit: u32,
         /// The length of this node's list, in bytes.
         needed: usize,
     },
-    /// It does not speak the protocol.
+    /// The arbiter sent a malformed message.
     #[error("it does not keep to the protocol: {0}")]
     Malformed(#[from] Malformed),
-    /// A message that does not belong here, or far too many of one kind.
+    /// The arbiter sent an unexpected message, or far too many of one type.
     #[error("it does not keep to the protocol: a message out of turn")]
     OutOfTurn,
 }
@@ -208,7 +211,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// A client that has not connected yet; it does so with the first ring.
+    /// Creates a disconnected client. It connects when the first ring is reported.
     #[must_use]
     pub fn new(settings: NetSettings) -> Client {
         Client {
@@ -232,7 +235,7 @@ impl Client {
         }
     }
 
-    /// What it runs with.
+    /// The client's settings.
     #[must_use]
     pub fn settings(&self) -> &NetSettings {
         &self.settings
@@ -280,7 +283,7 @@ impl Client {
         }
     }
 
-    /// The node's own checks have a new result.
+    /// Reports a new result of the node's heuristics.
     pub fn set_heuristics(&mut self, heuristics: Heuristics) {
         let changed = std::mem::replace(&mut self.heuristics, heuristics) != heuristics;
         if changed && self.is_online() {

@@ -1,4 +1,4 @@
-//! The state machine against an arbiter written by hand, with time as an input.
+//! Tests of the client state machine against a scripted arbiter, in virtual time.
 
 use super::super::heuristics::{CheckCommand, Checks};
 use super::super::message::Tls;

@@ -1,4 +1,4 @@
-//! Runs the commands of the node's own checks, on a thread of their own.
+//! Runs the heuristics commands on a separate thread.
 
 use std::io;
 use std::os::unix::process::CommandExt;

@@ -1,4 +1,4 @@
-//! The client on a real TCP connection, driven by somebody else's event loop.
+//! Runs the qnetd client on a TCP connection, driven by the caller's event loop.
 
 use std::io::{self, Read, Write};
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
@@ -24,16 +24,17 @@ const MAX_OUTGOING: usize = 1 << 18;
 /// Reads per turn; what is left is read in the next.
 const READS_PER_TURN: usize = 16;
 
-/// Wakes the event loop when a name has been resolved or checks have ended; called from another thread.
+/// A callback that wakes the event loop when name resolution or the heuristics finish. It is called from another
+/// thread.
 pub type Wake = Arc<dyn Fn() + Send + Sync>;
 
-/// Why there can be no device.
+/// Why the quorum device could not be created.
 #[derive(Debug, thiserror::Error)]
 pub enum NetDeviceError {
     /// The registry cannot be shared, or [`NetSettings::check`] fails.
     #[error(transparent)]
     System(#[from] io::Error),
-    /// TLS is wanted and its file cannot be used.
+    /// TLS is enabled, but its certificate or key cannot be loaded.
     #[error(transparent)]
     Tls(#[from] TlsError),
 }

@@ -1,4 +1,4 @@
-//! The quorum device behind one descriptor, for any event loop.
+//! Wraps the quorum device in a single file descriptor, for use with any event loop.
 
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
@@ -50,7 +50,7 @@ impl EmbeddedDevice {
         act(&mut self.device, self.started.elapsed())
     }
 
-    /// For how long to wait at most for the descriptor before the next [`turn`](Self::turn).
+    /// The longest time to wait on the file descriptor before the next [`turn`](Self::turn).
     #[must_use]
     pub fn timeout(&self) -> Option<Duration> {
         self.device.poll_timeout().map(|at| at.saturating_sub(self.started.elapsed()))

@@ -1,5 +1,5 @@
-//! The node's own checks: commands that must all succeed for the node to be worth more to the arbiter
-//! (`quorum.device.heuristics`, corosync-qdevice(8)). What to run and when; the driver runs it.
+//! The qdevice heuristics (`quorum.device.heuristics`, corosync-qdevice(8)): commands that must all succeed for the
+//! arbiter to prefer this node. This module defines the commands and their schedule; the driver runs them.
 
 use std::time::Duration;
 
@@ -21,14 +21,15 @@ pub struct CheckCommand {
     pub arguments: Vec<String>,
 }
 
-/// The checks of a node.
+/// The qdevice heuristics configuration of a node.
+#[doc(alias = "heuristics")]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Checks {
-    /// Run side by side; the checks pass if all end in time with status 0.
+    /// The commands, which run in parallel. The heuristics pass if all exit in time with status 0.
     pub commands: Vec<CheckCommand>,
-    /// Longest run of a regular check; what runs longer is killed and has failed.
+    /// The timeout of a periodic run. A command that runs longer is killed and counts as failed.
     pub timeout: Duration,
-    /// The same at a membership change and on connecting.
+    /// The timeout of a run at a membership change or on connecting.
     pub sync_timeout: Duration,
     /// Time between regular checks (`mode: on`); `None` with `mode: sync`.
     pub interval: Option<Duration>,

@@ -1,15 +1,15 @@
-//! The quorum device of model `net`: the client side of the arbiter daemon `corosync-qnetd`.
+//! The quorum device of model `net`: a client for the arbiter daemon `corosync-qnetd`.
 //!
-//! [`NetSettings`] reads the configuration, [`Message`] is what goes over the wire, [`Client`] the
-//! state machine without I/O, [`NetDevice`] the client on a TCP connection. The arbiter decides by
-//! the algorithm the client names (`ffsplit`, `lms`); the client reports its rings and obeys.
+//! [`NetSettings`] reads the configuration, [`Message`] is the wire format, [`Client`] is the state machine without
+//! I/O, and [`NetDevice`] runs it on a TCP connection. The arbiter decides with the algorithm that the client requests
+//! (`ffsplit`, `lms`); the client reports its rings and applies the decision.
 //!
-//! With `tls: on` (the default) or `tls: required` the connection is encrypted and both sides show
-//! certificates. [`Credentials::read`] takes the node's from the NSS database that `pcs` or
-//! `corosync-qdevice-net-certutil` has made, or from a PEM file.
+//! With `tls: on` (the default) or `tls: required` the connection is encrypted and both sides present certificates.
+//! [`Credentials::read`] loads the node's certificate from the NSS database created by `pcs` or
+//! `corosync-qdevice-net-certutil`, or from a PEM file.
 //!
-//! The node's own checks ([`Checks`], `heuristics`) are run when rings change, on connecting, and with
-//! `mode: on` regularly; the arbiter prefers partitions of nodes that pass theirs.
+//! The heuristics ([`Checks`]) run on membership changes, on connecting, and periodically with `mode: on`. The arbiter
+//! prefers partitions whose nodes pass them.
 
 mod client;
 mod commands;

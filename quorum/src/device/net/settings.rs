@@ -1,4 +1,4 @@
-//! What `quorum.device` of `corosync.conf` says of the arbiter (corosync-qdevice(8)).
+//! The `quorum.device` settings of `corosync.conf` (corosync-qdevice(8)).
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -57,9 +57,9 @@ pub enum IpVersion {
 pub enum TlsMode {
     /// The connection is never encrypted.
     Off,
-    /// If the arbiter offers it. Somebody between can take the offer away.
+    /// Use TLS if the arbiter offers it. A man in the middle can downgrade the connection.
     On,
-    /// Without encryption there is no connection.
+    /// Refuse to connect without TLS.
     Required,
 }
 
@@ -76,7 +76,7 @@ pub struct NetSettings {
     pub host: String,
     /// The TCP port of the arbiter, 5403 by default.
     pub port: u16,
-    /// Which of its addresses.
+    /// The IP version to use for the arbiter's address.
     pub ip_version: IpVersion,
     /// How the arbiter chooses the partition that gets the votes.
     pub algorithm: NetAlgorithm,
@@ -84,21 +84,21 @@ pub struct NetSettings {
     pub tie_breaker: TieBreaker,
     /// Prefer, between equal partitions, the one that had the vote before.
     pub keep_active: bool,
-    /// The device must be heard of this often (`device.timeout`).
+    /// The maximum time between two polls of the device (`device.timeout`).
     pub timeout: Duration,
     /// Longest time from the attempt to connect until the arbiter has accepted this node.
     pub connect_timeout: Duration,
     /// Whether the connection is encrypted.
     pub tls: TlsMode,
-    /// PEM file or NSS database with the cluster's certificate and key and the authority's certificate.
+    /// The PEM file or NSS database with the cluster's certificate and key and the CA certificate.
     pub tls_file: PathBuf,
-    /// The node's own checks.
+    /// The heuristics, if configured.
     pub checks: Option<Checks>,
-    /// Keys that mean nothing here.
+    /// Unrecognised configuration keys.
     pub unknown: Vec<String>,
 }
 
-/// Why the arbiter cannot be used.
+/// An error in the `quorum.device` configuration.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NetError {
     /// A model that does not exist.
@@ -109,10 +109,10 @@ pub enum NetError {
         "quorum.device.net.host is missing, expected name or address of the corosync-qnetd host"
     )]
     NoHost,
-    /// The arbiter tells clusters apart by name.
+    /// `totem.cluster_name` is missing; the arbiter identifies clusters by name.
     #[error("totem.cluster_name is missing; quorum.device.model 'net' needs it")]
     NoCluster,
-    /// The arbiter must know all nodes.
+    /// The nodelist is missing; the arbiter needs the list of all nodes.
     #[error("nodelist is missing; quorum.device.model 'net' needs it")]
     NoNodes,
     /// No longer returned: heuristics without a command, or with too many, are off.
@@ -125,21 +125,21 @@ pub enum NetError {
         key: &'static str,
         /// The value, cut after 64 characters.
         value: String,
-        /// What would be right.
+        /// A description of the valid values.
         accepted: &'static str,
     },
-    /// `ffsplit` has one vote to give between nodes of one vote each.
+    /// `ffsplit` requires one vote for the device and one vote per node.
     #[error(
         "quorum.device.net.algorithm: ffsplit needs quorum.device.votes: 1 and one vote per node"
     )]
     FiftyFiftyVotes,
-    /// With fewer the last node would not have quorum.
+    /// `lms` requires this number of device votes; with fewer, the last node would not be quorate.
     #[error("quorum.device.net.algorithm: lms needs quorum.device.votes: {0}, or none given")]
     LastManVotes(u32),
 }
 
 impl NetError {
-    /// The key below `quorum.device` that is to blame, if it is one.
+    /// The offending key below `quorum.device`, if the error concerns one.
     #[must_use]
     pub fn key(&self) -> Option<&'static str> {
         match self {
@@ -156,8 +156,8 @@ impl NetError {
 }
 
 impl NetSettings {
-    /// The defaults for an arbiter on this host: port 5403, `ffsplit`, ties to the lowest node, in clear,
-    /// without checks. `timeout` is `device.timeout`; the heartbeat and the wait for a connection follow
+    /// The default settings for an arbiter on the given host: port 5403, `ffsplit`, ties go to the lowest node id, no
+    /// TLS and no heuristics. `timeout` is `device.timeout`; the heartbeat interval and the connect timeout are derived
     /// from it.
     #[must_use]
     pub fn new(
@@ -189,7 +189,7 @@ impl NetSettings {
     /// Reads the `device` keys of the section; `None` if no device is configured.
     ///
     /// # Errors
-    /// The first thing that cannot be.
+    /// Returns the first invalid or missing setting.
     pub fn read(
         section: &Section,
         settings: &Settings,
@@ -325,14 +325,14 @@ impl NetSettings {
         }
     }
 
-    /// How long the arbiter's word holds after it was last heard; the arbiter itself waits 1.5
-    /// times as long before it takes this node for gone. 0.8 × `timeout`, 1 s to 120 s.
+    /// The heartbeat interval: how long the arbiter's vote stays valid after the last contact. It is 0.8 × `timeout`,
+    /// limited to 1 s to 120 s. The arbiter waits 1.5 times as long before it declares this node dead.
     #[must_use]
     pub fn heartbeat(&self) -> Duration {
         self.timeout.mul_f64(0.8).clamp(HEARTBEAT.0, HEARTBEAT.1)
     }
 
-    /// How often the votes layer is told the word: half of `timeout`.
+    /// How often the arbiter's vote is reported to the quorum service: half of `timeout`.
     #[must_use]
     pub fn interval(&self) -> Duration {
         self.timeout / 2

@@ -1,8 +1,8 @@
-//! TLS to the arbiter: the node's certificate, and who may call itself the arbiter.
+//! TLS for the qnetd connection: the client certificate and verification of the server.
 //!
-//! The cluster's certificate and key, with the certificate of the arbiter's authority, come from an NSS
-//! database or from one PEM file that only its owner can read. The arbiter must show a certificate of that
-//! authority for the name `Qnetd Server`; the cluster's certificate must be for `totem.cluster_name`.
+//! The cluster's certificate and key and the qnetd CA certificate come from an NSS database, or from one PEM file that
+//! only its owner can read. The arbiter must present a certificate from that CA for the name `Qnetd Server`. The
+//! cluster's certificate must be issued for `totem.cluster_name`.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -44,10 +44,10 @@ pub enum TlsError {
     Read {
         /// The path of the PEM file or NSS database.
         path: PathBuf,
-        /// The error of the system.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// It holds a private key that others can read.
+    /// The file contains a private key but is accessible by other users.
     #[error(
         "{path} has mode {mode:04o}: a file with a key may be accessible by its owner only (0400 or 0600)"
     )]
@@ -57,14 +57,14 @@ pub enum TlsError {
         /// Its permission bits, such as `0o644`.
         mode: u32,
     },
-    /// Somebody else can change it.
+    /// The file is owned by another user, who could modify it.
     #[error("{path} belongs to user {owner}, not to root or the user of this process ({user})")]
     Owner {
         /// The path of the PEM file.
         path: PathBuf,
         /// The id of the user who owns it.
         owner: u32,
-        /// Whose it may be besides root.
+        /// The user id of this process, which is the only permitted owner besides root.
         user: u32,
     },
     /// A certificate or the key is missing, cannot be read or is for another cluster.
@@ -72,12 +72,12 @@ pub enum TlsError {
     Content {
         /// The path of the PEM file or NSS database.
         path: PathBuf,
-        /// What is wrong with its content, as a sentence.
+        /// A description of the problem with the content.
         what: String,
     },
 }
 
-/// What a node shows the arbiter, and what it wants to see.
+/// The node's TLS client certificate and key, and the CA certificate used to verify the arbiter.
 #[derive(Clone)]
 pub struct Credentials {
     config: Arc<ClientConfig>,
@@ -112,7 +112,7 @@ impl Credentials {
         Credentials::read_one(path, cluster)
     }
 
-    /// What these settings need: nothing with `tls: off`.
+    /// Loads the credentials that these settings require; `None` with `tls: off`.
     ///
     /// # Errors
     /// As [`Credentials::read`].

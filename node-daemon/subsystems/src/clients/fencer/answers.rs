@@ -1,4 +1,4 @@
-//! What clients are told of fencing.
+//! Replies and notifications from the fencer to its clients.
 
 use cluster_ipc::frame::flag;
 use cluster_ipc::parts::Message;

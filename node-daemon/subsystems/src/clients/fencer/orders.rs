@@ -1,4 +1,4 @@
-//! What clients ask the fencer.
+//! Parses client requests to the fencer.
 
 use cib_model::Element;
 use cluster_mailbox::{

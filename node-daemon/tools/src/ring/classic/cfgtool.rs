@@ -1,4 +1,4 @@
-//! `corosync-cfgtool`: the links, reload, and an end for this node or another.
+//! `corosync-cfgtool`: shows links, reloads the configuration, and shuts down or kills a node.
 
 use std::fmt::Write;
 

@@ -1,7 +1,7 @@
-//! The messaging layer's classic tools, by link name: `corosync-cfgtool`, `corosync-cmapctl`,
-//! `corosync-cpgtool` and `corosync-quorumtool`.
+//! Corosync's CLI tools, selected by link name: `corosync-cfgtool`, `corosync-cmapctl`, `corosync-cpgtool` and
+//! `corosync-quorumtool`.
 //!
-//! They work on the node whose state is in `UNDERSTUDY_STATE_DIRECTORY`, or in the usual place.
+//! They act on the node whose state directory is `UNDERSTUDY_STATE_DIRECTORY`, or the default.
 
 use std::ffi::OsString;
 use std::fmt::Write;

@@ -1,4 +1,4 @@
-//! `corosync-quorumtool`: the votes.
+//! `corosync-quorumtool`: shows the quorum status and changes votes.
 
 use std::io::{Write, stdout};
 use std::net::IpAddr;

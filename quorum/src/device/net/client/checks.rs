@@ -1,4 +1,4 @@
-//! When the node's own checks are made, and what becomes of their result.
+//! Schedules the heuristics and handles their results.
 
 use std::time::Duration;
 

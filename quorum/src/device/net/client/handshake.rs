@@ -1,5 +1,5 @@
-//! From a connection that stands to the arbiter's acceptance: greeting, TLS, who the node is, options,
-//! and the first reports.
+//! The qnetd handshake on an established connection: preinit, TLS, node identification, options and the initial node
+//! lists.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -26,7 +26,7 @@ pub const MAX_LENGTH: usize = 32_768;
 /// Bytes of type and length before each message.
 pub const HEADER: usize = 6;
 
-/// What the arbiter has decided about the votes of a ring.
+/// The arbiter's decision on whether a ring gets the votes of the quorum device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Verdict {
     /// The votes of the device count for the node's partition.
@@ -35,20 +35,20 @@ pub enum Verdict {
     Nack,
     /// Not decided; ask again.
     AskLater,
-    /// Not decided; the word will come.
+    /// Not decided yet; the arbiter will send its decision later.
     WaitForReply,
-    /// What was decided before still holds.
+    /// The previous decision still applies.
     NoChange,
 }
 
-/// Whether the arbiter speaks TLS.
+/// Whether the arbiter supports TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Tls {
-    /// It speaks only in clear.
+    /// The arbiter does not support TLS.
     Unsupported,
-    /// If the client wants it.
+    /// The arbiter uses TLS if the client requests it.
     Supported,
-    /// It speaks nothing else.
+    /// The arbiter accepts only TLS connections.
     Required,
 }
 
@@ -61,149 +61,151 @@ pub enum ListKind {
     Reconfigured,
     /// The members of the ring being synchronised.
     Members,
-    /// All nodes ever seen, with the verdict of quorum.
+    /// All nodes ever seen, with the quorum state.
     Quorum,
 }
 
 /// One of the messages in use between a node and an arbiter.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Message {
-    /// Client: which cluster it is of.
+    /// Client to arbiter: names the client's cluster.
     Preinit {
-        /// Number for the reply, in each message of the client.
+        /// The sequence number, which every client message carries and the reply repeats.
         sequence: u32,
         /// The name of the cluster (`totem.cluster_name`).
         cluster: String,
     },
-    /// Arbiter: how to go on.
+    /// Arbiter to client: states whether TLS is supported or required.
     PreinitReply {
         /// Whether the connection can or must be encrypted.
         tls: Tls,
     },
-    /// Client: everything after this is encrypted.
+    /// Client to arbiter: starts TLS for all further traffic.
     StartTls {
-        /// Number; there is no reply but the handshake.
+        /// The sequence number. The only reply is the TLS handshake.
         sequence: u32,
     },
-    /// Client: who it is and what it wants.
+    /// Client to arbiter: identifies the node and requests an algorithm and its settings.
     Init {
-        /// Number for the reply.
+        /// The sequence number, which the reply repeats.
         sequence: u32,
         /// The id of the client's node.
         node: NodeId,
         /// How the arbiter is to decide.
         algorithm: NetAlgorithm,
-        /// Milliseconds; the arbiter gives a silent client up after 1.5 times as much.
+        /// The heartbeat interval in milliseconds. The arbiter drops a client that is silent for 1.5 intervals.
         heartbeat: u32,
         /// Which of two equal partitions gets the votes.
         tie_breaker: TieBreaker,
         /// The ring of which the client's node is a member.
         ring: RingId,
     },
-    /// Arbiter: accepted or not.
+    /// Arbiter to client: accepts or rejects the client.
     InitReply {
-        /// 0 or why not; see [`Complaint`].
+        /// 0 on success, otherwise an error code; see [`Complaint`].
         error: u16,
-        /// Longest message it takes.
+        /// The maximum message size that the arbiter accepts.
         max_request: u32,
     },
-    /// Arbiter: the client did something wrong.
+    /// Arbiter to client: reports an error in a client request.
     ServerError {
         /// The number of the error; see [`Complaint`].
         error: u16,
     },
-    /// Client: prefer the partition that had the votes before.
+    /// Client to arbiter: sets whether a tie goes to the partition that already has the votes.
     SetOption {
-        /// Number for the reply.
+        /// The sequence number, which the reply repeats.
         sequence: u32,
-        /// Whether the earlier votes count between equal partitions.
+        /// Whether a tie between partitions goes to the one that already has the votes.
         keep_active: bool,
     },
-    /// Arbiter: so it is.
+    /// Arbiter to client: acknowledges `SetOption`.
     SetOptionReply {
         /// Number of the request.
         sequence: u32,
     },
-    /// Client: still there; sent twice in each heartbeat interval.
+    /// Client to arbiter: a heartbeat, sent twice per heartbeat interval.
     Echo {
-        /// Number for the reply.
+        /// The sequence number, which the reply repeats.
         sequence: u32,
     },
-    /// Arbiter: so am I.
+    /// Arbiter to client: the reply to a heartbeat.
     EchoReply {
         /// Number of the request.
         sequence: u32,
     },
     /// Client: a list of nodes, by which the arbiter decides.
     NodeList {
-        /// Number for the reply.
+        /// The sequence number, which the reply repeats.
         sequence: u32,
-        /// What the nodes in the list have in common.
+        /// The type of the node list.
         kind: ListKind,
-        /// The ring, for members.
+        /// The ring id, in a membership list.
         ring: Option<RingId>,
-        /// The verdict, with the quorum list.
+        /// Whether the partition is quorate, in a quorum list.
         quorate: Option<bool>,
         /// The nodes, with their states in the quorum list; at most 1024.
         nodes: Vec<(NodeId, Option<NodeState>)>,
-        /// The node's own checks, for members.
+        /// The result of the node's heuristics, in a membership list.
         heuristics: Heuristics,
     },
-    /// Arbiter: its word on a list.
+    /// Arbiter to client: the vote decision in reply to a node list.
     NodeListReply {
         /// The kind of the list that is answered.
         kind: ListKind,
-        /// The ring the word is about.
+        /// The ring to which the decision applies.
         ring: RingId,
         /// The decision about that ring.
         verdict: Verdict,
     },
-    /// Arbiter: it has decided.
+    /// Arbiter to client: announces a vote decision.
     VoteInfo {
         /// The arbiter's number, for the reply.
         sequence: u32,
-        /// The ring the word is about.
+        /// The ring to which the decision applies.
         ring: RingId,
         /// The decision about that ring.
         verdict: Verdict,
     },
-    /// Client: it has acted on the word.
+    /// Client to arbiter: confirms that the vote decision has been applied.
     VoteInfoReply {
         /// The number of the arbiter's message.
         sequence: u32,
     },
-    /// Client: the result of its own checks changed.
+    /// Client to arbiter: the result of the heuristics has changed.
     HeuristicsChange {
-        /// Number for the reply.
+        /// The sequence number, which the reply repeats.
         sequence: u32,
         /// The new result of the checks.
         heuristics: Heuristics,
     },
-    /// Arbiter: its word on that.
+    /// Arbiter to client: the vote decision after a change of the heuristics result.
     HeuristicsReply {
-        /// The ring the word is about.
+        /// The ring to which the decision applies.
         ring: RingId,
         /// The decision with the new result.
         verdict: Verdict,
     },
 }
 
-/// Why the arbiter refuses a client, as observed.
+/// The error codes with which `corosync-qnetd` has been observed to reject a client.
+#[doc(alias = "ErrorCode")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum Complaint {
-    /// Error 12.
+    /// The arbiter does not support the algorithm (error 12).
     #[error("it does not know the algorithm")]
     Algorithm,
-    /// Error 13.
+    /// The heartbeat interval is outside the arbiter's limits (error 13).
     #[error("the heartbeat interval is out of its bounds (by default 1 to 120 seconds)")]
     Heartbeat,
-    /// Error 15.
+    /// Other nodes of the cluster use a different tie-breaker (error 15).
     #[error("other nodes of the cluster have another tie_breaker")]
     TieBreakerDiffers,
-    /// Error 16.
+    /// Other nodes of the cluster use a different algorithm (error 16).
     #[error("other nodes of the cluster have another algorithm")]
     AlgorithmDiffers,
-    /// 17; also as long as it has not noticed that an earlier connection is dead.
+    /// A node with the same id is already connected (error 17). This also occurs until the arbiter notices that an
+    /// earlier connection is dead.
     #[error("a node of this id and cluster is connected already")]
     DuplicateNode,
     /// Any other error, with its number.
@@ -224,7 +226,7 @@ impl From<u16> for Complaint {
     }
 }
 
-/// Bytes that are no message of this protocol.
+/// Why received data is not a valid qnetd message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum Malformed {
     /// Longer than [`MAX_LENGTH`].
@@ -241,7 +243,7 @@ pub enum Malformed {
         /// The type of the option.
         option: u16,
     },
-    /// An option that the message must have.
+    /// A required option is missing.
     #[error("message type {kind} lacks option {option}")]
     Missing {
         /// The type of the message.

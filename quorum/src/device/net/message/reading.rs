@@ -1,4 +1,4 @@
-//! From bytes to a message.
+//! Decodes qnetd messages.
 
 use crate::device::Heuristics;
 use crate::id::{NodeId, RingId};
@@ -128,10 +128,10 @@ impl Options {
 }
 
 impl Message {
-    /// Reads a message from its type and its bytes after the header.
+    /// Decodes a message from its type and the bytes after its header.
     ///
     /// # Errors
-    /// When they are no message of this protocol.
+    /// Fails if the bytes are not a valid qnetd message.
     pub fn parse(kind: u16, bytes: &[u8]) -> Result<Message, Malformed> {
         if bytes.len() > MAX_LENGTH {
             return Err(Malformed::TooLong(u32::try_from(bytes.len()).unwrap_or(u32::MAX)));

@@ -1,9 +1,8 @@
-//! A stream of bytes as it comes over a connection.
+//! Splits the TCP byte stream into qnetd messages.
 
 use super::{HEADER, MAX_LENGTH, Malformed, Message};
 
-/// Cuts a stream of bytes into messages. Holds at most one incomplete message and what was handed
-/// to it last.
+/// Splits a byte stream into messages. Buffers at most one incomplete message plus the most recently added data.
 #[derive(Clone, Debug, Default)]
 pub struct Stream {
     pub(super) bytes: Vec<u8>,
@@ -11,23 +10,23 @@ pub struct Stream {
 }
 
 impl Stream {
-    /// Adds bytes as they came.
+    /// Appends received bytes.
     pub fn extend(&mut self, bytes: &[u8]) {
         self.bytes.drain(..self.taken);
         self.taken = 0;
         self.bytes.extend_from_slice(bytes);
     }
 
-    /// Whether there is nothing that waits to become complete.
+    /// Whether no partial message is buffered.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.bytes.len() == self.taken
     }
 
-    /// The next complete message.
+    /// Returns the next complete message.
     ///
     /// # Errors
-    /// When the bytes are no message. The stream cannot be used any further then.
+    /// Fails if the data is malformed. The stream is unusable afterwards.
     pub fn next_message(&mut self) -> Result<Option<Message>, Malformed> {
         let rest = &self.bytes[self.taken..];
         let Some(([a, b, length @ ..], rest)) = rest.split_first_chunk::<HEADER>() else {

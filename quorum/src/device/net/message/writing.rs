@@ -1,4 +1,4 @@
-//! From a message to bytes.
+//! Encodes qnetd messages.
 
 use crate::device::Heuristics;
 use crate::id::{NodeId, RingId};
