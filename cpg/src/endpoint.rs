@@ -292,7 +292,7 @@ impl Endpoint {
             _ => return,
         };
         if let Err(error) = result {
-            log::error!("crypto reconfiguration: {error}");
+            log::error!("crypto reconfiguration: failed to switch the encryption key: {error}");
         }
     }
 }

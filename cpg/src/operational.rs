@@ -240,7 +240,9 @@ impl Operational {
         if visits <= env.configuration.fail_recv_const || passed < patience {
             return None;
         }
-        log::error!("FAILED TO RECEIVE: node {owner} does not advance, excluding it");
+        log::error!(
+            "FAILED TO RECEIVE: node {owner} is not receiving ring messages; excluding it from the membership"
+        );
         let (reason, mut candidates) = self.exit(Reason::FailedToReceive);
         candidates.exclude.insert(owner);
         Some((reason, candidates))

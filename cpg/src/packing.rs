@@ -171,11 +171,11 @@ impl Outbox {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum PackingError {
-    #[error("a chunk is longer than the packet")]
+    #[error("malformed packet: a message chunk is longer than the packet")]
     Truncated,
     #[error("unknown chunk flags {0}")]
     Flags(u8),
-    #[error("a message of {0} bytes; at most {MAX_RING_MESSAGE} are allowed")]
+    #[error("ring message too large: {0} bytes (limit {MAX_RING_MESSAGE})")]
     TooLarge(usize),
     #[error("a message is longer than its first chunk announced")]
     Overrun,

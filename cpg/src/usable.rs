@@ -10,7 +10,7 @@ use std::time::Duration;
 
 /// An invalid setting that would make a node hang, panic or never send.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{name} is {value}; it may be {accepted}")]
+#[error("{name} is {value}; expected {accepted}")]
 pub struct UnusableValue {
     /// The name of the setting, for example `ring.payload`.
     pub name: String,
@@ -84,7 +84,7 @@ impl Fitting {
 
     fn tell(self) {
         for unusable in self.0 {
-            log::error!("{unusable}: the nearest of these is used");
+            log::error!("invalid setting: {unusable}; using the nearest valid value");
         }
     }
 }

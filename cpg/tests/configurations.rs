@@ -49,13 +49,13 @@ fn works(configuration: RingConfiguration) {
 fn a_ring_with_a_value_that_cannot_work_is_refused_and_runs_with_the_nearest() {
     type Change = fn(&mut RingConfiguration);
     let cases: [(&str, Change); 15] = [
-        ("ring.payload is 0; it may be 64 to 60000", |c| c.payload = 0),
+        ("ring.payload is 0; expected 64 to 60000", |c| c.payload = 0),
         ("ring.payload is 5;", |c| c.payload = 5),
         ("ring.payload is 12;", |c| c.payload = 12),
         ("ring.payload is 63;", |c| c.payload = 63),
         ("ring.payload is 18446744073709551615;", |c| c.payload = usize::MAX),
         ("ring.queue_bytes is 0;", |c| c.queue_bytes = 0),
-        ("ring.limits.rotation is 0; it may be 1 to 16383", |c| c.limits.rotation = 0),
+        ("ring.limits.rotation is 0; expected 1 to 16383", |c| c.limits.rotation = 0),
         ("ring.limits.rotation is 16384;", |c| c.limits.rotation = 16_384),
         ("ring.limits.visit is 0;", |c| c.limits.visit = 0),
         ("ring.timing.token is 0ns;", |c| c.timing.token = Duration::ZERO),

@@ -10,7 +10,9 @@ pub enum IntervalError {
         text: String,
     },
     /// The unit is none of those known.
-    #[error("`{text}` has unit `{unit}`; none, us, ms, s, sec, m, min, h or hr is accepted")]
+    #[error(
+        "`{text}` has unknown unit `{unit}`; expected us, ms, s, sec, m, min, h, hr or no unit"
+    )]
     Unit {
         /// The text as it was given.
         text: String,
@@ -18,7 +20,7 @@ pub enum IntervalError {
         unit: String,
     },
     /// The interval is negative.
-    #[error("`{text}` is negative; an interval is at least 0")]
+    #[error("`{text}` is negative; an interval must be at least 0")]
     Negative {
         /// The text as it was given.
         text: String,

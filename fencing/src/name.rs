@@ -26,7 +26,7 @@ pub enum NameError {
         length: usize,
     },
     /// A name goes to agents as one line of text, so it must not hold control characters.
-    #[error("a {kind} holds a control character at byte {at}; printable text is accepted")]
+    #[error("a {kind} contains a control character at byte {at}; expected printable text")]
     Control {
         /// The kind of name, for the error message.
         kind: &'static str,

@@ -157,8 +157,8 @@ fn a_program_that_hangs_feeds_no_more_and_does_not_disarm() {
 fn a_device_that_does_not_fit_is_an_error_and_disarmed() {
     for (answer, text) in [
         (REFUSED, "the watchdog refuses a timeout of 3s"),
-        (CHANGED, "the watchdog set a timeout of 5s where 3s were asked for"),
-        (WITHOUT_MAGIC_CLOSE, "its driver disarms it when the program that feeds it crashes"),
+        (CHANGED, "the watchdog set a timeout of 5s instead of the requested 3s"),
+        (WITHOUT_MAGIC_CLOSE, "its driver disarms it when the process that feeds it crashes"),
     ] {
         let watched = Watched::of("well", &[answer]);
         assert!(watched.error.contains(text), "{answer}: {}", watched.error);

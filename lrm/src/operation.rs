@@ -16,11 +16,11 @@ pub enum RequestError {
     /// An id or action name is empty.
     #[error("{0} is empty")]
     Empty(&'static str),
-    /// An id, action or parameter holds a NUL byte, which no argument or variable can carry.
-    #[error("{0} `{1}` holds a NUL byte")]
+    /// An id, action or parameter contains a NUL byte, which no argument or variable can carry.
+    #[error("{0} `{1}` contains a NUL byte")]
     Nul(&'static str, String),
     /// A parameter name cannot be the name of an environment variable.
-    #[error("parameter name `{0}` is empty or holds `=`")]
+    #[error("parameter name `{0}` is empty or contains `=`")]
     ParameterName(String),
 }
 
@@ -43,7 +43,7 @@ impl ResourceId {
     /// Checks an id.
     ///
     /// # Errors
-    /// When it is empty or holds a NUL byte.
+    /// When it is empty or contains a NUL byte.
     pub fn new(text: &str) -> Result<Self, RequestError> {
         checked("resource id", text).map(Self)
     }
@@ -70,7 +70,7 @@ impl Action {
     /// Checks a name.
     ///
     /// # Errors
-    /// When it is empty or holds a NUL byte.
+    /// When it is empty or contains a NUL byte.
     pub fn new(text: &str) -> Result<Self, RequestError> {
         checked("action", text).map(Self)
     }

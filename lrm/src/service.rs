@@ -134,7 +134,10 @@ impl Service {
         let number = frame.or(number);
         let introduces = matches!(message, Ok(ClientMessage::Command(Command::Hello(_))));
         if standing == Standing::Guest && !introduces {
-            log::warn!("executor: {} may not do what it asks for", self.name(client));
+            log::warn!(
+                "executor: ignoring a request from unprivileged client {}: permission denied",
+                self.name(client)
+            );
             return;
         }
         let (reply, told) = match message {
@@ -151,7 +154,10 @@ impl Service {
                 (Some(Reply::plain(0, executor.next_call())), None)
             }
             Err(error) => {
-                log::info!("executor: {}: {error}", self.name(client));
+                log::warn!(
+                    "executor: rejected an invalid request from {}: {error}",
+                    self.name(client)
+                );
                 (Some(Reply::plain(error.errno(), executor.next_call())), None)
             }
         };

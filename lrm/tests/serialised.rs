@@ -81,6 +81,6 @@ fn what_could_not_be_made_is_not_read() {
     refused::<Action>("\"a\\u0000\"", "NUL");
     refused::<Parameters>("{\"a=b\": \"1\"}", "a=b");
     refused::<lrm::agent::AgentSpec>("\"ocf:Dummy\"", "needs a provider");
-    refused::<OcfExit>("100", "100 is no OCF exit code");
-    refused::<ExecStatus>("12", "12 is no execution status");
+    refused::<OcfExit>("100", "100 is not a valid OCF exit code");
+    refused::<ExecStatus>("12", "12 is not a valid execution status");
 }

@@ -43,7 +43,7 @@ enum Command {
     Page(page::Arguments),
     /// Demonstrate a failover in a three-node cluster on this host
     Demo(demo::Arguments),
-    /// An agent of the demonstration
+    /// Run a resource or fence agent of the demo cluster
     #[command(hide = true)]
     DemoAgent(demo::AgentArguments),
     /// Show membership and links, change votes, or reload corosync.conf
@@ -52,7 +52,7 @@ enum Command {
     Claims(claims::Arguments),
     /// Explain the last incident of a node or resource: cause, timeline and outage
     Why(why::Arguments),
-    /// Install this program, with its unit, links for the classic commands, manual pages and completions
+    /// Install this binary, its systemd units, links for the Pacemaker and corosync tools, manual pages and completions
     Install(install::Arguments),
     /// Take over a running corosync and Pacemaker cluster; its resources keep running
     Adopt(moving::Arguments),

@@ -186,13 +186,16 @@ impl fmt::Display for Notice {
                 write!(f, "waiting for quorum device {name} poll (but maximum for {millis} ms)")
             }
             Notice::SettingsDiffer { node } => {
-                write!(f, "node {node} runs with different quorum settings; verdicts may differ")
+                write!(
+                    f,
+                    "node {node} runs with different quorum settings; the nodes may disagree on whether the partition is quorate"
+                )
             }
-            Notice::SynchronisationOverrun => {
-                f.write_str("too many requests during synchronisation; the rest was dropped")
-            }
+            Notice::SynchronisationOverrun => f.write_str(
+                "too many quorum requests during membership synchronisation; dropped the excess",
+            ),
             Notice::Unreadable { from, reason } => {
-                write!(f, "dropped a quorum message of node {from}: {reason}")
+                write!(f, "dropped an invalid quorum message from node {from}: {reason}")
             }
         }
     }

@@ -20,10 +20,10 @@ pub struct Persistent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FormatError {
     /// The file has neither of the two sizes that are in use.
-    #[error("{0} bytes instead of 16 (or 4)")]
+    #[error("wrong file size: {0} bytes instead of 16 (or 4)")]
     Size(usize),
     /// The file begins with something else than the eight bytes of this format.
-    #[error("does not begin with 'uquorum1'")]
+    #[error("the file does not begin with 'uquorum1'")]
     Magic,
     /// The bytes are damaged.
     #[error("checksum does not match")]
@@ -42,7 +42,9 @@ pub enum StoreError {
         source: io::Error,
     },
     /// The file is damaged or has another format.
-    #[error("Unable to load ev_tracking file! {path}: {source}; remove it to start afresh")]
+    #[error(
+        "Unable to load ev_tracking file! {path}: {source}; remove the file to reset the tracked expected votes"
+    )]
     Format {
         /// The path of the file.
         path: PathBuf,

@@ -149,19 +149,19 @@ pub enum Message {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum WireError {
     /// The bytes end inside a field.
-    #[error("truncated at byte {0}")]
+    #[error("message truncated at byte {0}")]
     Truncated(usize),
     /// Bytes follow the last field.
-    #[error("{0} bytes too many")]
+    #[error("{0} unexpected bytes after the end of the message")]
     Trailing(usize),
     /// The first byte is not the magic byte of quorum messages.
-    #[error("first byte {0:#04x} instead of 'q'")]
+    #[error("not a quorum message: first byte is {0:#04x} instead of 'q'")]
     Magic(u8),
     /// Sent by another version.
-    #[error("protocol version {0}, this side speaks 1")]
+    #[error("unsupported quorum protocol version {0} (this node supports 1)")]
     Version(u8),
     /// The message is of a kind that does not exist.
-    #[error("kind {0} is not one of 1 to 12")]
+    #[error("unknown quorum message type {0} (expected 1 to 12)")]
     Kind(u8),
     /// A field out of its range.
     #[error("bad {what} before byte {at}")]

@@ -245,7 +245,7 @@ fn crypto(
             let text = "crypto_cipher & crypto_hash are only valid for the Knet transport.";
             return invalid(text);
         }
-        warnings.push("transports udp and udpu send in clear".to_owned());
+        warnings.push("transports udp and udpu do not encrypt cluster traffic".to_owned());
         return Ok(Crypto::Off);
     }
     let cipher = match (in_force, hash_in_force) {
@@ -253,8 +253,10 @@ fn crypto(
         ("aes128", _) => Cipher::Aes128Gcm,
         ("chacha20-poly1305", _) => Cipher::ChaCha20Poly1305,
         ("none", _) => {
-            warnings
-                .push("authentication without encryption is not offered: encrypting".to_owned());
+            warnings.push(
+                "authentication without encryption is not supported; enabling encryption"
+                    .to_owned(),
+            );
             Cipher::Aes256Gcm
         }
         _ => Cipher::Aes256Gcm,
@@ -299,7 +301,10 @@ fn check_link_transports(
         match value.to_string().as_str() {
             _ if !rest.ends_with(".knet_transport") => {}
             "udp" => {}
-            "sctp" => warnings.push(format!("{}: {key}: links are UDP here", map.place(&key))),
+            "sctp" => warnings.push(format!(
+                "{}: {key}: only UDP links are supported; using UDP",
+                map.place(&key)
+            )),
             _ => {
                 return refused("Unrecognised knet_transport. expected 'udp' or 'sctp'")
                     .blame(map, &[&key]);
@@ -431,8 +436,7 @@ fn warn_of_rare_pings(
                 format!("totem.interface.{link}.knet_ping_timeout")
             };
             warnings.push(format!(
-                "{}: link {link} is pinged every {} ms, which must be less than the {} ms after which it \
-                 is taken for down",
+                "{}: link {link} is pinged every {} ms, which must be less than the {} ms after which it is declared down",
                 map.place(&at_fault),
                 probing.interval.as_millis(),
                 probing.timeout.as_millis()

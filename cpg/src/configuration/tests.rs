@@ -227,8 +227,7 @@ fn every_link_has_ping_settings_of_its_own() {
     assert_eq!(ms(links.probing_of(1)), (100, 700, 5, 64));
     assert_eq!(set.warnings, Vec::<String>::new());
     let rare = with("interface {\n linknumber: 1\n knet_ping_interval: 2000\n }\n");
-    let expected = "corosync.conf:7: link 1 is pinged every 2000 ms, which must be less than the 1825 ms \
-                    after which it is taken for down";
+    let expected = "corosync.conf:7: link 1 is pinged every 2000 ms, which must be less than the 1825 ms after which it is declared down";
     assert_eq!(rare.warnings, [expected]);
 }
 

@@ -17,7 +17,7 @@ pub enum KeyFileError {
     #[error("Could only read {bits} bits of minimum 1024 bits from {path}.")]
     Short { path: PathBuf, bits: usize },
     #[error(
-        "{path} has mode {mode:04o}: a key file may be accessible by its owner only (0400 or 0600)"
+        "{path} has mode {mode:04o}: a key file must be accessible by its owner only (0400 or 0600)"
     )]
     Permissions { path: PathBuf, mode: u32 },
     #[error("{path} belongs to user {owner}, not to root or the user of this process ({user})")]

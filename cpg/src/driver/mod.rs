@@ -432,7 +432,7 @@ impl AsFd for Driver {
 }
 
 fn refused(unusable: UnusableValue) -> io::Error {
-    log::error!("the ring does not start: {unusable}");
+    log::error!("failed to start the Totem ring: invalid configuration: {unusable}");
     io::Error::new(io::ErrorKind::InvalidInput, unusable)
 }
 
@@ -472,7 +472,7 @@ fn fit_to_buffer(limits: &mut FlowLimits, granted: usize) {
         return;
     }
     log::warn!(
-        "socket buffers of {granted} bytes hold {fits} packets, less than the {} of a rotation: sending less at once; raise net.core.rmem_max",
+        "socket receive buffers ({granted} bytes) hold only {fits} packets, fewer than the window size of {}; reducing the window, which limits throughput; raise net.core.rmem_max",
         limits.rotation
     );
     limits.rotation = fits;
@@ -486,5 +486,7 @@ mod tests;
 fn random_bytes<const N: usize>() -> io::Result<[u8; N]> {
     let mut bytes = [0; N];
     let filled = SystemRandom::new().fill(&mut bytes);
-    filled.map(|()| bytes).map_err(|_| io::Error::other("the system gives no random numbers"))
+    filled
+        .map(|()| bytes)
+        .map_err(|_| io::Error::other("failed to get random numbers from the operating system"))
 }

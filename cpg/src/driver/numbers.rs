@@ -68,7 +68,9 @@ impl Numbers {
             && !self.disk.refuses.load(Ordering::Relaxed);
         if stuck && number > reserved && !self.told {
             self.told = true;
-            log::error!("the disk does not answer; the ring goes on without durable numbers");
+            log::error!(
+                "timeout writing the ring sequence number to disk; the ring continues without persisting it"
+            );
         }
     }
 }
@@ -97,11 +99,15 @@ impl Disk {
             Ok(()) => {
                 self.reserved.store(number, Ordering::Relaxed);
                 if before {
-                    log::info!("ring numbers are durable again");
+                    log::info!(
+                        "writing the ring sequence number to disk succeeded again after earlier failures"
+                    );
                 }
             }
             Err(error) if !before => {
-                log::error!("{error}; the ring goes on without durable numbers");
+                log::error!(
+                    "{error}; the ring continues without persisting its sequence number, and the write will be retried"
+                );
             }
             Err(_) => {}
         }

@@ -17,7 +17,9 @@ pub(super) fn enable(socket: &impl AsFd, address: &SocketAddr) {
         SocketAddr::V6(_) => setsockopt(socket, sockopt::Ipv6RecvErr, &true),
     };
     if let Err(error) = result {
-        log::debug!("no error queue: {error}");
+        log::debug!(
+            "failed to enable the socket error queue: {error}; dead peers will be detected by timeout only"
+        );
     }
 }
 

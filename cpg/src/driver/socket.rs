@@ -302,7 +302,10 @@ impl LinkSocket {
                     reports += 1;
                 }
                 Err(error) => {
-                    log::debug!("link {}: datagram to {destination} lost: {error}", self.link);
+                    log::debug!(
+                        "link {}: failed to send a datagram to {destination}: {error}",
+                        self.link
+                    );
                     self.count_failure(&error.into());
                     rest = &rest[1..];
                 }
@@ -330,7 +333,10 @@ impl LinkSocket {
                 self.refused.extend(refusals::drain(&self.socket));
             }
             if attempt == 3 || !is_report(&error) && error.kind() != io::ErrorKind::Interrupted {
-                log::debug!("link {}: datagram to {destination} lost: {error}", self.link);
+                log::debug!(
+                    "link {}: failed to send a datagram to {destination}: {error}",
+                    self.link
+                );
                 return self.count_failure(&error);
             }
         }
@@ -392,7 +398,7 @@ fn join(
             socket.set_multicast_loop_v6(true)?;
         }
         _ => {
-            let text = "the multicast group and the link's address are of different families";
+            let text = "the multicast group and the link's address are of different IP families";
             return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
         }
     }

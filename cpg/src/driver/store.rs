@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 /// The ring sequence could not be read or written.
 #[derive(Debug, thiserror::Error)]
-#[error("ring sequence in {path}: {source}")]
+#[error("failed to read or write the ring sequence number in {path}: {source}")]
 pub struct StoreError {
     path: PathBuf,
     source: io::Error,

@@ -72,16 +72,16 @@ fn a_configuration_that_cannot_work_is_refused_by_name() {
     type Change = fn(&mut DriverConfiguration);
     let cases: [(&str, Change); 8] = [
         (
-            "binds is empty; it may be a list with link 0, on which node 2 is at 192.0.2.1:5405",
+            "binds is empty; expected a list with link 0, on which node 2 is at 192.0.2.1:5405",
             |c| c.binds.clear(),
         ),
         ("binds is for links [1];", |c| c.binds[0].link = 1),
-        ("links.node is 2; it may be 1,", |c| c.endpoint.links.node = c.endpoint.ring.peers[1]),
-        ("ring.payload is 0; it may be 64 to 60000", |c| c.endpoint.ring.payload = 0),
+        ("links.node is 2; expected 1,", |c| c.endpoint.links.node = c.endpoint.ring.peers[1]),
+        ("ring.payload is 0; expected 64 to 60000", |c| c.endpoint.ring.payload = 0),
         ("ring.limits.rotation is 0;", |c| c.endpoint.ring.limits.rotation = 0),
         ("ring.limits.visit is 0;", |c| c.endpoint.ring.limits.visit = 0),
         ("links.silence is 0ns;", |c| c.endpoint.links.silence = Duration::ZERO),
-        ("binds[0].link is 8; it may be 0 to 7, each once", |c| c.binds[0].link = 8),
+        ("binds[0].link is 8; expected 0 to 7, each once", |c| c.binds[0].link = 8),
     ];
     for (text, change) in cases {
         let mut configuration = lonely_configuration(&std::env::temp_dir());

@@ -12,7 +12,9 @@ const EVENT: usize = 64;
 /// A client read too slowly and its event queue overflowed. Close its connection ([`crate::node::Node::close`]); the
 /// other members see this as the process exiting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the reader is {waiting} bytes behind, at most {limit} are kept: it is cut off")]
+#[error(
+    "CPG client disconnected for reading too slowly: {waiting} bytes are queued (limit {limit})"
+)]
 pub struct Overrun {
     /// Queued bytes that the client has not read yet.
     pub waiting: usize,

@@ -32,7 +32,7 @@ pub struct GroupName(Arc<[u8]>);
 
 /// A group name of more than 128 bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a group name of {0} bytes; at most 128 are allowed")]
+#[error("group name too long: {0} bytes (limit 128)")]
 pub struct NameTooLong(pub usize);
 
 impl GroupName {

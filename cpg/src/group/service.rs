@@ -29,10 +29,10 @@ pub enum Refusal {
     #[error("the connection is not joined to a group")]
     NotExist,
     /// The process has already joined that group, or the connection has joined another (`CS_ERR_EXIST`, 14).
-    #[error("the process, or this connection, is joined already")]
+    #[error("the process or this connection has already joined a group")]
     Exist,
     /// The message exceeds 1,047,552 bytes (`CS_ERR_TOO_BIG`, 26).
-    #[error("a message of {0} bytes; at most {MAX_MESSAGE} are allowed")]
+    #[error("CPG message too large: {0} bytes (limit {MAX_MESSAGE})")]
     TooBig(usize),
     /// The limit of 4096 connections is reached (`CS_ERR_NO_RESOURCES`, 18).
     #[error("too many connections, at most {MAX_CLIENTS} are allowed")]

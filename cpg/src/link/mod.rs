@@ -114,7 +114,7 @@ pub struct Refused {
 
 impl fmt::Display for Refused {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "link {}: a datagram from {} is refused: {}", self.link, self.from, self.reason)
+        write!(f, "link {}: rejected a datagram from {}: {}", self.link, self.from, self.reason)
     }
 }
 

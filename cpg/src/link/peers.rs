@@ -412,7 +412,10 @@ impl Links {
             {
                 self.unlisted = Some((frame.sender, from));
             }
-            let reason = format!("node {} has no such address in this node's list", frame.sender);
+            let reason = format!(
+                "the source address is not configured for node {} in the local nodelist",
+                frame.sender
+            );
             return self.refuse(link, from, reason, now);
         };
         let peer = &mut self.peers[at];
@@ -520,7 +523,7 @@ impl Links {
                 *counter += 1;
                 match path.up {
                     true => log::info!("rx: host: {} link: {} is up", peer.node, path.link),
-                    false => log::info!("link: host: {} link: {} is down", peer.node, path.link),
+                    false => log::warn!("link: host: {} link: {} is down", peer.node, path.link),
                 }
                 self.events.push_back(LinkEvent::Link(peer.node, path.state()));
             }
@@ -549,7 +552,7 @@ impl Links {
         if reachable != peer.reachable {
             peer.reachable = reachable;
             if !reachable {
-                log::info!("host: host: {} has no active links", peer.node);
+                log::warn!("host: host: {} has no active links", peer.node);
             }
             self.events.push_back(LinkEvent::Reachable(peer.node, reachable));
         }

@@ -166,7 +166,11 @@ impl Rotation {
             let mutated = env.mutated(Mutation::AcceptOldToken);
             if mutated { Acceptance::Accepted } else { Acceptance::Duplicate }
         } else if !self.is_plausible(token) {
-            log::warn!("token {} with number {} cannot be: dropped", token.hop, token.seq);
+            log::warn!(
+                "dropped an invalid Totem token with implausible counters (hop {}, sequence number {})",
+                token.hop,
+                token.seq
+            );
             Acceptance::Foreign
         } else {
             Acceptance::Accepted

@@ -20,19 +20,21 @@ pub const MAX_OVERHEAD: usize = HEADER_LENGTH + TAG;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum FrameError {
-    #[error("shorter than a frame")]
+    #[error("the datagram is too short for a frame")]
     Truncated,
-    #[error("not one of our datagrams")]
+    #[error("not an Understudy datagram (wrong magic number)")]
     Magic,
-    #[error("frame version {0}, this node speaks {VERSION}")]
+    #[error("unsupported frame version {0} (this node supports {VERSION})")]
     Version(u8),
-    #[error("sent in clear, but this node requires encryption, or the reverse")]
+    #[error("encryption mismatch: it is enabled on only one of the sender and this node")]
     Protection,
-    #[error("sealed with the key of id {0}, which is not loaded here")]
+    #[error(
+        "encrypted with another key (id {0}) that is not loaded on this node; check the authkey"
+    )]
     UnknownKey(u8),
-    #[error("not authentic: another key, or altered on the way")]
+    #[error("authentication failed: the sender uses another key, or the datagram was corrupted")]
     NotAuthentic,
-    #[error("sender 0")]
+    #[error("invalid sender node id 0")]
     ZeroSender,
 }
 

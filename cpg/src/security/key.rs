@@ -47,7 +47,7 @@ pub enum KeyError {
     #[error("no key with id {0} is loaded")]
     Unknown(KeyId),
     /// Another key that is loaded has the same id.
-    #[error("the key has the id ({0}) of another one that is loaded; make another key")]
+    #[error("key id {0} collides with that of another loaded key; generate a new key")]
     Collision(KeyId),
 }
 

@@ -33,11 +33,13 @@ pub const DATA_OVERHEAD: usize = data::HEADER;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum DecodeError {
-    #[error("truncated: {wanted} bytes wanted at offset {at} of a packet of {length}")]
+    #[error(
+        "truncated packet: expected {wanted} bytes at offset {at}, but the packet has {length} bytes"
+    )]
     Truncated { at: usize, wanted: usize, length: usize },
     #[error("{extra} bytes after the end of the packet")]
     Trailing { extra: usize },
-    #[error("wire version {found}, this node speaks {WIRE_VERSION}")]
+    #[error("unsupported wire format version {found} (this node supports {WIRE_VERSION})")]
     Version { found: u8 },
     #[error("unknown packet kind {found}")]
     Kind { found: u8 },
@@ -45,9 +47,9 @@ pub enum DecodeError {
     TooMany { what: &'static str, count: usize, limit: usize },
     #[error("{what} is not in strictly ascending order")]
     Unsorted { what: &'static str },
-    #[error("node id 0 at offset {at}")]
+    #[error("invalid node id 0 at offset {at}")]
     ZeroNode { at: usize },
-    #[error("{what} is {found}")]
+    #[error("invalid packet field: {what} is {found}")]
     Value { what: &'static str, found: u64 },
 }
 

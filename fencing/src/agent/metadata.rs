@@ -11,10 +11,10 @@ pub const MAX_METADATA: usize = 1024 * 1024;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MetadataError {
     /// The agent printed nothing.
-    #[error("the agent printed no metadata")]
+    #[error("the fence agent printed no metadata")]
     Empty,
     /// The document is longer than [`MAX_METADATA`].
-    #[error("the metadata has {length} bytes; at most {MAX_METADATA} are read")]
+    #[error("fence agent metadata too large: {length} bytes (limit {MAX_METADATA})")]
     TooLong {
         /// Its length in bytes.
         length: usize,
@@ -23,7 +23,7 @@ pub enum MetadataError {
     #[error("the metadata is not well-formed XML: {0}")]
     Xml(String),
     /// The root element is not `resource-agent`.
-    #[error("the metadata begins with <{found}>; <resource-agent> is wanted")]
+    #[error("the metadata has root element <{found}>; expected <resource-agent>")]
     Root {
         /// Name of the first element.
         found: String,

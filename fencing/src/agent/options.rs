@@ -152,7 +152,7 @@ impl DeviceOptions {
         let host_list = parameters.get("pcmk_host_list").map(|text| {
             let (list, refused) = targets::parse_list(text);
             warnings.extend(refused.iter().map(|entry| {
-                format!("pcmk_host_list: Ignoring '{entry}', which does not begin like a name")
+                format!("pcmk_host_list: Ignoring '{entry}', which does not start like a node name")
             }));
             list
         });
@@ -190,7 +190,7 @@ impl DeviceOptions {
                     },
                     ActionOption::Tries => match value.trim().parse() {
                         Ok(tries) => entry.tries = Some(tries),
-                        Err(_) => warnings.push(format!("{name}: a number of tries is wanted")),
+                        Err(_) => warnings.push(format!("{name}: expected a number of attempts")),
                     },
                 }
             }

@@ -61,7 +61,7 @@ impl Executor {
         let job = Job { owner, candidates: Vec::new(), position: 0, outdated: false, request };
         if job.request.incarnation != self.incarnation {
             self.jobs.insert(id, job);
-            let reason = "The request was for an earlier fencer process of this node";
+            let reason = "The request was addressed to this node's fencer before it restarted";
             let outcome = Outcome::failed(ExecutionStatus::NotConnected, exit::ERROR, reason);
             self.end_job(id, outcome, false);
             return;

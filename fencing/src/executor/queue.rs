@@ -222,7 +222,7 @@ impl Executor {
         let action = self.commands.get(&id).map(|command| command.action);
         match action {
             Some(action) if action.is_fencing() && self.watchdog.covers(&self.local) => {
-                self.log(Level::Error, "Panicking this host: asked to fence itself by watchdog");
+                self.log(Level::Error, "Panicking this host: self-fencing was requested through the watchdog fence device");
                 self.effects.push_back(Effect::SelfFence { action });
                 self.discard(id);
             }

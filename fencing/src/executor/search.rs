@@ -172,7 +172,7 @@ impl Executor {
         }
         let own = self.registry.get(device).and_then(|device| device.options.timeout(action));
         if let Some(own) = own.filter(|own| *own > timeout) {
-            self.log(Level::Info, format!("{device}: pcmk_{action}_timeout ({own}) is longer than the time of the request ({timeout})"));
+            self.log(Level::Info, format!("{device}: pcmk_{action}_timeout ({own}) is longer than the timeout of the request ({timeout})"));
         }
         let purpose = Purpose::Searches(vec![id]);
         let device_id = device.clone();

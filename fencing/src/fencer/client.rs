@@ -28,7 +28,7 @@ impl Fencer {
         request: Request,
     ) {
         if self.calls.len() >= MAX_CALLS {
-            let reason = format!("More than {MAX_CALLS} requests wait for an answer");
+            let reason = format!("More than {MAX_CALLS} fencer requests are waiting for a reply");
             let outcome = Outcome::failed(ExecutionStatus::Error, exit::ERROR, reason);
             self.outputs.push_back(Output::Reply { call, response: Response::Ended(outcome) });
             return;
@@ -122,7 +122,7 @@ impl Fencer {
         let outcome = if action.is_fencing() || action == Action::On {
             Outcome::invalid(
                 exit::PROTOCOL,
-                "Devices are asked to list, monitor and tell status only",
+                "Only list, monitor and status can be executed directly on a fence device",
             )
         } else if id.is_watchdog() {
             self.execute_watchdog(action)
@@ -158,7 +158,7 @@ impl Fencer {
             self.resolve_id(&mut order);
         }
         if !(order.action.is_fencing() || order.action == Action::On) {
-            let reason = format!("'{}' is no fencing action", order.action);
+            let reason = format!("'{}' is not a fencing action", order.action);
             let outcome = Outcome::invalid(exit::INVALID_PARAMETER, reason);
             return self.reply(call, Response::Ended(outcome));
         }
@@ -192,8 +192,10 @@ impl Fencer {
         match number.and_then(|number| self.node_ids.get(&number)) {
             Some(name) => order.target = name.clone(),
             None => {
-                let text =
-                    format!("Could not find a node with id {}; taking it for a name", order.target);
+                let text = format!(
+                    "Could not find a node with id {}; treating it as a node name",
+                    order.target
+                );
                 self.log(Level::Warn, text);
             }
         }

@@ -121,7 +121,10 @@ impl Fencer {
         match Message::parse(bytes) {
             Ok(message) => self.handle(now, Input::Message { from, message }),
             Err(error) => {
-                self.log(Level::Error, format!("Ignoring a message from {from}: {error}"));
+                self.log(
+                    Level::Error,
+                    format!("Ignoring an invalid fencer message from {from}: {error}"),
+                );
             }
         }
     }

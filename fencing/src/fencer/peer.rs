@@ -127,8 +127,7 @@ impl Fencer {
         self.conducted(now, id, |conduct, view| match has_quorum {
             true => conduct.watchdog_expired(view),
             false => {
-                let reason = "The target may hold quorum, so that its watchdog is fed: this node does \
-                              not, or not alone";
+                let reason = "Cannot assume watchdog self-fencing: this node lacks exclusive quorum, so the target may hold quorum and keep feeding its watchdog";
                 conduct.watchdog_in_doubt(view, reason)
             }
         });
@@ -171,7 +170,7 @@ impl Fencer {
             // Of an operation that is not known here, perhaps of an earlier fencer process: the
             // reply is about one device only, so it does not say that the target is fenced.
             let text = format!(
-                "{from} executed '{}' targeting {} for an operation that is not known here | id={}",
+                "{from} executed '{}' targeting {} for a fencing operation unknown to this node | id={}",
                 reply.action,
                 reply.target,
                 reply.operation.short()

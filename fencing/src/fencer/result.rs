@@ -26,7 +26,7 @@ impl Fencer {
             }
             None => {
                 let text = format!(
-                    "Ignoring a result from {from}, which does not own the operation | id={}",
+                    "Ignoring a fencing result from {from}, which does not own the operation | id={}",
                     id.short()
                 );
                 return self.log(Level::Error, text);
@@ -45,7 +45,7 @@ impl Fencer {
                 let fits = record.target == result.target && record.action == result.action;
                 if !may_say || !fits {
                     let text = format!(
-                        "Ignoring a result from {from}, which does not own the operation | id={}",
+                        "Ignoring a fencing result from {from}, which does not own the operation | id={}",
                         id.short()
                     );
                     return self.log(Level::Error, text);
@@ -161,7 +161,7 @@ impl Fencer {
     pub(super) fn waiting_expired(&mut self, now: Moment, id: OperationId) {
         let waits = |record: &Record| record.stand_in || record.state == State::Duplicate;
         if self.history.get(id).is_some_and(waits) {
-            let reason = "No result was heard from the fencer in charge in time";
+            let reason = "Timeout waiting for a result from the fencer that owns the operation";
             self.end_record(now, id, Outcome::timeout(reason), None, false);
         }
     }

@@ -32,13 +32,13 @@ const VERSION: u8 = 1;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
     /// The message exceeds the size limit.
-    #[error("a message of {length} bytes; at most {MAX_MESSAGE} are accepted")]
+    #[error("fencer message too large: {length} bytes (limit {MAX_MESSAGE})")]
     TooLong {
         /// The length of the message, in bytes.
         length: usize,
     },
     /// The message is truncated.
-    #[error("the message ends at byte {at} within {what}")]
+    #[error("fencer message truncated at byte {at} while reading {what}")]
     Truncated {
         /// The length of the message, in bytes.
         at: usize,
@@ -46,7 +46,7 @@ pub enum WireError {
         what: &'static str,
     },
     /// A value outside its range.
-    #[error("byte {at}: {value} is no {what}")]
+    #[error("malformed fencer message at byte {at}: invalid value ({value}) for {what}")]
     Value {
         /// Where the value ends.
         at: usize,
@@ -128,12 +128,12 @@ impl Message {
             return Err(WireError::TooLong { length: bytes.len() });
         }
         let mut input = Reader { bytes, at: 0 };
-        if input.take(2, "the mark UF")? != MAGIC {
+        if input.take(2, "the magic bytes UF")? != MAGIC {
             return Err(input.value("mark UF", "the beginning"));
         }
         let version = input.u8("the version")?;
         if version != VERSION {
-            return Err(input.value("version known here", version));
+            return Err(input.value("protocol version", version));
         }
         let message = input.message()?;
         match bytes.len() - input.at {

@@ -387,7 +387,10 @@ impl Conduct {
         left: &BTreeSet<NodeName>,
     ) -> Next {
         if joined.contains(&self.target) {
-            self.watchdog_in_doubt(view, "The target came back while its watchdog was waited for")
+            self.watchdog_in_doubt(
+                view,
+                "The target rejoined the cluster before its watchdog timeout expired",
+            )
         } else if left.contains(&self.target) {
             self.wait_anew(view)
         } else {
@@ -418,7 +421,7 @@ impl Conduct {
     /// Handles expiry of the target's watchdog timeout. The target counts as self-fenced unless it is still a member.
     pub fn watchdog_expired(&mut self, view: View<'_>) -> Next {
         if view.active.contains(&self.target) {
-            let reason = "The target is still a member after the time of its watchdog";
+            let reason = "The target is still a member after its watchdog timeout expired";
             return self.watchdog_in_doubt(view, reason);
         }
         if !std::mem::take(&mut self.watchdog_waiting) {

@@ -82,7 +82,10 @@ impl ProcessDriver {
     /// Starts an agent. Its result is returned by [`ProcessDriver::take_finished`].
     pub fn run(&mut self, registry: &Registry, now: Duration, run: AgentRun) {
         let prepared = self.secrets.reveal(&run.device, &run.parameters).map_err(|error| {
-            log::error!("{}: {error}", run.device);
+            log::error!(
+                "Failed to load the secrets of fence device {}: {error}; not running its agent",
+                run.device
+            );
             Outcome::failed(ExecutionStatus::NoSecrets, exit::ERROR, "Failed to get CIB secrets")
         });
         let prepared = prepared.and_then(|(parameters, revealed)| {
@@ -258,7 +261,7 @@ fn metadata(ended: Ended) -> Result<Metadata, String> {
         End::Signaled(_) if ended.timed_out => {
             Err("Fence agent did not exit within specified timeout".into())
         }
-        End::Signaled(_) => Err("ended by a signal".into()),
+        End::Signaled(_) => Err("killed by a signal".into()),
     }
 }
 

@@ -23,7 +23,7 @@ pub enum SecretError {
         error: std::io::Error,
     },
     /// A file is too long.
-    #[error("{}: longer than {MAX_SECRET} bytes", path.display())]
+    #[error("{}: the secret is longer than {MAX_SECRET} bytes", path.display())]
     TooLong {
         /// Path of the file.
         path: PathBuf,
@@ -37,7 +37,7 @@ pub enum SecretError {
         name: String,
     },
     /// The parameter name is not a plain file name.
-    #[error("`{name}` is no name for a secret; a plain file name is accepted")]
+    #[error("invalid secret name `{name}`; expected a plain file name")]
     Name {
         /// Name of the parameter.
         name: String,

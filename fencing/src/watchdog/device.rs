@@ -30,7 +30,7 @@ pub enum WatchdogError {
         error: io::Error,
     },
     /// The watchdog set a different timeout than requested.
-    #[error("the watchdog set a timeout of {got}s where {wanted}s were asked for")]
+    #[error("the watchdog set a timeout of {got}s instead of the requested {wanted}s")]
     Inexact {
         /// The requested timeout, in seconds.
         wanted: u64,
@@ -92,7 +92,7 @@ impl HardwareWatchdog {
             .map_err(|error| WatchdogError::Open { path: path.to_owned(), error })?;
         let watchdog = Self { file };
         if !watchdog.outlives_its_program() {
-            let text = "its driver disarms it when the program that feeds it crashes (it does not \
+            let text = "its driver disarms it when the process that feeds it crashes (it does not \
                         support magic close)";
             watchdog.disarm()?;
             let error = io::Error::new(io::ErrorKind::Unsupported, text);
@@ -122,7 +122,7 @@ impl HardwareWatchdog {
         let wanted = timeout.as_secs();
         let refuse = |error: io::Error| WatchdogError::Timeout { timeout, error };
         if wanted == 0 || timeout.subsec_nanos() != 0 {
-            return Err(refuse(io::Error::other("whole seconds are accepted, from 1 up")));
+            return Err(refuse(io::Error::other("expected a whole number of seconds, at least 1")));
         }
         let mut seconds = std::ffi::c_int::try_from(wanted)
             .map_err(|_| refuse(io::ErrorKind::InvalidInput.into()))?;
@@ -210,12 +210,14 @@ impl HostReset {
 
 impl SelfReset for HostReset {
     fn reset(&mut self, reason: &str) -> io::Error {
-        log::error!("Taking this host down: {reason}");
+        log::error!("Self-fencing this host now: {reason}");
         if self.sync {
             rustix::fs::sync();
         }
         if let Err(error) = self.trigger() {
-            log::error!("The sysrq trigger does not work: {error}");
+            log::error!(
+                "Failed to write to sysrq-trigger: {error}; falling back to the reboot system call"
+            );
         }
         let command = match self.action {
             PanicAction::Off => RebootCommand::PowerOff,
@@ -260,7 +262,7 @@ mod tests {
         for milliseconds in [0, 500, 1500] {
             let refused = HardwareWatchdog::arm(&path, Duration::from_millis(milliseconds));
             let text = refused.unwrap_err().to_string();
-            assert!(text.ends_with("whole seconds are accepted, from 1 up"), "{text}");
+            assert!(text.ends_with("expected a whole number of seconds, at least 1"), "{text}");
         }
     }
 

@@ -81,7 +81,10 @@ impl<S: Read> Capture<S> {
             self.kept.extend_from_slice(&bytes[..end.min(room)]);
         } else if !self.full {
             self.full = true;
-            log::warn!("agent wrote more than {} bytes; the rest is dropped", self.limit);
+            log::warn!(
+                "agent output exceeded the limit of {} bytes; discarding the rest",
+                self.limit
+            );
         }
     }
 }

@@ -143,7 +143,10 @@ impl Process {
     pub fn end(self) {
         let _ = self.signal_group(Signal::KILL);
         if let Err(error) = waitid(WaitId::PidFd(self.pidfd.as_fd()), WaitIdOptions::EXITED) {
-            log::warn!("cannot reap process {}: {error}", self.pid());
+            log::warn!(
+                "failed to collect the exit status of agent process {}: {error}",
+                self.pid()
+            );
         }
     }
 

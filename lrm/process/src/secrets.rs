@@ -27,7 +27,7 @@ pub enum SecretError {
         error: io::Error,
     },
     /// A file is too long.
-    #[error("{}: longer than {MAX_SECRET} bytes", path.display())]
+    #[error("{}: the secret is longer than {MAX_SECRET} bytes", path.display())]
     TooLong {
         /// Path of the file.
         path: PathBuf,
@@ -36,7 +36,7 @@ pub enum SecretError {
     #[error("the secret does not match its checksum")]
     Checksum,
     /// The resource or parameter name is not a plain file name.
-    #[error("no name for a secret; a plain file name is accepted")]
+    #[error("invalid secret name; expected a plain file name")]
     Name,
 }
 

@@ -93,7 +93,9 @@ impl Systemd {
         may_be_script: bool,
     ) -> Option<UnitEnd> {
         if let Err(error) = self.connect() {
-            log::error!("cannot start a thread for the bus: {error}");
+            log::error!(
+                "failed to start the D-Bus thread: {error}; cannot run this action through systemd"
+            );
             return Some(if may_be_script { UnitEnd::Script } else { no_connection() });
         }
         match UnitAction::begin(action, agent, may_be_script) {
@@ -133,7 +135,7 @@ impl Systemd {
                     }
                 }
                 Heard::Unreachable(error) => {
-                    log::info!("cannot reach systemd: {error}");
+                    log::warn!("failed to reach systemd over D-Bus: {error}");
                     ended.extend(self.unlink().map(|(run, mut unit)| {
                         match unit.reply(Reply::NotSent) {
                             Progress::NoSuchUnit => (run, UnitEnd::Script),
@@ -198,7 +200,7 @@ impl Systemd {
                     None
                 }
                 Err(error) => {
-                    log::info!("cannot send to systemd: {error}");
+                    log::warn!("failed to send a D-Bus request to systemd: {error}");
                     Some(self.actions.get_mut(&run)?.reply(Reply::NotSent))
                 }
             },
@@ -247,7 +249,7 @@ impl Systemd {
             Ok(()) => true,
             Err(error) if error.kind() == io::ErrorKind::NotFound => false,
             Err(error) => {
-                log::warn!("cannot remove the override file of {unit}: {error}");
+                log::warn!("failed to remove the systemd override file of {unit}: {error}");
                 false
             }
         }
@@ -304,7 +306,7 @@ fn talk(
         .map_err(|error| zbus::Error::InputOutput(Arc::new(error)))?;
     while let Ok(call) = calls.recv() {
         if let Err(error) = connection.send(&call) {
-            log::info!("cannot send to systemd: {error}");
+            log::warn!("failed to send a D-Bus request to systemd: {error}");
             break;
         }
     }
@@ -355,7 +357,7 @@ fn listen(incoming: MessageIterator, sender: &Sender<Heard>, waker: &Waker) {
                 None => continue,
             },
             Err(error) => {
-                log::info!("systemd bus: {error}");
+                log::warn!("lost the D-Bus connection to systemd: {error}");
                 break;
             }
         };

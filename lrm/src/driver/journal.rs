@@ -72,7 +72,10 @@ impl Journal {
             _ => Err(error),
         })?;
         if !locks_within(&file, LOCK_PATIENCE) {
-            let text = format!("{} is the journal of a running executor", path.display());
+            let text = format!(
+                "the agent journal {} is in use by another running executor",
+                path.display()
+            );
             return Err(io::Error::new(io::ErrorKind::ResourceBusy, text));
         }
         let mut orphans = Vec::new();
@@ -84,12 +87,16 @@ impl Journal {
         }
         for orphan in &orphans {
             if let Some(pid) = i32::try_from(orphan.pid).ok().and_then(Pid::from_raw) {
-                log::warn!("ending {} (PID {}), left running", orphan.command, orphan.pid);
+                log::warn!(
+                    "killing orphaned agent {} (PID {}), left running by a previous executor",
+                    orphan.command,
+                    orphan.pid
+                );
                 let _ = rustix::process::kill_process_group(pid, Signal::KILL);
             }
         }
         if let Err(error) = file.set_len(0) {
-            log::error!("journal of running agents: {error}");
+            log::error!("failed to truncate the journal of running agents: {error}");
         }
         Ok((Self { file, failed: false }, orphans))
     }
@@ -127,7 +134,9 @@ impl Journal {
             && !self.failed
         {
             self.failed = true;
-            log::error!("journal of running agents: {error}; a crash may leave agents behind");
+            log::error!(
+                "failed to write the journal of running agents: {error}; a crash may leave orphaned agent processes"
+            );
         }
     }
 }

@@ -81,7 +81,7 @@ impl DriverConfig {
     pub fn check(&self) -> io::Result<()> {
         let refuse = |text: String| Err(io::Error::new(io::ErrorKind::InvalidInput, text));
         if self.executor.max_queue == 0 {
-            return refuse("executor.max_queue is 0; it may be 1 or more".to_owned());
+            return refuse("executor.max_queue is 0; expected 1 or more".to_owned());
         }
         for (at, (name, value)) in self.environment.iter().enumerate() {
             if name.is_empty() || name.contains(['=', '\0']) {
@@ -391,7 +391,10 @@ impl Driver {
                     self.systemd.abandon(run);
                     self.units.remove(&run);
                 }
-                log::debug!("run {} given up", run.number());
+                log::debug!(
+                    "abandoned agent run {}; no longer waiting for its result",
+                    run.number()
+                );
             }
             Output::Fence(request) => {
                 let run = request.run;
@@ -539,7 +542,11 @@ impl Driver {
 fn make_agent_directory(directory: &std::path::Path) {
     let made = std::fs::DirBuilder::new().recursive(true).mode(0o755).create(directory);
     if let Err(error) = made {
-        log::warn!("cannot make {}: {}", directory.display(), os_text(&error));
+        log::warn!(
+            "failed to create the agents' state directory {}: {}",
+            directory.display(),
+            os_text(&error)
+        );
     }
 }
 

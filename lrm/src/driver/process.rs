@@ -130,7 +130,10 @@ impl Processes {
             let process = &self.children[key].process;
             for (stream, part) in [(Stream::Output, STDOUT), (Stream::Error, STDERR)] {
                 if let Err(error) = process.watch(stream, &self.registry, Token(key * 3 + part)) {
-                    log::warn!("output of {} is read at its end only: {error}", process.pid());
+                    log::warn!(
+                        "failed to poll the output of agent process {}: {error}; it will be read only when the process exits",
+                        process.pid()
+                    );
                 }
             }
         }
@@ -157,7 +160,7 @@ impl Processes {
             Scope::Process => child.process.signal(number),
         };
         if let Err(error) = sent {
-            log::debug!("signal to {}: {error}", child.process.pid());
+            log::debug!("failed to signal agent process {}: {error}", child.process.pid());
         }
     }
 

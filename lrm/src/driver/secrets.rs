@@ -59,12 +59,12 @@ fn load(directory: &Path, resource: &str, name: &str) -> Option<String> {
     match read(directory, resource, name) {
         // No variable can hold it.
         Ok(secret) if secret.contains('\0') => {
-            log::error!("secret {name} of {resource}: it has a NUL byte");
+            log::error!("failed to load secret {name} of {resource}: it contains a NUL byte");
             None
         }
         Ok(secret) => Some(secret),
         Err(error) => {
-            log::error!("secret {name} of {resource}: {error}");
+            log::error!("failed to load secret {name} of {resource}: {error}");
             None
         }
     }

@@ -128,7 +128,7 @@ impl Executor {
         match detached.kind {
             Kind::Alert(alert) => {
                 if outcome.is_ok() {
-                    log::info!("Alert {} ended: {}", alert.id, outcome.exit.text());
+                    log::info!("Alert {} completed: {}", alert.id, outcome.exit.text());
                 } else {
                     log::warn!("Alert {} failed: {outcome:?}", alert.id);
                 }

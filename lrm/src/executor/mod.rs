@@ -84,10 +84,10 @@ pub enum ExecuteError {
     #[error("resource `{0}` is not registered; register it first")]
     NoSuchResource(ResourceId),
     /// The resource's operation queue is full.
-    #[error("resource `{0}` has {1} operations waiting; no more are accepted")]
+    #[error("operation rejected: the queue of resource `{0}` is full ({1} operations waiting)")]
     QueueFull(ResourceId, usize),
     /// Too many alerts and metadata requests are running.
-    #[error("{0} alerts and metadata requests are running; no more are accepted")]
+    #[error("request rejected: the limit of {0} running alerts and metadata requests is reached")]
     Busy(usize),
 }
 
@@ -343,7 +343,9 @@ impl Executor {
                     self.examine(now, registration);
                 }
                 Some(Runner::Detached(key)) => self.detached_ended(key, end),
-                None => log::debug!("run {} ended after it was given up", run.number()),
+                None => {
+                    log::debug!("ignoring the late result of abandoned agent run {}", run.number())
+                }
             },
             Input::FencerLost => self.fencer_lost(now),
         }

@@ -13,7 +13,7 @@ const MOST_NODES: u32 = 100_000;
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum MetadataError {
     /// The metadata exceeds the size limit. The value is its size in bytes.
-    #[error("metadata of {0} bytes; at most 4 MiB are read")]
+    #[error("agent metadata too large: {0} bytes (limit 4 MiB)")]
     TooLarge(usize),
     /// The metadata is not well-formed XML.
     #[error("metadata is not well-formed XML: {0}")]

@@ -5,7 +5,7 @@ use thiserror::Error;
 
 /// A number that is not a valid OCF exit code or execution status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-#[error("{0} is no {1}")]
+#[error("{0} is not a valid {1}")]
 pub struct NoSuchCode(i32, &'static str);
 
 /// Codes read and write as their numbers.

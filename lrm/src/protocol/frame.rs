@@ -26,18 +26,18 @@ pub(crate) const HEADER: usize = 40;
 pub enum FrameError {
     /// The frame does not start with the magic number.
     #[error(
-        "a frame begins with {0:#010x} instead of {MAGIC:#010x}; does the peer speak this protocol?"
+        "invalid frame magic {0:#010x} (expected {MAGIC:#010x}); the peer may not be using the Pacemaker Remote protocol"
     )]
     Magic(u32),
     /// The frame version is not supported.
-    #[error("frame version {0}; version 1 is spoken here")]
+    #[error("unsupported frame version {0}; only version 1 is supported")]
     Version(u32),
     /// The payload is compressed, which is not supported.
-    #[error("a compressed frame; only plain ones are read")]
+    #[error("received a compressed frame; compression is not supported")]
     Compressed,
     /// The sizes in the header are inconsistent or too large.
     #[error(
-        "a frame of {total} bytes, text from byte {offset} on; at most {MAX_TEXT} bytes of text are read"
+        "invalid frame size: {total} bytes with the payload at offset {offset} (payload limit {MAX_TEXT} bytes)"
     )]
     Size {
         /// The length that the header gives, in bytes.
@@ -46,7 +46,7 @@ pub enum FrameError {
         offset: u32,
     },
     /// The text is not UTF-8.
-    #[error("the text of a frame is not UTF-8")]
+    #[error("the frame payload is not valid UTF-8")]
     Encoding,
 }
 

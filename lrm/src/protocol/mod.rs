@@ -72,13 +72,13 @@ const NOT_SUPPORTED: i32 = -95;
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ProtocolError {
     /// The message exceeds the size limit. The value is its size in bytes.
-    #[error("a message of {0} bytes; at most {MAX_TEXT} are read")]
+    #[error("executor message too large: {0} bytes (limit {MAX_TEXT})")]
     TooLong(usize),
     /// The message is not well-formed XML, or has too many XML nodes.
-    #[error("not XML: {0}")]
+    #[error("the executor message is not XML: {0}")]
     Xml(String),
     /// The message has an unexpected element.
-    #[error("element `{found}`; expected {expected}")]
+    #[error("unexpected element `{found}`; expected {expected}")]
     Element {
         /// The name of the element that was found.
         found: String,
@@ -104,10 +104,10 @@ pub enum ProtocolError {
         expected: &'static str,
     },
     /// The operation is not known.
-    #[error("operation `{0}` is not known")]
+    #[error("unknown executor operation `{0}`")]
     Operation(String),
     /// A request for a resource has no resource id.
-    #[error("no resource id")]
+    #[error("the executor request has no resource id")]
     NoResource,
 }
 

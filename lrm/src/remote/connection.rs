@@ -35,10 +35,10 @@ pub enum ConnectionError {
     #[error("{0}")]
     Frame(#[from] FrameError),
     /// Connecting and the handshake took more than [`HANDSHAKE_TIME`].
-    #[error("no TLS connection within {} seconds", HANDSHAKE_TIME.as_secs())]
+    #[error("TLS handshake timed out after {} seconds", HANDSHAKE_TIME.as_secs())]
     TooSlow,
     /// The peer reads too slowly, or not at all.
-    #[error("{0} bytes wait to be sent and the peer does not read them")]
+    #[error("send queue full: the peer is not reading, and {0} bytes are queued")]
     Overloaded(usize),
     /// The peer closed the connection.
     #[error("the peer closed the connection")]

@@ -35,10 +35,10 @@ pub enum KeyError {
     #[error("key file {0} has mode {1:04o}: others could read or change it; chmod 0640 {0}")]
     Exposed(PathBuf, u32),
     /// The key is empty or too long.
-    #[error("a key of {0} bytes; expected 1 to {MAX_KEY}")]
+    #[error("invalid pre-shared key length: {0} bytes; expected 1 to {MAX_KEY}")]
     Size(usize),
-    /// The priorities hold a NUL byte.
-    #[error("cipher priorities `{0:?}` hold a NUL byte")]
+    /// The priorities contain a NUL byte.
+    #[error("cipher priorities `{0:?}` contain a NUL byte")]
     Priorities(String),
 }
 

@@ -127,5 +127,5 @@ fn a_secret_that_is_given_away_is_seen() {
 #[test]
 fn values_that_cannot_be_passed_on_are_not_shown() {
     let error = Parameters::from_pairs([("passwd", "abc\0def")]).unwrap_err();
-    assert_eq!(error.to_string(), "parameter `passwd` holds a NUL byte");
+    assert_eq!(error.to_string(), "parameter `passwd` contains a NUL byte");
 }

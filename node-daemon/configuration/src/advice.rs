@@ -26,8 +26,7 @@ pub fn next_step(error: &SettingsError) -> Option<String> {
         _ if is_unlisted(error) => {
             let host = crate::settings::host_name();
             Some(format!(
-                "no entry of the node list is this machine: give it `name: {host}`, or an address of this \
-                 machine as ring0_addr, or say which one it is with --name"
+                "no nodelist entry matches this host: give its entry `name: {host}`, or an address of this host as ring0_addr, or select an entry with --name"
             ))
         }
         SettingsError::Configuration(_) => about_configuration(error),

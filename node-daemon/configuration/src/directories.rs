@@ -28,7 +28,11 @@ pub fn directory(state: &Path, name: &str) -> PathBuf {
     match settle(&own, &classic) {
         Ok(()) => classic,
         Err(error) => {
-            log::warn!("{}: {error}; using {}", classic.display(), own.display());
+            log::warn!(
+                "failed to set up directory {}: {error}; using {} instead",
+                classic.display(),
+                own.display()
+            );
             own
         }
     }
@@ -57,7 +61,11 @@ fn settle(own: &Path, classic: &Path) -> io::Result<()> {
     if is_own {
         let aside = classic.with_extension(SET_ASIDE);
         match fs::rename(classic, &aside) {
-            Ok(()) => log::warn!("{} is now {}", classic.display(), aside.display()),
+            Ok(()) => log::warn!(
+                "renamed existing directory {} to {}, to replace it with this node's own",
+                classic.display(),
+                aside.display()
+            ),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(error),
         }
@@ -84,7 +92,10 @@ fn make(directory: &Path) -> io::Result<()> {
 fn give(directory: &Path, give: impl Fn(Option<u32>, Option<u32>) -> io::Result<()>) {
     let Ok(Some(user)) = User::from_name(CLUSTER_USER) else { return };
     if let Err(error) = give(Some(user.uid.as_raw()), Some(user.gid.as_raw())) {
-        log::warn!("{} does not belong to {CLUSTER_USER}: {error}", directory.display());
+        log::warn!(
+            "failed to change the owner of {} to {CLUSTER_USER}: {error}",
+            directory.display()
+        );
     }
 }
 

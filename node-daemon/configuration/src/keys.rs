@@ -97,7 +97,7 @@ impl OwnKeys {
         match value {
             None => self.0.remove(key).map(|_| Effect::Kept).ok_or_else(|| missing(key)),
             Some(_) if self.0.len() >= MAX_KEYS && !self.0.contains_key(key) => {
-                let text = format!("there are {MAX_KEYS} keys already");
+                let text = format!("the limit of {MAX_KEYS} cmap keys is reached");
                 Err(Answer::refused(Code::NoMemory, &text))
             }
             Some(value) => {
@@ -109,7 +109,7 @@ impl OwnKeys {
 }
 
 fn missing(key: &str) -> Answer {
-    Answer::refused(Code::NotExist, &format!("there is no key {key}"))
+    Answer::refused(Code::NotExist, &format!("cmap key {key} not found"))
 }
 
 /// The reference has one error for all names that cannot be. Such a key is not there, either.
@@ -122,7 +122,7 @@ fn check_name(key: &str, written: bool) -> Result<(), Answer> {
         (false, false) if key.len() <= MAX_NAME => Err(missing(key)),
         (false, _) => {
             let text = format!(
-                "a key has {MIN_NAME} to {MAX_NAME} letters, digits and any of the characters . _ - / :"
+                "invalid key name: use {MIN_NAME} to {MAX_NAME} letters, digits and any of the characters . _ - / :"
             );
             Err(Answer::refused(Code::NameTooLong, &text))
         }

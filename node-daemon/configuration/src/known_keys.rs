@@ -82,10 +82,10 @@ const KEYS: &[(&str, &str, Effect)] = &[
     ("system", "sched_rr", Works),
     ("system", "priority", Depends(|map, priority| {
         if map.text("system.sched_rr") != Some("no") {
-            return Some("has no effect here: it counts only with system.sched_rr: no");
+            return Some("has no effect here: it applies only with system.sched_rr: no");
         }
         let nice = Scheduling { real_time: false, priority: Some(priority) }.nice();
-        nice.is_none().then_some("has no effect here: it is max, min or a number from -20 to 19")
+        nice.is_none().then_some("has no effect here: it must be max, min or a number from -20 to 19")
     })),
     ("system", "qb_ipc_type", Depends(|_, kind| {
         (kind == "socket").then_some("has no effect here: corosync's libraries are served through shared memory")
@@ -94,7 +94,7 @@ const KEYS: &[(&str, &str, Effect)] = &[
         (value == "no").then_some("has no effect here: without privileges, smaller socket buffers are used")
     })),
     ("system", "move_to_root_cgroup", Missing("the service manager sets the control group")),
-    ("system", "state_dir", Missing("the state is where --state says")),
+    ("system", "state_dir", Missing("use --state to set the state directory")),
     ("resources", "watchdog_device watchdog_timeout", Missing("this watchdog is not armed; use sbd or run --watchdog")),
     ("resources.system", "*", Missing("load and memory are not monitored; use node health attributes")),
     ("resources.process", "*", Missing("processes are not monitored")),

@@ -185,7 +185,7 @@ impl OrderDesk {
         let mut orders = Vec::new();
         for (caller, json) in self.0.take(ready) {
             let order = match json.len() > MAX_REQUEST {
-                true => Err(format!("an order has at most {MAX_REQUEST} bytes")),
+                true => Err(format!("request exceeds the limit of {MAX_REQUEST} bytes")),
                 false => serde_json::from_slice(&json).map_err(|error| error.to_string()),
             };
             match order {

@@ -52,13 +52,13 @@ fn check_links(
 ) -> Result<(), SettingsError> {
     let (me, mine) = (old.local_node(), new.local_node());
     if me.id != mine.id {
-        let text = format!("this node's nodeid cannot become {} at run-time", mine.id);
+        let text = format!("this node's nodeid cannot be changed to {} at run-time", mine.id);
         return Err(SettingsError::Reload(text));
     }
     let moved = both(old, new).find(|(before, now)| before.addresses != now.addresses);
     match moved {
         Some((node, _)) if staying(old, new).is_empty() => Err(SettingsError::Reload(format!(
-            "node {}: {DELETE_AND_RECREATE}; no link stays as it is at all nodes",
+            "node {}: {DELETE_AND_RECREATE}; at least one link must keep its addresses on all nodes",
             node.id
         ))),
         _ => Ok(()),
@@ -106,7 +106,7 @@ pub fn check_reach(
         if listed && connected().next().is_some() && !connected().any(|l| staying.contains(&l)) {
             let over: Vec<u8> = connected().collect();
             return Err(SettingsError::Reload(format!(
-                "node {id} is reached over link {over:?} only, which would not stay as it is. \
+                "node {id} is reachable only over link {over:?}, which this reload would change. \
                  {DELETE_AND_RECREATE}"
             )));
         }

@@ -183,7 +183,7 @@ pub(crate) fn resolve(
     let mut cluster = ClusterConfiguration::resolve(map, &host, &ForwardNames)?;
     cluster.warnings.extend(known_keys::warnings(map));
     if map.text("quorum.provider").is_none() {
-        let warning = "quorum.provider is missing: votes are counted all the same";
+        let warning = "quorum.provider is missing: votequorum is used anyway";
         cluster.warnings.push(warning.to_owned());
     }
     Ok(cluster)

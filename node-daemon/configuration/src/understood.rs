@@ -46,7 +46,7 @@ impl Understood {
         static HERE: OnceLock<Understood> = OnceLock::new();
         HERE.get_or_init(|| match std::env::var(VARIABLE) {
             Ok(text) if !text.trim().is_empty() => Understood::parse(&text).unwrap_or_else(|| {
-                log::warn!("{VARIABLE}: '{text}' is no feature set and schema, such as '{FEATURE_SET} {USUAL_SCHEMA}'");
+                log::warn!("ignoring invalid {VARIABLE} '{text}': expected a feature set and a schema, such as '{FEATURE_SET} {USUAL_SCHEMA}'");
                 Understood::default()
             }),
             _ => Understood::by("cibadmin").unwrap_or_default(),

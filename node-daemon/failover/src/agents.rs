@@ -200,7 +200,7 @@ impl Agents {
             if let Err(error) =
                 self.executor.cancel(&operation.resource, &operation.action, operation.interval)
             {
-                log::debug!("failover: {error}");
+                log::debug!("failover: failed to cancel a recurring operation: {error}");
             }
             self.endings.push_back(Ending::Cancelled(operation));
         }

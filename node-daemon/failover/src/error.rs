@@ -5,7 +5,7 @@
 #[non_exhaustive]
 pub enum Error {
     /// The CIB is invalid, does not match the cluster, or asks for what only `node-daemon` does.
-    #[error("the CIB: {0}")]
+    #[error("cannot use the CIB: {0}")]
     Cib(String),
     /// The configuration of fence devices or topology is invalid.
     #[error(transparent)]
@@ -23,7 +23,7 @@ pub enum Error {
     #[error(transparent)]
     Request(#[from] cluster_member::durable::RequestError),
     /// A manually created action has an invalid name or parameter.
-    #[error("invalid order: {0}")]
+    #[error("invalid action: {0}")]
     Order(String),
     /// An operation was not queued.
     #[error(transparent)]

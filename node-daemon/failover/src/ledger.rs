@@ -426,7 +426,9 @@ impl State for Ledger {
     fn apply(&mut self, from: NodeId, change: &[u8]) {
         match postcard::from_bytes(change) {
             Ok(Command { at, change, .. }) => drop(self.change(from.get(), at, change)),
-            Err(error) => log::error!("failover: a change from node {from}: {error}"),
+            Err(error) => log::error!(
+                "failover: ignoring an undecodable state change from node {from}: {error}"
+            ),
         }
     }
 

@@ -102,7 +102,10 @@ impl Driver for Steps<'_> {
                 Outcome::Started
             }
             Err(reason) => {
-                log::error!("failover: {}: {reason}", action.head.operation_key);
+                log::error!(
+                    "failover: cannot execute action {}: {reason}",
+                    action.head.operation_key
+                );
                 Outcome::Refused
             }
         }

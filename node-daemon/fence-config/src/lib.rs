@@ -125,7 +125,9 @@ impl<'d> Reader<'d> {
                 levels
             }
             Err(error) => {
-                log::error!("fencer: fencing-topology: {error}");
+                log::error!(
+                    "fencer: failed to parse fencing-topology: {error}; ignoring all fencing levels"
+                );
                 Vec::new()
             }
         }

@@ -23,7 +23,7 @@ pub(crate) const HANDSHAKE: Duration = Duration::from_secs(5);
 #[derive(Debug, Error)]
 pub enum ClientError {
     /// No daemon listens at this endpoint.
-    #[error("nothing answers at {endpoint}: {error}")]
+    #[error("IPC endpoint {endpoint} is unreachable: {error}")]
     Unreachable {
         /// Name of the endpoint.
         endpoint: String,
@@ -31,7 +31,7 @@ pub enum ClientError {
         error: io::Error,
     },
     /// The server runs as a user other than root, the cluster user or the client's own user.
-    #[error("{endpoint} is served by user {uid}, who is not to be trusted")]
+    #[error("IPC endpoint {endpoint} is served by untrusted user {uid}")]
     Untrusted {
         /// Name of the endpoint.
         endpoint: String,
@@ -48,7 +48,7 @@ pub enum ClientError {
     #[error("the server has closed the connection")]
     Closed,
     /// No answer in time.
-    #[error("no answer within {} s", .0.as_secs())]
+    #[error("timed out: no answer within {} s", .0.as_secs())]
     Timeout(Duration),
     /// Reading or writing failed.
     #[error(transparent)]

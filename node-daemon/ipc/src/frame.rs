@@ -44,10 +44,10 @@ pub enum Layout {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum FrameError {
     /// The message is shorter than a header.
-    #[error("a message of {0} bytes; a header alone has {HEADER_LENGTH}")]
+    #[error("truncated IPC message: {0} bytes, but the header needs {HEADER_LENGTH}")]
     Short(usize),
     /// The length in the header differs from the actual length.
-    #[error("a message of {has} bytes says it has {says}")]
+    #[error("IPC message size mismatch: received {has} bytes, but the header declares {says}")]
     Length {
         /// The actual length, in bytes.
         has: usize,
@@ -55,7 +55,7 @@ pub enum FrameError {
         says: i64,
     },
     /// The header fits neither of the two layouts.
-    #[error("a message of a protocol version other than {VERSION}")]
+    #[error("unsupported IPC protocol version (expected {VERSION})")]
     Version,
 }
 

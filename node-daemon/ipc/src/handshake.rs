@@ -24,16 +24,16 @@ const NAME_LENGTH: usize = 4096;
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum HandshakeError {
     /// The message id is not that of a handshake.
-    #[error("handshake with message id {0}; it must be -1")]
+    #[error("invalid IPC handshake: message id {0} (expected -1)")]
     Id(i32),
     /// The handshake has the wrong size: actual and expected.
-    #[error("handshake of size {0}; it must be {1}")]
+    #[error("invalid IPC handshake: size {0} (expected {1})")]
     Size(i32, usize),
     /// The server refused the connection with this negative errno.
     #[error("the server refused the connection: {}", std::io::Error::from_raw_os_error(.0.saturating_abs()))]
     Refused(i32),
     /// The server offers a transport that the client does not support.
-    #[error("the server offers transport {0}, which this client does not speak")]
+    #[error("the server offers IPC transport {0}, which this client does not support")]
     Transport(i32),
     /// A name is not NUL-terminated text.
     #[error("a name in the handshake is not NUL-terminated text")]

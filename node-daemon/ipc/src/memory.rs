@@ -107,7 +107,7 @@ impl Mapping {
     pub(crate) fn new(file: &File, length: usize) -> io::Result<Mapping> {
         handle_faults()?;
         if length == 0 || file.metadata()?.len() < length as u64 {
-            return Err(io::Error::other("a shared file is too short"));
+            return Err(io::Error::other("the shared-memory file is too short"));
         }
         let free = |region: &Region| {
             region.start.compare_exchange(0, 1, Ordering::AcqRel, Ordering::Relaxed).is_ok()
@@ -136,14 +136,17 @@ impl Mapping {
 
     /// The word at an offset in bytes, a multiple of 4 within the mapping.
     pub(crate) fn word(&self, offset: usize) -> &AtomicU32 {
-        assert!(offset.is_multiple_of(4) && offset + 4 <= self.length, "no word of the mapping");
+        assert!(
+            offset.is_multiple_of(4) && offset + 4 <= self.length,
+            "word offset is misaligned or out of bounds"
+        );
         // SAFETY: within the mapping and aligned, as just checked; the mapping outlives the reference.
         unsafe { AtomicU32::from_ptr(self.start.as_ptr().add(offset).cast()) }
     }
 
     /// Copies what is at an offset.
     pub(crate) fn read(&self, offset: usize, into: &mut [u8]) {
-        assert!(offset + into.len() <= self.length, "beyond the mapping");
+        assert!(offset + into.len() <= self.length, "access is outside the mapping");
         // SAFETY: both are valid for that length and apart. The other process may write at the same time: any
         // bytes are valid, and they are judged in the copy.
         unsafe {
@@ -153,7 +156,7 @@ impl Mapping {
 
     /// Writes at an offset.
     pub(crate) fn write(&self, offset: usize, bytes: &[u8]) {
-        assert!(offset + bytes.len() <= self.length, "beyond the mapping");
+        assert!(offset + bytes.len() <= self.length, "access is outside the mapping");
         // SAFETY: as in `read`; no reference to these bytes exists in this process.
         unsafe {
             ptr::copy_nonoverlapping(bytes.as_ptr(), self.start.as_ptr().add(offset), bytes.len())
@@ -165,7 +168,7 @@ impl Mapping {
         let length = size_of::<libc::sem_t>();
         assert!(
             offset.is_multiple_of(8) && offset + length <= self.length,
-            "no place for a semaphore"
+            "semaphore offset is misaligned or out of bounds"
         );
         // SAFETY: within the mapping, as just checked.
         Semaphore { at: unsafe { self.start.as_ptr().add(offset).cast() }, mapping: self }

@@ -20,7 +20,9 @@ pub enum MessageError {
     #[error(transparent)]
     Frame(#[from] FrameError),
     /// A part of a multipart message arrived out of sequence.
-    #[error("part {got} of message {id}, but part {expected} of message {of} is due")]
+    #[error(
+        "multipart IPC message out of sequence: received part {got} of message {id}, expected part {expected} of message {of}"
+    )]
     Part {
         /// The message id of the received part.
         id: i32,
@@ -32,16 +34,16 @@ pub enum MessageError {
         of: i32,
     },
     /// The text is longer than the reader allows.
-    #[error("a message of more than {limit} bytes")]
+    #[error("IPC message exceeds the limit of {limit} bytes")]
     TooLong {
         /// The size limit, in bytes.
         limit: usize,
     },
     /// Not UTF-8, or no NUL at the end.
-    #[error("a message that is not NUL-terminated UTF-8 text")]
+    #[error("IPC message is not NUL-terminated UTF-8 text")]
     NotText,
     /// Decompression failed, or did not yield the declared length.
-    #[error("compressed message: {0}")]
+    #[error("failed to decompress IPC message: {0}")]
     Compression(std::io::Error),
 }
 

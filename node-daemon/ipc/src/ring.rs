@@ -44,10 +44,10 @@ const LARGEST_PAGE: usize = 64 << 10;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum RingError {
     /// A message has no valid marker, or an impossible length.
-    #[error("the other end has written nonsense into the shared memory")]
+    #[error("the IPC peer corrupted the shared-memory ring buffer")]
     Nonsense,
     /// A file of the ring buffer was truncated.
-    #[error("the other end has cut the shared memory short")]
+    #[error("the IPC peer truncated the shared-memory file")]
     Cut,
 }
 
@@ -127,7 +127,10 @@ impl Ring {
         let (header, data) = (map(&header, USED_HEADER)?, map(&data, length)?);
         let words = (length / 4) as u32;
         if header.word(SIZE).load(Ordering::Acquire) != words {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "a ring of another size"));
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidData,
+                "the shared-memory ring buffer has an unexpected size",
+            ));
         }
         header.word(REFERENCES).fetch_add(1, Ordering::AcqRel);
         Ok(Ring { header, data, words, own: 0 })

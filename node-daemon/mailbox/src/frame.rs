@@ -11,7 +11,7 @@ pub const MAX_FRAME: usize = 64 << 20;
 #[derive(Debug, thiserror::Error)]
 pub enum FrameError {
     /// The encoded envelope is longer than [`MAX_FRAME`].
-    #[error("a message of {0} bytes; at most {MAX_FRAME} are accepted")]
+    #[error("message too large: {0} bytes (limit {MAX_FRAME})")]
     TooLong(usize),
     /// Decoding failed.
     #[error("undecodable message of {length} bytes: {source}")]
@@ -22,7 +22,7 @@ pub enum FrameError {
         source: postcard::Error,
     },
     /// Encoding failed.
-    #[error("message cannot be encoded: {0}")]
+    #[error("failed to encode message: {0}")]
     Unencodable(postcard::Error),
 }
 

@@ -217,7 +217,9 @@ impl Assembly {
                         let payload = message.payload.slice_ref(payload);
                         self.events.push_back(Event::Message { from, payload });
                     }
-                    Err(error) => log::warn!("member: from node {from}: {error}"),
+                    Err(error) => log::warn!(
+                        "member: ignoring an undecodable message from node {from}: {error}"
+                    ),
                 }
             }
             NodeEvent::Trouble(trouble) => {

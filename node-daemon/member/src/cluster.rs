@@ -22,7 +22,7 @@ pub enum Unusable {
     #[error("node {0} is not among the cluster's nodes: {1}")]
     Unknown(u32, String),
     /// A node has the id 0, which is invalid.
-    #[error("0 is no node; ids begin with 1")]
+    #[error("invalid node id 0; node ids start at 1")]
     Zero,
     /// Two nodes have the same address.
     #[error("nodes {0} and {1} have the same address, {2}")]
@@ -39,10 +39,10 @@ pub enum Unusable {
     #[error(transparent)]
     Ring(#[from] cpg::UnusableValue),
     /// The key is too short or too long.
-    #[error("the key: {0}")]
+    #[error("invalid cluster key: {0}")]
     Key(String),
     /// The quorum configuration is invalid.
-    #[error("the votes: {0}")]
+    #[error("invalid quorum configuration: {0}")]
     Votes(String),
 }
 
@@ -187,7 +187,7 @@ mod tests {
         }
         assert!(matches!(two.clone().token(Duration::ZERO).check(1), Err(Unusable::Ring(_))));
         let short = Cluster::new(b"secret").node(1, at(1)).check(1).unwrap_err();
-        assert!(short.to_string().starts_with("the key: "), "{short}");
+        assert!(short.to_string().starts_with("invalid cluster key: "), "{short}");
         assert!(!format!("{two:?}").contains("7, 7"), "the key is secret");
     }
 }

@@ -31,16 +31,16 @@ pub enum Error {
     #[error(transparent)]
     Cluster(#[from] Unusable),
     /// The state directory cannot be created or read.
-    #[error("{0}: {1}")]
+    #[error("failed to access {0}: {1}")]
     Directory(String, io::Error),
     /// The underlying ring protocol failed to start or to continue.
     #[error(transparent)]
     Ring(#[from] DriverError),
     /// A message is longer than [`MAX_MESSAGE`].
-    #[error("a message of {0} bytes; at most {MAX_MESSAGE} are allowed")]
+    #[error("message too large: {0} bytes (limit {MAX_MESSAGE})")]
     TooLong(usize),
     /// The send queue is full; call [`Member::turn`] and retry.
-    #[error("{MOST_WAITING} messages wait for the ring; try again later")]
+    #[error("the send queue is full ({MOST_WAITING} messages); try again later")]
     Busy,
 }
 
@@ -265,7 +265,9 @@ impl Member {
                 self.driver.act(|node, now| node.multicast(client, Guarantee::Safe, word, now))?;
             match said {
                 Err(Refusal::TryAgain | Refusal::Busy) => break,
-                Err(refusal) => log::error!("member: {refusal}"),
+                Err(refusal) => log::error!(
+                    "member: failed to multicast a message: {refusal}; the message is dropped"
+                ),
                 Ok(()) => {}
             }
             self.waiting.pop_front();

@@ -207,7 +207,11 @@ impl<S: State> Replication<S> {
     fn heard(&mut self, from: NodeId, payload: &Bytes) {
         let (word, rest) = match postcard::take_from_bytes(payload) {
             Ok(parsed) => parsed,
-            Err(error) => return log::warn!("replica: from node {from}: {error}"),
+            Err(error) => {
+                return log::warn!(
+                    "replica: ignoring an undecodable message from node {from}: {error}"
+                );
+            }
         };
         match word {
             Word::Remember { ring, latest } if ring == self.standing.ring => {
@@ -292,7 +296,7 @@ impl<S: State> Replication<S> {
         if sender != self.me {
             if bytes.len() + part.len() > MAX_STATE {
                 return log::error!(
-                    "replica: the state of node {sender} has more than {MAX_STATE} bytes"
+                    "replica: state transfer from node {sender} failed: the snapshot exceeds {MAX_STATE} bytes"
                 );
             }
             bytes.extend_from_slice(part);
@@ -306,7 +310,11 @@ impl<S: State> Replication<S> {
                     self.state.restore(snapshot.state);
                     self.done = snapshot.done;
                 }
-                Err(error) => return log::error!("replica: the state of node {sender}: {error}"),
+                Err(error) => {
+                    return log::error!(
+                        "replica: state transfer from node {sender} failed: cannot decode the snapshot: {error}"
+                    );
+                }
             }
         }
         self.phase = Phase::Current;

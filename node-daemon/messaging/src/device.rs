@@ -92,11 +92,16 @@ impl Device {
                 }
             }
             (REGISTER, Err(refusal)) => {
-                log::warn!("messaging: quorum device {}: {refusal}", self.device.name());
+                log::warn!(
+                    "messaging: failed to register quorum device {}: {refusal}; its votes are not counted",
+                    self.device.name()
+                );
                 self.registration = Registration::Refused;
             }
             (WITHDRAW, _) => {}
-            (_, Err(refusal)) => log::debug!("messaging: poll of the quorum device: {refusal}"),
+            (_, Err(refusal)) => log::debug!(
+                "messaging: the quorum service rejected a quorum device poll: {refusal}"
+            ),
             (_, Ok(())) => {}
         }
     }

@@ -54,7 +54,7 @@ impl Fragments {
         let begun = self.begun.get(&key).map_or(0, Vec::len);
         if begun + part.len() > MAX_FRAME {
             log::warn!(
-                "messaging: a message of node {sender} to {room} is longer than {MAX_FRAME} bytes"
+                "messaging: dropping a message from node {sender} to {room}: it exceeds the limit of {MAX_FRAME} bytes"
             );
             self.begun.remove(&key);
             return None;

@@ -43,7 +43,7 @@ impl Names {
             Ok(name) if !name.is_empty() && name.len() <= LONGEST => {
                 self.told.insert(from, name.to_owned());
             }
-            _ => log::warn!("messaging: node {from} tells a name that is none"),
+            _ => log::warn!("messaging: ignoring invalid node name from node {from}"),
         }
         true
     }

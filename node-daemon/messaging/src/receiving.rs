@@ -94,7 +94,9 @@ impl Messaging {
                 mine && honest
             }
             Err(error) => {
-                log::warn!("messaging: from node {sender} to {room}: {error}");
+                log::warn!(
+                    "messaging: dropping an invalid message from node {sender} to {room}: {error}"
+                );
                 false
             }
         }

@@ -54,10 +54,10 @@ impl ReportSocket {
             match serde_json::to_vec(&report()) {
                 Ok(json) => {
                     if let Err(error) = stream.write_all(&json) {
-                        log::debug!("a report on the ring was not taken: {error}");
+                        log::debug!("failed to send the ring status to a client: {error}");
                     }
                 }
-                Err(error) => log::warn!("no report on the ring: {error}"),
+                Err(error) => log::warn!("failed to encode the ring status for a client: {error}"),
             }
         }
     }

@@ -22,7 +22,9 @@ impl Messaging {
         }
         match encode(envelope) {
             Ok(bytes) => self.send_bytes(room, bytes),
-            Err(error) => log::error!("messaging: to {room}: {error}"),
+            Err(error) => {
+                log::error!("messaging: failed to encode a message to {room}: {error}; dropping it")
+            }
         }
     }
 
@@ -33,13 +35,18 @@ impl Messaging {
         }
         match sealed.open() {
             Ok(envelope) => self.send(&envelope),
-            Err(error) => log::warn!("messaging: from {}: {error}", sealed.from.room),
+            Err(error) => log::warn!(
+                "messaging: dropping an invalid message from {}: {error}",
+                sealed.from.room
+            ),
         }
     }
 
     fn send_bytes(&mut self, room: Room, bytes: Vec<u8>) {
         if !self.waiting.has_room(bytes.len()) {
-            log::error!("messaging: too much waits for the ring; a message to {room} is dropped");
+            log::error!(
+                "messaging: the send queue of the ring is full; dropping a message to {room}"
+            );
             return;
         }
         self.waiting.push(Speaker::Room(room), split(bytes));
@@ -81,7 +88,7 @@ impl Messaging {
                 Ok(()) => self.waiting.pop(),
                 Err(cpg::group::Refusal::TryAgain | cpg::group::Refusal::Busy) => return,
                 Err(refusal) => {
-                    log::error!("messaging: {refusal}");
+                    log::error!("messaging: failed to multicast a message: {refusal}; dropping it");
                     self.waiting.pop();
                 }
             }

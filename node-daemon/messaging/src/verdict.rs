@@ -73,7 +73,9 @@ impl Messaging {
                 let together = std::mem::take(&mut self.together);
                 match votes::View::new(ring, ids(&configuration.members), together) {
                     Ok(view) => self.vote(now, votes::Input::View(view)),
-                    Err(error) => log::error!("messaging: {error}"),
+                    Err(error) => log::error!(
+                        "messaging: ignoring an invalid membership for the quorum calculation: {error}"
+                    ),
                 }
             }
         }
@@ -111,7 +113,7 @@ impl Messaging {
                 }
                 votes::Output::Persist(value) => {
                     if let Err(error) = self.store.save(&value) {
-                        log::error!("messaging: votes cannot be made durable: {error}");
+                        log::error!("messaging: failed to persist quorum state: {error}");
                         self.failed.get_or_insert(error);
                         return;
                     }

@@ -37,11 +37,11 @@ struct Identity {
 pub enum AccessError {
     /// The token is too short to be secure.
     #[error(
-        "the token has {0} characters; at least {SHORTEST_TOKEN} are needed, such as from 'openssl rand -hex 20'"
+        "the token has {0} characters; at least {SHORTEST_TOKEN} are needed (generate one with 'openssl rand -hex 20')"
     )]
     ShortToken(usize),
     /// The token contains characters that are not allowed in an HTTP header.
-    #[error("the token may have letters, digits and - . _ ~ + / = only")]
+    #[error("the token may contain only letters, digits and - . _ ~ + / =")]
     Token,
     /// A file of certificates or keys cannot be used.
     #[error("{path}: {reason}")]
@@ -53,7 +53,7 @@ pub enum AccessError {
     },
     /// The address is not a loopback address, and the token or TLS is missing.
     #[error(
-        "{0} can be reached from other machines: the page needs {1} there, or listens on 127.0.0.1 only"
+        "{0} is reachable from other hosts, so the web UI needs {1}; otherwise listen on 127.0.0.1"
     )]
     Open(SocketAddr, &'static str),
     /// The metrics token equals the main token, so it would grant full access.
@@ -67,15 +67,15 @@ pub enum AccessError {
 pub enum Refusal {
     /// The `Host` header names another server, as in a DNS rebinding attack.
     #[error(
-        "this page is not called by that name; use its address, localhost, or a name in its certificate"
+        "Host header not allowed; use the server's IP address, localhost, or a name in its certificate"
     )]
     Host,
     /// The request comes from another origin.
-    #[error("another page has sent this request")]
+    #[error("cross-origin request rejected")]
     Origin,
     /// The client is not an allowed user and has no valid token.
     #[error(
-        "this page answers the user who started it, root, and who has its token (--token-file)"
+        "access denied: the web UI accepts only root, the user who started it, and clients with its token (--token-file)"
     )]
     Stranger,
     /// The client has only the metrics token, but requested a path other than `/metrics`.
@@ -129,7 +129,7 @@ impl Access {
         let chain = CertificateDer::pem_slice_iter(&pem)
             .collect::<Result<Vec<_>, _>>()
             .map_err(|error| wrong(certificates, error.to_string()))?;
-        let no_certificate = || wrong(certificates, "there is no certificate in it".to_owned());
+        let no_certificate = || wrong(certificates, "the file contains no certificate".to_owned());
         let certificate = chain.first().cloned().ok_or_else(no_certificate)?;
         let pem = read_key(key).map_err(|error| wrong(key, error.to_string()))?;
         let secret =

@@ -88,9 +88,9 @@ impl Answers {
                 self.question(request).unwrap_or_else(|refusal| refusal)
             }
             "/" | "/api/state" | "/api/transitions" | "/metrics" => {
-                Response::error(405, "this is for GET")
+                Response::error(405, "method not allowed; use GET")
             }
-            _ => Response::error(404, "there is nothing at this path"),
+            _ => Response::error(404, "path not found"),
         }
     }
 
@@ -113,7 +113,7 @@ impl Answers {
     }
 
     fn seen(&self, request: &Request) -> Result<Arc<Seen>, Response> {
-        let nothing = || Response::error(503, "nothing is known of the cluster yet");
+        let nothing = || Response::error(503, "the cluster state is not available yet");
         match self.board.incident() {
             Some(incident) => incident.seen(chosen(incident, request)?).map_err(unreadable),
             None => self.board.glance().seen.ok_or_else(nothing),
@@ -149,7 +149,9 @@ impl Answers {
                 let cib = cib.map_err(|error| unreadable(error.to_string()))?;
                 Ok(json(&advise(&cib, seen.now, &advised)))
             }
-            _ if request.method != "POST" => Err(Response::error(405, "this is for POST")),
+            _ if request.method != "POST" => {
+                Err(Response::error(405, "method not allowed; use POST"))
+            }
             "/api/what-if" => whatif::what_if(&seen, &question.changes)
                 .map(|answer| json(&answer))
                 .map_err(refused),
@@ -178,7 +180,7 @@ fn unreadable(reason: String) -> Response {
 fn asked(request: &Request) -> Result<Question, Response> {
     let media_type = request.header("content-type").unwrap_or_default();
     if media_type.split(';').next().map(str::trim) != Some(JSON) {
-        return Err(Response::error(415, "the question has to be application/json"));
+        return Err(Response::error(415, "the request body must be application/json"));
     }
     serde_json::from_slice(&request.body).map_err(|error| Response::error(400, &error.to_string()))
 }
@@ -203,7 +205,7 @@ fn page(shows: &str) -> Response {
     if rustix::rand::getrandom(&mut random, rustix::rand::GetRandomFlags::empty())
         != Ok(random.len())
     {
-        return Response::error(503, "the system has no random numbers yet");
+        return Response::error(503, "failed to get random numbers from the kernel");
     }
     let mark: String = random.iter().map(|byte| format!("{byte:02x}")).collect();
     let page = PAGE

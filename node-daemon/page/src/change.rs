@@ -78,7 +78,7 @@ pub enum ChangeError {
         id: String,
     },
     /// The name is not a valid XML name, or is reserved.
-    #[error("'{0}' cannot be set")]
+    #[error("'{0}' cannot be set: the name is invalid or reserved")]
     Name(String),
 }
 

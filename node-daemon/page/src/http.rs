@@ -32,18 +32,16 @@ pub enum RequestError {
     #[error("{0}")]
     Connection(#[from] io::Error),
     /// The request is not valid HTTP.
-    #[error("this is no request")]
+    #[error("malformed HTTP request")]
     Malformed,
     /// The request line and headers are too long.
-    #[error(
-        "the request has more than {LARGEST_HEAD} bytes or {MOST_HEADERS} lines before its body"
-    )]
+    #[error("the request headers exceed {LARGEST_HEAD} bytes or {MOST_HEADERS} lines")]
     LongHead,
     /// The body is too long.
-    #[error("the body has more than {LARGEST_BODY} bytes")]
+    #[error("the request body exceeds {LARGEST_BODY} bytes")]
     LongBody,
     /// The method is unsupported, or the body has no `Content-Length`.
-    #[error("only GET, HEAD, and POST with a Content-Length are understood")]
+    #[error("only GET, HEAD, and POST with a Content-Length are supported")]
     Unsupported,
 }
 

@@ -89,7 +89,7 @@ impl Incident {
             Some(Ok(before)) => {
                 [events(&before.picture, &seen.picture), edits(&before.cib, &seen.cib)].concat()
             }
-            Some(Err(_)) => vec!["unknown: the input before cannot be read".to_owned()],
+            Some(Err(_)) => vec!["unknown: failed to read the previous scheduler input".to_owned()],
             None => Vec::new(),
         };
         if news.len() > MOST_NEWS {
@@ -108,7 +108,7 @@ fn events(old: &Picture, new: &Picture) -> Vec<String> {
         news.push(if new.quorate { "quorum is back" } else { "quorum is lost" }.to_owned());
     }
     if old.dc != new.dc {
-        news.extend(new.dc.iter().map(|dc| format!("{dc} leads now")));
+        news.extend(new.dc.iter().map(|dc| format!("{dc} became the DC")));
     }
     for node in &new.nodes {
         let before = old.nodes.iter().find(|old| old.name == node.name && old.state != node.state);

@@ -142,7 +142,7 @@ impl Picture {
             (facts.stop_all_resources, "stop-all-resources is on: nothing runs"),
             (
                 !facts.fencing_enabled,
-                "fencing is off: what runs on a lost node is not recovered safely",
+                "fencing is off: resources on a lost node cannot be recovered safely",
             ),
             (facts.mixed_version, "the nodes have different feature sets"),
         ];

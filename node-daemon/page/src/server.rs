@@ -108,7 +108,7 @@ impl Server {
                 Ok((None, _)) => continue,
                 Err(error) => {
                     // Such as too many open files: others have to end first.
-                    log::warn!("no connection: {error}");
+                    log::warn!("web UI: failed to accept a connection: {error}; retrying");
                     thread::sleep(Duration::from_millis(100));
                     continue;
                 }
@@ -116,11 +116,11 @@ impl Server {
             let shared = Arc::clone(&self.shared);
             let started = thread::Builder::new().name("page".to_owned()).spawn(move || {
                 if let Err(error) = shared.serve(stream, &slot) {
-                    log::debug!("a connection ended: {error}");
+                    log::debug!("web UI: connection closed: {error}");
                 }
             });
             if let Err(error) = started {
-                log::warn!("no thread for a connection: {error}");
+                log::warn!("web UI: failed to start a thread: {error}; dropping the connection");
             }
         }
     }
@@ -252,7 +252,8 @@ impl Shared {
     /// Tells of every change until nobody listens.
     fn watch(&self, mut channel: impl Channel) -> io::Result<()> {
         let Some(_place) = Place::take(&self.watchers, MOST_WATCHERS) else {
-            return Response::error(503, "too many are watching").write(&mut channel, true);
+            return Response::error(503, "too many clients are subscribed to updates")
+                .write(&mut channel, true);
         };
         Response::new("text/event-stream", "").write_head(&mut channel, None)?;
         let board = self.answers.board();

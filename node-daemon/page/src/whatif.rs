@@ -65,14 +65,14 @@ pub enum WhatIfError {
     #[error("{0}")]
     Change(#[from] ChangeError),
     /// The request has more than [`MOST_CHANGES`] changes.
-    #[error("{0} changes are more than the {MOST_CHANGES} that a question may have")]
+    #[error("too many changes in one request: {0} (limit {MOST_CHANGES})")]
     TooMany(usize),
     /// The changed configuration would be refused by a cluster.
     #[error("a cluster would refuse this: {0}")]
     Invalid(String),
     /// There are too many failures to try.
     #[error(
-        "{0} failures are more than the {MOST_FAILURES} that a survey tries here; 'node-daemon survey' has no limit"
+        "too many failures to simulate: {0} (the web UI's limit is {MOST_FAILURES}); 'node-daemon survey' has no limit"
     )]
     TooManyFailures(usize),
 }
@@ -173,14 +173,18 @@ fn loses_quorum(picture: &Picture, events: &[Event]) -> bool {
 /// How a simulation ended, in words.
 fn ending(ending: &Ending) -> String {
     match ending {
-        Ending::Stable => "the cluster comes to rest".to_owned(),
+        Ending::Stable => "the cluster reaches a stable state".to_owned(),
         Ending::Loop { length, .. } => {
-            format!("it never comes to rest: the same {length} transitions repeat for ever")
+            format!("transition loop: the same {length} transitions repeat forever")
         }
-        Ending::TransitionBound(number) => format!("no rest after {number} transitions; given up"),
-        Ending::ActionBound(number) => format!("no rest after {number} actions; given up"),
-        Ending::Stuck => "something is left to be done that cannot be done".to_owned(),
-        Ending::Invalid(reason) => format!("this cannot happen: {reason}"),
+        Ending::TransitionBound(number) => {
+            format!("not stable after {number} transitions; simulation aborted")
+        }
+        Ending::ActionBound(number) => {
+            format!("not stable after {number} actions; simulation aborted")
+        }
+        Ending::Stuck => "the cluster is stuck: pending actions cannot run".to_owned(),
+        Ending::Invalid(reason) => format!("invalid scenario: {reason}"),
     }
 }
 

@@ -101,7 +101,7 @@ pub fn why(seen: &Seen, id: &str) -> Option<Why> {
 fn of_node(seen: &Seen, node: &Column) -> Why {
     let name = node.name.as_str();
     let summary = match node.state {
-        "unclean" => "it is lost: what ran on it runs elsewhere only after it was fenced",
+        "unclean" => "it is unclean: its resources are recovered elsewhere only after it is fenced",
         "offline" => "it is not a member of the cluster",
         "joining" => "it is joining the cluster",
         "leaving" => "it is leaving the cluster, and its resources move",
@@ -121,7 +121,9 @@ fn of_node(seen: &Seen, node: &Column) -> Why {
             &["systemctl", "start", "understudy"],
         )],
         "unclean" => vec![remedy(
-            format!("Only once you have seen that {name} is switched off: tell the cluster"),
+            format!(
+                "Confirm the fencing manually, only after verifying that {name} is powered off"
+            ),
             &["stonith_admin", "--confirm", name],
         )],
         _ => Vec::new(),
@@ -224,7 +226,7 @@ fn trouble(seen: &Seen, asked: &Placement, family: &[&Row]) -> (Vec<String>, Vec
         points.push(point);
         let words = ["crm_resource", "--cleanup", "--resource", &row.name, "--node", &failure.node];
         let forget = remedy(
-            format!("Forget the failure on {}, once its cause is gone", failure.node),
+            format!("Clean up the failure on {} after fixing its cause", failure.node),
             &words,
         );
         if !remedies.contains(&forget) {
@@ -243,7 +245,7 @@ fn trouble(seen: &Seen, asked: &Placement, family: &[&Row]) -> (Vec<String>, Vec
     }
     if has("blocked") {
         points.push(
-            "after a failure that the cluster cannot mend, somebody has to step in".to_owned(),
+            "it is blocked by a failure that the cluster cannot recover from; manual intervention is required".to_owned(),
         );
     }
     for constraint in &seen.picture.constraints {
@@ -252,11 +254,11 @@ fn trouble(seen: &Seen, asked: &Placement, family: &[&Row]) -> (Vec<String>, Vec
             && (constraint.id.starts_with("cli-ban-") || constraint.id.starts_with("cli-prefer-"))
         {
             points.push(format!(
-                "{} is left from a move or ban by hand: {}",
+                "{} is left over from a manual move or ban: {}",
                 constraint.id, constraint.text
             ));
             remedies.push(remedy(
-                "Remove what moves and bans by hand left",
+                "Remove the constraints left by manual moves and bans",
                 &["crm_resource", "--clear", "--resource", id],
             ));
         }

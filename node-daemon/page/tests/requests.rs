@@ -149,7 +149,7 @@ fn questions_that_make_no_sense_are_refused_with_the_reason() {
             "a cluster would refuse this",
         ),
         (json!([{"change": "explode"}]), 400, "unknown variant"),
-        (json!(many), 422, "65 changes are more than the 64"),
+        (json!(many), 422, "too many changes in one request: 65 (limit 64)"),
     ] {
         let (got, answer) = ask(address, "/api/what-if", &json!({"changes": changes}));
         assert_eq!(got, status, "{answer}");

@@ -9,10 +9,10 @@ use crate::map::{Entries, Value};
 #[non_exhaustive]
 pub enum Refused {
     /// The initial membership has not formed yet; clients retry.
-    #[error("the first ring is still forming")]
+    #[error("the initial membership is still forming")]
     NotReady,
     /// The client is not root, and no `uidgid.*` cmap key allows it.
-    #[error("user and group are not allowed by any key uidgid.* of the map")]
+    #[error("access denied: no uidgid.* cmap key allows this user or group")]
     Access,
     /// There are too many clients.
     #[error("too many clients are connected")]

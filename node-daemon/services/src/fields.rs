@@ -15,7 +15,7 @@ pub(crate) const HEADER: usize = 24;
 
 /// A request that is truncated or has an invalid field, with the byte offset of the fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-#[error("a request whose byte {0} is missing or cannot be what it is")]
+#[error("malformed request: missing or invalid data at byte {0}")]
 pub struct Malformed(pub usize);
 
 /// Reads the fields of a request.

@@ -168,7 +168,7 @@ impl Services {
                 self.outputs.answer(client, Layout::new(0, HEADER, Code::InvalidParam));
             }
             Err(error) => {
-                log::info!("{}: {error}: the client has to go", service.name());
+                log::warn!("{}: {error}; disconnecting the client", service.name());
                 self.outputs.queue.push_back(Output::Close(client));
             }
         }

@@ -208,7 +208,7 @@ pub fn start(given: Given, node: &str, room: Option<&str>) -> std::io::Result<()
         writer: Writer::start()?,
         repeats: Mutex::default(),
     };
-    let twice = || std::io::Error::other("this process has a log already");
+    let twice = || std::io::Error::other("logging is already initialized in this process");
     LOGGER.set(logger).map_err(|_| twice())?;
     log::set_logger(LOGGER.get().ok_or_else(twice)?).map_err(std::io::Error::other)?;
     log::set_max_level(level);
@@ -250,7 +250,10 @@ fn replace_plan(logger: &Logger, logging: &Logging, style: Style) -> Result<(), 
     if let Some((path, node)) = logger.detail.get() {
         match detail::open(path) {
             Ok(file) => plan.detail = Some((Arc::new(Sink::file(file)), node.clone())),
-            Err(error) => log::warn!("nothing is logged to {}: {error}", path.display()),
+            Err(error) => log::warn!(
+                "failed to open log file {}: {error}; continuing without it",
+                path.display()
+            ),
         }
     }
     log::set_max_level(plan.level());
@@ -284,8 +287,10 @@ pub fn follow(node: &NodeSettings) {
         Err(error) => Err(error.to_string()),
     };
     match done {
-        Ok(()) => log::info!("the log follows the configuration as it is now"),
-        Err(error) => log::error!("the log stays as it is: {error}"),
+        Ok(()) => log::info!("reloaded the logging configuration"),
+        Err(error) => log::error!(
+            "failed to reload the logging configuration: {error}; keeping the previous settings"
+        ),
     }
 }
 

@@ -13,19 +13,19 @@ use lrm::invocation::{daemon_environment, log_environment};
 use lrm::protocol::REMOTE_PORT;
 use lrm::remote::{KEY_FILE, KeyError, PresharedKey};
 
-/// How to run a Pacemaker Remote node.
+/// Options of `remote`.
 #[derive(Debug, Clone, Args)]
 pub struct RemoteArguments {
-    /// Port on which cluster nodes connect
+    /// TCP port to listen on for cluster nodes
     #[arg(short, long, env = "PCMK_remote_port", default_value_t = REMOTE_PORT)]
     pub port: u16,
-    /// Address on which they connect; every address of this machine unless given
+    /// Address to listen on (default: all addresses of this host)
     #[arg(long, env = "PCMK_remote_address")]
     pub address: Option<IpAddr>,
-    /// File with the key that the cluster has, too; others must not be able to read it
+    /// File with the cluster's pre-shared key; must not be world-readable
     #[arg(long, value_name = "FILE", env = "PCMK_authkey_location", default_value = KEY_FILE)]
     pub key: PathBuf,
-    /// Ciphers that may be used, as GnuTLS names them
+    /// Allowed ciphers, as a GnuTLS priority string
     #[arg(long, value_name = "LIST", env = "PCMK_tls_priorities", default_value = "NORMAL")]
     pub tls_priorities: String,
     /// State directory
@@ -34,19 +34,19 @@ pub struct RemoteArguments {
     /// Root of OCF agents
     #[arg(long, value_name = "DIR", env = "OCF_ROOT", default_value = "/usr/lib/ocf")]
     pub ocf_root: PathBuf,
-    /// Directory of the sockets for command lines, instead of the usual abstract addresses
+    /// Directory for the IPC sockets of CLI tools (default: abstract sockets)
     #[arg(long, value_name = "DIR")]
     pub ipc_directory: Option<PathBuf>,
-    /// State in which the node is to start: standby or online
+    /// Initial state of the node: standby or online
     #[arg(long, value_name = "STATE", env = "PCMK_node_start_state")]
     pub start_state: Option<String>,
-    /// How much to log: error, warn, info, debug or trace
+    /// Log level: error, warn, info, debug or trace
     #[arg(long, value_name = "LEVEL")]
     pub log_level: Option<log::LevelFilter>,
-    /// Where to log, instead of syslog, standard error and PCMK_logfile
+    /// Log to this file instead of syslog, standard error and PCMK_logfile
     #[arg(short = 'l', long = "logfile", alias = "log-file", value_name = "FILE")]
     pub log_file: Option<PathBuf>,
-    /// Log more; once more for all there is
+    /// Increase the log level; repeat for maximum detail
     #[arg(short = 'V', long, action = clap::ArgAction::Count)]
     pub verbose: u8,
 }

@@ -93,14 +93,20 @@ impl Daemon {
         registry.register(&mut SourceFd(&local.as_raw_fd()), EXECUTOR, Interest::READABLE)?;
         let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
         // A remote node has no number; nobody else hears its envelopes.
-        let node = NodeId::new(1).ok_or_else(|| io::Error::other("no node has number 1"))?;
+        let node = NodeId::new(1).ok_or_else(|| io::Error::other("node id 1 is invalid"))?;
         let mut programs = Server::new(node, &name, &place, FIRST_PROGRAM)?.on_remote_node();
         programs.register(registry)?;
         let mut listener = listen(arguments.address, arguments.port).map_err(|error| {
-            io::Error::new(error.kind(), format!("port {}: {error}", arguments.port))
+            io::Error::new(
+                error.kind(),
+                format!("failed to listen on port {}: {error}", arguments.port),
+            )
         })?;
         registry.register(&mut listener, LISTENER, Interest::READABLE)?;
-        log::info!("remote: {name} waits for a cluster at {}", listener.local_addr()?);
+        log::info!(
+            "remote: {name} is listening for cluster connections on {}",
+            listener.local_addr()?
+        );
         let start_state = arguments.start_state.clone().filter(|state| state != "default");
         Ok(Daemon {
             node: RemoteNode::new(clock.now(), local, start_state, fastrand::u64(..)),
@@ -126,12 +132,12 @@ impl Daemon {
         std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
             for _ in signals.forever() {
                 if let Err(error) = waker.wake() {
-                    log::error!("remote: the loop cannot be woken: {error}");
+                    log::error!("remote: failed to wake the event loop for shutdown: {error}");
                 }
             }
         })?;
         if let Err(error) = run_first() {
-            log::info!("remote: the executor has no precedence: {error}");
+            log::warn!("remote: failed to raise the executor's scheduling priority: {error}");
         }
         let mut out = Outputs::default();
         self.programs.start(self.clock.now(), &mut out);
@@ -181,7 +187,7 @@ impl Daemon {
                     let stranger = self.peers.iter().find(|(_, peer)| !peer.is_known);
                     let Some(stranger) = stranger.map(|(id, _)| *id) else {
                         log::warn!(
-                            "remote: {from}: {MAX_PEERS} cluster nodes are connected already"
+                            "remote: rejected connection from {from}: the limit of {MAX_PEERS} connected cluster nodes is reached"
                         );
                         continue;
                     };
@@ -192,7 +198,7 @@ impl Daemon {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => continue,
                 Err(error) => {
-                    log::warn!("remote: no connection can be taken: {error}");
+                    log::warn!("remote: failed to accept a connection: {error}; retrying");
                     std::thread::sleep(EXHAUSTED);
                     continue;
                 }
@@ -209,7 +215,7 @@ impl Daemon {
                     self.peers.insert(self.next_peer, Peer { connection, is_known: false });
                     self.next_peer += 1;
                 }
-                Err(error) => log::error!("remote: {error}"),
+                Err(error) => log::error!("remote: failed to set up a new connection: {error}"),
             }
         }
     }
@@ -242,9 +248,9 @@ impl Daemon {
     fn lose(&mut self, id: u64, reason: &dyn std::fmt::Display) {
         let Some(mut peer) = self.peers.remove(&id) else { return };
         let from = peer.connection.peer().map(|peer| peer.to_string()).unwrap_or_default();
-        log::info!("remote: {from}: {reason}");
+        log::info!("remote: closed connection from {from}: {reason}");
         if let Err(error) = self.poll.registry().deregister(&mut peer.connection) {
-            log::debug!("remote: {error}");
+            log::debug!("remote: failed to deregister a closed connection: {error}");
         }
         if peer.is_known {
             self.node.closed(self.clock.now(), id);

@@ -28,7 +28,7 @@ pub const LINK_NAMES: [&str; 2] = ["pacemaker-remoted", "pacemaker_remoted"];
 
 #[derive(Debug, Parser)]
 #[command(version, disable_version_flag = true)]
-#[command(about = "Run this machine as a Pacemaker Remote node")]
+#[command(about = "Run this host as a Pacemaker Remote node")]
 struct Called {
     /// Print version
     #[arg(short = '$', long, action = clap::ArgAction::Version)]

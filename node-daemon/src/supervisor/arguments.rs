@@ -11,7 +11,7 @@ use cpg::configuration::Facility;
 
 use crate::logging::Given;
 
-/// Where a node's things are.
+/// Paths, name and other settings of a node.
 #[derive(Debug, Clone, Args)]
 pub struct PlaceArguments {
     /// Directory of corosync.conf
@@ -20,7 +20,7 @@ pub struct PlaceArguments {
     /// State directory
     #[arg(long, value_name = "DIR", default_value_os_t = default_state().to_owned())]
     pub state: PathBuf,
-    /// This node's name in the node list, if it is not this machine's name or address
+    /// This node's name in the nodelist (default: found by host name or address)
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
     /// Root of OCF agents
@@ -29,26 +29,26 @@ pub struct PlaceArguments {
     /// Directory of fence agents
     #[arg(long, value_name = "DIR", default_value = "/usr/sbin")]
     pub fence_agents: PathBuf,
-    /// Directory of the sockets for command lines, instead of the usual abstract addresses: for several
+    /// Directory for the IPC sockets of CLI tools (default: abstract sockets); needed to run several
     /// nodes in one network namespace
     #[arg(long, value_name = "DIR")]
     pub ipc_directory: Option<PathBuf>,
-    /// Schema of a configuration that is made anew
+    /// Schema version of a newly created CIB
     #[arg(long, value_name = "SCHEMA", default_value = "pacemaker-3.9", value_parser = schema)]
     pub schema: String,
     /// Watchdog device to feed while the node is healthy; ignored where sbd is in use
     #[arg(long, value_name = "DEVICE", env = "SBD_WATCHDOG_DEV", value_parser = device)]
     pub watchdog: Option<PathBuf>,
-    /// Time after the last feeding at which the watchdog resets the machine, in whole seconds
+    /// Watchdog timeout in whole seconds: the host is reset this long after the last keepalive
     #[arg(long, value_name = "TIME", env = "SBD_WATCHDOG_TIMEOUT", default_value = "5s", value_parser = parse_timeout)]
     pub watchdog_timeout: Duration,
-    /// How much to log: error, warn, info, debug or trace; otherwise what corosync.conf says, or info
+    /// Log level: error, warn, info, debug or trace (default: from corosync.conf, or info)
     #[arg(long, value_name = "LEVEL")]
     pub log_level: Option<log::LevelFilter>,
-    /// Where to log, instead of where corosync.conf says
+    /// Log to this file instead of the destinations in corosync.conf
     #[arg(long, value_name = "FILE")]
     pub log_file: Option<PathBuf>,
-    /// Facility of the system's log, for the node and its agents, instead of what corosync.conf says
+    /// Syslog facility for the node and its agents (default: from corosync.conf)
     #[arg(long, value_name = "FACILITY", env = "PCMK_logfacility")]
     pub log_facility: Option<String>,
 }
@@ -56,11 +56,7 @@ pub struct PlaceArguments {
 fn schema(text: &str) -> Result<String, String> {
     let known = cib_model::schema::Schema::ALL.iter().any(|schema| schema.name() == text);
     let newest = cib_model::schema::Schema::NEWEST.name();
-    if known {
-        Ok(text.to_owned())
-    } else {
-        Err(format!("there is no such schema; the newest is {newest}"))
-    }
+    if known { Ok(text.to_owned()) } else { Err(format!("unknown schema; the newest is {newest}")) }
 }
 
 /// Files of settings leave variables empty that are not to count.
@@ -137,16 +133,16 @@ impl PlaceArguments {
     }
 }
 
-/// How to run a node.
+/// Options of `run`.
 #[derive(Debug, Clone, Args)]
 pub struct RunArguments {
-    /// Where its things are.
+    /// Paths, name and other settings of the node.
     #[command(flatten)]
     pub places: PlaceArguments,
     /// Run all subsystems as threads of one process
     #[arg(long)]
     pub single_process: bool,
-    /// Run nothing but messaging, for programs written for corosync, such as Pacemaker
+    /// Run only the messaging layer, for corosync clients such as Pacemaker
     #[arg(long, conflicts_with = "single_process")]
     pub messaging_only: bool,
 }
@@ -161,15 +157,15 @@ pub struct RunCommand {
     pub(super) wait_for_node: bool,
 }
 
-/// How to run a subsystem.
+/// Options of `subsystem`.
 #[derive(Debug, Clone, Args)]
 pub struct SubsystemArguments {
-    /// Which
+    /// Subsystem to run
     pub room: String,
-    /// Process of the supervisor, without which it must not run
+    /// Process id of the supervisor; the subsystem does not run without it
     #[arg(long, hide = true)]
     pub supervisor: Option<u32>,
-    /// Where the node's things are.
+    /// Paths, name and other settings of the node.
     #[command(flatten)]
     pub places: PlaceArguments,
 }

@@ -180,14 +180,16 @@ impl Family {
     }
 
     fn adopt(&mut self, room: Room, pid: Pid, watched: OwnedFd) -> io::Result<()> {
-        log::info!("supervisor: {room} (process {pid}) runs already, and goes on");
+        log::info!(
+            "supervisor: {room} (process {pid}) is already running; supervising it without a restart"
+        );
         self.pids.insert(room, pid);
         let state = self.state.clone();
         self.watch(room, move || {
             let mut ready = [PollFd::new(&watched, PollFlags::IN)];
             while poll(&mut ready, None).is_err_and(|error| error == rustix::io::Errno::INTR) {}
             let status = fs::read_to_string(status_file(&state, room)).unwrap_or_default();
-            ending(room, status.trim().parse().ok(), "without a word")
+            ending(room, status.trim().parse().ok(), "no clean exit was recorded")
         })
     }
 
@@ -222,7 +224,7 @@ impl Family {
         if let Some(pid) = self.pids.get(&room)
             && let Err(error) = kill_process(*pid, signal)
         {
-            log::debug!("supervisor: {room}: {error}");
+            log::debug!("supervisor: failed to signal {room}: {error}");
         }
     }
 
@@ -276,7 +278,7 @@ pub(super) fn clear_status(state: &Path, room: Room) {
 /// A subsystem's process is about to end with this status.
 pub(super) fn write_status(state: &Path, room: Room, status: u8) {
     if let Err(error) = fs::write(status_file(state, room), status.to_string()) {
-        log::warn!("{room}: what it ends with cannot be written down: {error}");
+        log::warn!("{room}: failed to write the exit status file: {error}");
     }
 }
 
@@ -285,7 +287,9 @@ fn wait(room: Room, mut child: Child) -> Ending {
     match child.wait() {
         Ok(status) => ending(room, status.code(), &status.to_string()),
         Err(error) => {
-            log::error!("supervisor: {room}: {error}");
+            log::error!(
+                "supervisor: failed to wait for the {room} process: {error}; treating it as failed"
+            );
             Ending::Failed
         }
     }
@@ -297,7 +301,7 @@ fn ending(room: Room, code: Option<i32>, how: &str) -> Ending {
         Some(code) if code == i32::from(FATAL) => Ending::Fatal,
         Some(code) if code == i32::from(PANIC) => Ending::Panic,
         _ => {
-            log::warn!("supervisor: {room} has ended: {how}");
+            log::warn!("supervisor: {room} exited unexpectedly: {how}");
             Ending::Failed
         }
     }

@@ -94,7 +94,10 @@ impl Instance {
         let end = Instant::now() + PATIENCE;
         while !try_lock(&subsystems, FlockOperation::NonBlockingLockExclusive)? {
             if Instant::now() > end {
-                let text = format!("subsystems of an earlier node in {} go on", state.display());
+                let text = format!(
+                    "subsystems of a previous instance with state directory {} are still running",
+                    state.display()
+                );
                 return Err(io::Error::new(io::ErrorKind::AddrInUse, text));
             }
             thread::sleep(PAUSE);
@@ -109,7 +112,7 @@ impl Instance {
 /// [`io::ErrorKind::NotFound`] when there is none.
 pub(super) fn supervisor(state: &Path) -> io::Result<Pid> {
     let pid = holder(state, SUPERVISOR)?;
-    pid.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "there is no supervisor"))
+    pid.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "no supervisor is running"))
 }
 
 /// The messaging daemon of a state directory, if one runs.
@@ -128,7 +131,7 @@ fn holder(state: &Path, name: &str) -> io::Result<Option<Pid>> {
 
 /// The error for a second instance.
 pub(super) fn in_use(state: &Path) -> io::Error {
-    let text = format!("a node runs already with its state in {}", state.display());
+    let text = format!("a node is already running with state directory {}", state.display());
     io::Error::new(io::ErrorKind::AddrInUse, text)
 }
 

@@ -80,7 +80,7 @@ fn status(ending: Ending) -> u8 {
 fn failed_start(room: Room, ending: Ending) -> io::Error {
     let is_fatal = ending == Ending::Fatal;
     let kind = if is_fatal { io::ErrorKind::Unsupported } else { io::ErrorKind::Other };
-    io::Error::new(kind, format!("{room} cannot begin, so the node does not"))
+    io::Error::new(kind, format!("{room} failed to start; aborting node startup"))
 }
 
 /// Tells of SIGTERM and SIGINT, for as long as the process lives.
@@ -114,7 +114,7 @@ fn boot_mark(node: &NodeSettings) -> BootMark {
 fn notify(state: &str) {
     let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else { return };
     if let Err(error) = notify_at(&socket, state) {
-        log::warn!("supervisor: the service manager cannot be told: {error}");
+        log::warn!("supervisor: failed to notify systemd: {error}");
     }
 }
 
@@ -241,8 +241,8 @@ fn take_down(node: &NodeSettings) {
     if let Ok(wanted) = std::env::var("PCMK_panic_action") {
         let (action, sync) = parse_panic_action(Some(&wanted));
         let error = HostReset { action, sync, proc: PathBuf::from("/proc") }
-            .reset("a subsystem wants it taken down at once");
-        log::error!("supervisor: this machine cannot be taken down: {error}");
+            .reset("a subsystem requested immediate self-fencing");
+        log::error!("supervisor: failed to self-fence this host with PCMK_panic_action: {error}");
     }
     if let Some(sbd) = Sbd::in_use(&node.ipc) {
         sbd::kill(&sbd);
@@ -252,7 +252,7 @@ fn take_down(node: &NodeSettings) {
 /// Runs one subsystem of a node.
 pub fn run_subsystem(arguments: &SubsystemArguments) -> ExitCode {
     let Some(room) = Room::from_name(&arguments.room) else {
-        eprintln!("node-daemon: there is no subsystem '{}'", arguments.room);
+        eprintln!("node-daemon: unknown subsystem '{}'", arguments.room);
         return ExitCode::from(64);
     };
     take_name();
@@ -287,7 +287,7 @@ fn run_subsystem_logged(room: Room, arguments: &SubsystemArguments, places: &Pla
     let status = match ended {
         Ok(ending) => status(ending),
         Err(error) => {
-            log::error!("{room}: {error}");
+            log::error!("{room}: exiting after an error: {error}");
             1
         }
     };

@@ -53,7 +53,7 @@ pub(super) fn run_one(
     let _presence = Presence::take(&node.state)?;
     // The next one knows of those that run, but not of one that has only begun.
     if supervisor.is_some_and(|supervisor| std::os::unix::process::parent_id() != supervisor) {
-        return Err(io::Error::other("the supervisor is gone already"));
+        return Err(io::Error::other("the supervisor has already exited"));
     }
     let clock = Clock::start();
     if room == Room::Messaging {
@@ -82,7 +82,7 @@ fn run_messaging(node: &NodeSettings, clock: Clock) -> io::Result<Ending> {
         let told = instance::supervisor(&state)
             .and_then(|supervisor| Ok(kill_process(supervisor, signal)?));
         if let Err(error) = told {
-            log::error!("messaging: the supervisor cannot be told: {error}");
+            log::error!("messaging: failed to notify the supervisor: {error}");
         }
     };
     let mailboxes = start_ring(node, clock, &sender, Box::new(tell))?;
@@ -171,7 +171,7 @@ fn start(
     pulse::watch(node.id, &node.state, sender.clone())?;
     logging::on_hangup(move || send_news(&sender, News::HangUp))?;
     notify("READY=1");
-    log::info!("supervisor: node {} ({}) runs", node.name, node.id);
+    log::info!("supervisor: node {} ({}) started", node.name, node.id);
     Ok(guard)
 }
 
@@ -205,7 +205,10 @@ fn begun(news: &Receiver<News>, path: &Path) -> io::Result<()> {
             Ok(News::Ended(room, ending)) => return Err(failed_start(room, ending)),
             Ok(News::Stop) => return Err(io::ErrorKind::Interrupted.into()),
             _ if Instant::now() > end => {
-                return Err(io::Error::other(format!("{} does not appear", path.display())));
+                return Err(io::Error::other(format!(
+                    "timeout waiting for {} to appear",
+                    path.display()
+                )));
             }
             _ => {}
         }
@@ -218,7 +221,10 @@ fn wait_for(path: &Path) -> io::Result<()> {
     let end = Instant::now() + BEGIN;
     while !path.exists() {
         if Instant::now() > end {
-            return Err(io::Error::other(format!("{} does not appear", path.display())));
+            return Err(io::Error::other(format!(
+                "timeout waiting for {} to appear",
+                path.display()
+            )));
         }
         thread::sleep(Duration::from_millis(1));
     }
@@ -248,7 +254,7 @@ fn watch(
                 }
             }
             News::Hangs(room) => {
-                log::error!("supervisor: {room} does not answer, and will now be killed");
+                log::error!("supervisor: {room} is unresponsive to health checks; killing it");
                 family.signal(room, Signal::KILL);
             }
             News::Ended(Room::Controller, Ending::Done) => {
@@ -275,7 +281,7 @@ fn watch(
             }
             News::Ended(room, Ending::Panic) => {
                 log::error!(
-                    "supervisor: {room} wants this machine taken down; ending everything at once"
+                    "supervisor: {room} requested self-fencing of this host; killing all subsystems"
                 );
                 return Ok(PANIC);
             }
@@ -284,13 +290,15 @@ fn watch(
                 let restarts = restarts.entry(room).or_default();
                 *restarts += 1;
                 if *restarts > MAX_RESTARTS {
-                    log::error!("supervisor: {room} has failed; the node ends");
+                    log::error!(
+                        "supervisor: {room} has failed more than {MAX_RESTARTS} times; stopping cluster services on this node"
+                    );
                     return Ok(1);
                 }
                 for dependant in dependants(room) {
                     family.signal(*dependant, Signal::KILL);
                 }
-                log::warn!("supervisor: starting {room} again");
+                log::warn!("supervisor: restarting {room}");
                 let there = socket::marker(&node.state, room);
                 let _ = std::fs::remove_file(&there);
                 family.start(room)?;
@@ -326,12 +334,12 @@ fn stop_rest(family: &mut Family, receiver: &Receiver<News>) -> u8 {
                 }
                 Ok(News::Stop | News::HangUp | News::Hangs(_)) => {}
                 Err(_) => {
-                    log::error!("supervisor: {room} does not end");
+                    log::error!("supervisor: timeout waiting for {room} to exit during shutdown");
                     return 1;
                 }
             }
         }
     }
-    log::info!("supervisor: all stopped");
+    log::info!("supervisor: all subsystems stopped");
     0
 }

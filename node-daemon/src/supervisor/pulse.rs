@@ -23,7 +23,9 @@ fn has_answered(incoming: &mut Incoming) -> io::Result<bool> {
     while let Some(bytes) = incoming.next_frame()? {
         match decode::<Envelope>(bytes) {
             Ok(envelope) => answered |= matches!(envelope.body, Body::HealthAnswer(_)),
-            Err(error) => log::warn!("supervisor: {error}"),
+            Err(error) => log::warn!(
+                "supervisor: failed to decode a health check reply from messaging: {error}"
+            ),
         }
     }
     Ok(answered)

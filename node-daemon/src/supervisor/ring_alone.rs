@@ -56,7 +56,7 @@ fn outlast(mut other: UnixStream) {
 fn serve(node: &NodeSettings) -> io::Result<u8> {
     let ring = RingLoop::start(node, Clock::start()).map_err(io::Error::other)?;
     if !ring.serves_programs() {
-        let text = "something else serves the programs that are written for corosync; is it corosync itself?";
+        let text = "failed to open the corosync IPC sockets; is corosync already running?";
         return Err(io::Error::new(io::ErrorKind::AddrInUse, text));
     }
     let mailboxes = Mailboxes::new(node.id);
@@ -73,7 +73,7 @@ fn serve(node: &NodeSettings) -> io::Result<u8> {
     let follows = node.clone();
     logging::on_hangup(move || logging::follow(&follows))?;
     notify("READY=1");
-    log::info!("supervisor: node {} ({}) runs, with messaging alone", node.name, node.id);
+    log::info!("supervisor: node {} ({}) started, with messaging alone", node.name, node.id);
     // The others take a node for dead that does not get to answer for the token time-out.
     precedence::take(Room::Messaging, node);
     let state = node.state.clone();

@@ -42,7 +42,7 @@ pub(super) fn start_ring(
         // The others take a node for dead that does not get to answer for the token time-out.
         precedence::take(Room::Messaging, &settings);
         let ending = ring.run(&own).unwrap_or_else(|error| {
-            log::error!("messaging: {error}");
+            log::error!("messaging: exiting after a fatal error: {error}");
             Ending::Failed
         });
         send_news(&sender, News::Ended(Room::Messaging, ending));
@@ -62,7 +62,7 @@ fn start_room(
     let (node, mailboxes, sender) = (node.clone(), mailboxes.clone(), news.clone());
     thread::Builder::new().name(room.name().to_owned()).spawn(move || {
         let ending = rooms::run(room, &node, clock, &*mailboxes, inside).unwrap_or_else(|error| {
-            log::error!("{room}: {error}");
+            log::error!("{room}: exiting after an error: {error}");
             Ending::Failed
         });
         mailboxes.close(room);
@@ -106,7 +106,7 @@ pub(super) fn run(node: &NodeSettings, sbd: Option<&Sbd>) -> io::Result<u8> {
     let follows = node.clone();
     logging::on_hangup(move || logging::follow(&follows))?;
     notify("READY=1");
-    log::info!("supervisor: node {} ({}) runs", node.name, node.id);
+    log::info!("supervisor: node {} ({}) started", node.name, node.id);
     let code = watch(node, &mailboxes, &receiver, guard);
     notify("STOPPING=1");
     Ok(code)
@@ -135,7 +135,9 @@ fn watch(
             }
             Ok(News::Ended(Room::Messaging, _)) => return DISCONNECTED,
             Ok(News::Ended(room, ending)) => {
-                log::error!("supervisor: {room} has ended ({ending:?}); the node ends");
+                log::error!(
+                    "supervisor: {room} exited ({ending:?}); stopping cluster services on this node"
+                );
                 if let Some(guard) = guard.filter(|_| ending == Ending::Fatal) {
                     guard.retire();
                 }
@@ -159,13 +161,13 @@ fn stop_rest(node: &NodeSettings, mailboxes: &Arc<Mailboxes>, receiver: &Receive
                 Ok(News::Ended(other, _)) => drop(ended.insert(other)),
                 Ok(News::Stop | News::HangUp | News::Hangs(_)) => {}
                 Err(_) => {
-                    log::error!("supervisor: {room} does not end");
+                    log::error!("supervisor: timeout waiting for {room} to exit during shutdown");
                     return 1;
                 }
             }
         }
     }
     boot_mark(node).clear();
-    log::info!("supervisor: all stopped");
+    log::info!("supervisor: all subsystems stopped");
     0
 }

@@ -22,7 +22,9 @@ impl VotesFile {
         let remembered = match store.load() {
             // There is nothing yet, and no space for it.
             Err(error @ StoreError::Io { .. }) if !directory.join("ev_tracking").exists() => {
-                log::error!("{error}; the votes go on without");
+                log::error!(
+                    "failed to create the quorum state file: {error}; continuing in memory"
+                );
                 Persistent::default()
             }
             loaded => loaded?,
@@ -34,7 +36,9 @@ impl VotesFile {
         let (ask, asks) = channel();
         let work = move || keep(store, &asks);
         if let Err(error) = thread::Builder::new().name("votes-file".to_owned()).spawn(work) {
-            log::error!("what the votes must remember is not kept: {error}");
+            log::error!(
+                "failed to start the thread that persists quorum state: {error}; continuing in memory"
+            );
         }
         VotesFile(ask)
     }
@@ -62,9 +66,13 @@ fn keep<D: Directory>(mut store: Store<D>, asks: &Receiver<Persistent>) {
         };
         let saved = store.save(&value);
         match (&saved, failing) {
-            (Ok(()), Some(_)) => log::info!("what the votes must remember is stored again"),
+            (Ok(()), Some(_)) => {
+                log::info!("quorum state is persisted again after an earlier failure")
+            }
             (Err(error), None) => {
-                log::error!("{error}; the votes go on without, and it is tried again");
+                log::error!(
+                    "failed to persist quorum state: {error}; continuing in memory and retrying"
+                );
             }
             _ => {}
         }

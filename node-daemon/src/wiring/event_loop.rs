@@ -78,7 +78,9 @@ impl Sources {
             let Mail::Sealed(sealed) = mail else { return Ok(Some(mail)) };
             match sealed.open() {
                 Ok(envelope) => return Ok(Some(Mail::Envelope(Box::new(envelope)))),
-                Err(error) => log::warn!("wiring: {error}"),
+                Err(error) => {
+                    log::warn!("wiring: dropping a message that failed to decode: {error}")
+                }
             }
         }
         let Some(incoming) = &mut self.incoming else { return Ok(None) };
@@ -88,10 +90,12 @@ impl Sources {
                 Ok(Some(bytes)) => match decode::<Envelope>(bytes) {
                     Ok(envelope) => return Ok(Some(Mail::Envelope(Box::new(envelope)))),
                     // It may come from a node of another version.
-                    Err(error) => log::warn!("wiring: {error}"),
+                    Err(error) => {
+                        log::warn!("wiring: dropping a message that failed to decode: {error}")
+                    }
                 },
                 Err(error) => {
-                    log::debug!("wiring: {error}");
+                    log::debug!("wiring: lost the connection to messaging: {error}");
                     return Err(Gone);
                 }
             }
@@ -183,7 +187,7 @@ impl EventLoop {
                 _ => {}
             }
             if let Some(absent) = absence.and_then(|absence| absence.woken(absence::now())) {
-                log::error!("{}: did not run for {absent:.1?}, and begins anew", from.room);
+                log::error!("{}: process stalled for {absent:.1?}; restarting", from.room);
                 return Ok(Ending::Failed);
             }
             let mut own = false;

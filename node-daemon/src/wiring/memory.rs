@@ -53,9 +53,9 @@ fn lock(what: Hold) -> io::Result<()> {
 pub(crate) fn tell(held: io::Result<()>, for_all: bool) {
     match held {
         Err(error) if for_all => log::warn!(
-            "this node may have to wait for a slow disk: its memory is not locked: {error}"
+            "failed to lock memory: {error}; the node may stall on page faults if the disk is slow"
         ),
-        Err(error) => log::debug!("memory is not locked: {error}"),
+        Err(error) => log::debug!("failed to lock memory: {error}"),
         Ok(()) => {}
     }
 }

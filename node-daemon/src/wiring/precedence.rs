@@ -41,12 +41,14 @@ pub(crate) fn take(room: Room, node: &NodeSettings) {
         Place::Ordinary => return,
     };
     match done {
-        Ok(how) => log::debug!("{room}: goes before others: {how}"),
+        Ok(how) => log::debug!("{room}: raised scheduling priority: {how}"),
         // One of them says so for all.
         Err(error) if room == Room::Messaging => {
-            log::warn!("this node may starve on a busy machine: it has no precedence: {error}");
+            log::warn!(
+                "failed to raise scheduling priority: {error}; the node may miss token timeouts under load"
+            );
         }
-        Err(error) => log::debug!("{room}: has no precedence: {error}"),
+        Err(error) => log::debug!("{room}: failed to raise scheduling priority: {error}"),
     }
 }
 

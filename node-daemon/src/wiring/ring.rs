@@ -148,7 +148,7 @@ impl RingLoop {
             SubsystemSocket::open(node.id, &node.state, driver.registry(), SUBSYSTEM_SOCKET)?;
         let programs = Programs::open(node.id.into(), &node.ipc, driver.registry(), PROGRAMS);
         let programs = programs.inspect_err(|error| {
-            log::warn!("programs written for corosync do not find this node: {error}");
+            log::warn!("failed to open the corosync IPC sockets: {error}; corosync clients cannot connect to this node");
         });
         let place = programs.is_ok().then_some(&node.ipc);
         let mut device = DeviceHost::new(driver.registry(), waker.clone(), place)?;
@@ -314,7 +314,7 @@ impl RingLoop {
             mailboxes.post(Envelope { from, to: Target::Here(room), body });
         }
         look.hang.into_iter().all(|room| {
-            log::error!("messaging: {room} does not answer, and will now be killed");
+            log::error!("messaging: {room} is unresponsive to health checks; killing it");
             self.subsystem_socket.end(room, mailboxes)
         })
     }

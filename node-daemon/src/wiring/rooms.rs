@@ -179,7 +179,7 @@ pub fn run(
             inside.run(me, clock, outbox, server.awaiting_sbd(awaits))
         }
         Room::Messaging | Room::Supervisor | Room::Watchdog | Room::Observer => {
-            Err(io::Error::other(format!("{room} is no subsystem of this kind")))
+            Err(io::Error::other(format!("{room} cannot be run as an ordinary subsystem")))
         }
     }
 }
@@ -226,7 +226,10 @@ pub(crate) fn journal(state: &Path, place: &Place) -> PathBuf {
     if before != now && before.exists() {
         let moved = std::fs::copy(&before, &now).and_then(|_| std::fs::remove_file(&before));
         if let Err(error) = moved {
-            log::warn!("executor: {}: {error}", before.display());
+            log::warn!(
+                "executor: failed to move the journal of running agents {}: {error}",
+                before.display()
+            );
         }
     }
     now

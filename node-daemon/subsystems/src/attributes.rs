@@ -93,7 +93,12 @@ impl Attributes {
             Err(error) => return refuse(out, from, token, error.to_string()),
         };
         if token != 0 && self.clients.len() >= MAX_WAITING {
-            return refuse(out, from, token, format!("{MAX_WAITING} requests wait already"));
+            return refuse(
+                out,
+                from,
+                token,
+                format!("too many pending requests (limit {MAX_WAITING})"),
+            );
         }
         let own = self.next_token;
         self.next_token += 1;
@@ -167,11 +172,14 @@ impl Attributes {
             Ok(ballot) => {
                 let input = election::Input::Ballot { from: from.into(), ballot };
                 if let Err(error) = self.election.handle(now.elapsed, now.cpu, input) {
-                    log::debug!("attributes: {error}");
+                    log::debug!("attributes: ignoring a writer election ballot: {error}");
                 }
                 let _ = self.election.handle(now.elapsed, now.cpu, election::Input::Check);
             }
-            Err(error) => log::warn!("attributes: from {}: {error}", self.name_of(from)),
+            Err(error) => log::warn!(
+                "attributes: ignoring an invalid election ballot from {}: {error}",
+                self.name_of(from)
+            ),
         }
     }
 
@@ -227,7 +235,9 @@ impl Attributes {
                 return out.node(to.into(), Room::Attributes, ballot);
             }
             election::Output::Storm => {
-                return log::warn!("attributes: an unusual number of elections");
+                return log::warn!(
+                    "attributes: election storm: unusually many writer elections in a short time"
+                );
             }
             election::Output::Restart => {
                 self.manager.handle(
@@ -281,7 +291,9 @@ impl Attributes {
                 let state = ElectionState::InProgress;
                 self.manager.handle(now.elapsed, Input::Election { state, from: None });
             }
-            Output::Reap { node } => log::info!("attributes: {node} is forgotten"),
+            Output::Reap { node } => {
+                log::info!("attributes: removed node {node} from the peer cache")
+            }
             Output::Alert(alerts) => {
                 let written = |alert: AttributeAlert| WrittenValue {
                     node: alert.node,
@@ -333,7 +345,7 @@ fn cib(out: &mut Outputs, token: u64, updates: Vec<CibUpdate>, user: Option<Stri
 }
 
 fn refuse(out: &mut Outputs, to: Address, token: u64, reason: String) {
-    log::warn!("attributes: {reason}");
+    log::warn!("attributes: rejected a request: {reason}");
     if token != 0 {
         out.reply(to, AttributesAnswer::Refused { token, reason });
     }
@@ -397,7 +409,9 @@ impl Subsystem for Attributes {
                 let message = self.without_the_departed(message.into_document());
                 match Message::read(message.root()) {
                     Ok(message) => self.manager.handle(now.elapsed, Input::Peer { from, message }),
-                    Err(error) => log::warn!("attributes: from {from}: {error}"),
+                    Err(error) => {
+                        log::warn!("attributes: ignoring an invalid message from {from}: {error}")
+                    }
                 }
                 self.restarting.remove(&sender);
                 self.mark_snapshot_stale();
@@ -416,7 +430,7 @@ impl Subsystem for Attributes {
             other => match other.extension() {
                 Some(Extension::PeersExited(nodes)) => self.restarting.extend(nodes),
                 Some(_) => {}
-                None => log::warn!("attributes: unexpected {other:?}"),
+                None => log::warn!("attributes: ignoring unexpected message {other:?}"),
             },
         }
         self.drain(now, Some(sender), out);

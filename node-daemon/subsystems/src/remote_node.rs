@@ -138,7 +138,9 @@ impl<E: LocalExecutor> RemoteNode<E> {
     pub fn stop(&mut self) {
         match (self.stage, self.providers.last().copied()) {
             (Stage::Running, Some(provider)) => {
-                log::info!("remote: the cluster is asked to stop what runs here");
+                log::info!(
+                    "remote: shutdown requested; asking the cluster to stop this node's resources"
+                );
                 self.stage = Stage::Asked;
                 self.service.forward(provider, ProxyMessage::ShutdownRequest);
                 self.outputs.push_back(Output::Withdraw);
@@ -146,7 +148,7 @@ impl<E: LocalExecutor> RemoteNode<E> {
             }
             (Stage::Running, None) => self.end(),
             (Stage::Asked | Stage::Awaited, _) => {
-                log::info!("remote: still waiting for the cluster to stop what runs here");
+                log::info!("remote: still waiting for the cluster to stop this node's resources");
             }
             (Stage::Over, _) => {}
         }
@@ -194,7 +196,7 @@ impl<E: LocalExecutor> RemoteNode<E> {
         let (Some(provider), Ok(service)) =
             (self.providers.last().copied(), wanted.parse::<ClusterService>())
         else {
-            log::info!("remote: {endpoint}: process {pid}: no cluster node is connected");
+            log::warn!("remote: {endpoint}: rejected process {pid}: no cluster node is connected");
             return self.outputs.push_back(Output::Answer(RelayAnswer::Dismiss { client }));
         };
         let name = format!("{:016x}-{client}", self.seed);
@@ -206,7 +208,7 @@ impl<E: LocalExecutor> RemoteNode<E> {
     fn forward(&mut self, client: u64, number: i32, flags: u32, text: &str) {
         let Some(session) = self.sessions.get(&client) else { return };
         let (Ok(payload), Ok(id)) = (Payload::new(text), u32::try_from(number)) else {
-            log::info!("remote: {} sent what is no XML", session.program);
+            log::warn!("remote: client {} sent invalid XML; disconnecting it", session.program);
             let session = session.name.clone();
             let provider = self.sessions[&client].provider;
             self.service.forward(provider, ProxyMessage::Close { session });
@@ -256,11 +258,15 @@ impl<E: LocalExecutor> RemoteNode<E> {
                 self.service.forward(provider, ProxyMessage::Close { session });
             }
             (ProxyMessage::ShutdownAccepted, _) if self.stage == Stage::Asked => {
-                log::info!("remote: the cluster stops what runs here");
+                log::info!(
+                    "remote: the cluster accepted the shutdown request and is stopping this node's resources"
+                );
                 self.stage = Stage::Awaited;
             }
             (ProxyMessage::ShutdownRefused, _) if self.stage == Stage::Asked => {
-                log::warn!("remote: the cluster does not stop what runs here");
+                log::warn!(
+                    "remote: the cluster refused the shutdown request; exiting without waiting for resources to stop"
+                );
                 self.end();
             }
             _ => {}
@@ -301,7 +307,7 @@ impl<E: LocalExecutor> RemoteNode<E> {
                 }
                 ServiceOutput::Provider(provider) => {
                     log::info!(
-                        "remote: connected with the cluster by {}",
+                        "remote: connected to the cluster through {}",
                         self.service.name(provider)
                     );
                     self.providers.retain(|known| *known != provider);

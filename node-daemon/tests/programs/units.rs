@@ -21,7 +21,7 @@ fn machine() -> Machines {
 fn start_node(machines: &Machines, variables: &str) {
     let line = format!("env {variables} {PROGRAM} run --state /run/understudy");
     machines.start_program(1, "node", &line);
-    logged(machines, "node", "node n1 (1) runs");
+    logged(machines, "node", "node n1 (1) started");
 }
 
 fn logged(machines: &Machines, log: &str, text: &str) {
@@ -53,7 +53,7 @@ fn the_resource_manager_restarts_on_a_messaging_daemon_and_stops_before_it() {
     start_node(&machines, "");
     is_online(&machines);
     stop(&machines, "messaging");
-    logged(&machines, "node", "all stopped");
+    logged(&machines, "node", "all subsystems stopped");
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn a_messaging_daemon_takes_over_from_a_node_that_ran_as_one_unit() {
     start_node(&machines, "");
     let messaging = format!("{PROGRAM} run --messaging-only --state /run/understudy");
     let (started, said) = machines.ask(1, &messaging);
-    assert!(!started && said.contains("a node runs already"), "{said}");
+    assert!(!started && said.contains("a node is already running"), "{said}");
     machines.start_program(1, "messaging", &format!("{messaging} --wait-for-node"));
     logged(&machines, "messaging", "taking over when that exits");
     is_online(&machines);

@@ -46,7 +46,8 @@ impl Daemon {
             .spawn()
             .unwrap();
         let mut log = BufReader::new(process.stderr.take().unwrap()).lines().map(Result::unwrap);
-        let line = log.find(|line| line.contains("waits for a cluster at ")).unwrap();
+        let line =
+            log.find(|line| line.contains("is listening for cluster connections on ")).unwrap();
         let address = line.rsplit(' ').next().unwrap().parse().unwrap();
         std::thread::spawn(move || log.for_each(|line| eprintln!("{line}")));
         Daemon { process, directory, address }

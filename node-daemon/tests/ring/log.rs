@@ -111,7 +111,7 @@ fn all_processes_of_a_node_follow_a_reload_of_the_log_and_open_rotated_files_ane
     let output = bed.ring(1, &["reload"]);
     assert!(output.status.success(), "{}", text(&output.stderr));
     let followers = |log: &Path| -> BTreeSet<String> {
-        let follows = "the log follows the configuration as it is now";
+        let follows = "reloaded the logging configuration";
         let log = read(log);
         let lines = log.lines().filter(|line| line.ends_with(follows));
         let pid = |line: &str| Some(line.split_once('[')?.1.split_once(']')?.0.to_owned());

@@ -228,7 +228,7 @@ fn links_come_move_and_go_while_one_stays() {
     assert!(reload(&two, moved).status.success());
     let output = reload(&File { links: &[0], ..two }, &moved[1..]);
     let said = text(&output.stderr);
-    assert!(said.contains("node2: node 1 is reached over link [1] only"), "{said}");
+    assert!(said.contains("node2: node 1 is reachable only over link [1]"), "{said}");
     assert_eq!(bed.status(1).unwrap()["ring"], ring, "nobody was disturbed");
     assert!((1..=2).all(|n| bed.is(n, 2, 2)));
 }

@@ -36,7 +36,12 @@ fn expected_votes_and_the_votes_of_a_node_change_where_quorum_allows_it() {
     done(&bed, &["expected", "5"]);
     bed.until("all expect five", || (1..=3).all(|n| bed.is(n, 3, 5)));
     let said = refused(&bed, &["expected", "6"]);
-    assert!(said.contains("quorum would be 4 where 3 votes are present"), "{said}");
+    assert!(
+        said.contains(
+            "the partition would lose quorum: 4 votes would be needed, but only 3 are present"
+        ),
+        "{said}"
+    );
 
     done(&bed, &["votes", "2", "2"]);
     bed.until("four votes", || (1..=3).all(|n| votes(&bed, n, "Total votes:      4\n")));

@@ -215,7 +215,7 @@ impl Drop for Node {
 }
 
 fn is_armed(node: &Node) -> bool {
-    node.log().contains("is armed with 2s, to reset this machine within twice 3s")
+    node.log().contains("is armed with a device timeout of 2s; a failed host is reset within twice the watchdog timeout of 3s")
 }
 
 #[test]
@@ -250,8 +250,11 @@ fn not_fed_while_a_subsystem_hangs() {
         // On a busy machine others may be late as well.
         until(room, || {
             let log = node.log();
-            let mut lists =
-                log.lines().filter_map(|line| line.split_once("not fed until these are well: "));
+            let mut lists = log.lines().filter_map(|line| {
+                line.split_once(
+                    "keepalives suspended until these subsystems pass the health check: ",
+                )
+            });
             lists.any(|(_, list)| list.contains(room)).then_some(())
         });
         // What was answered last counts for two thirds of the time.
@@ -298,7 +301,7 @@ fn a_node_that_fences_itself_is_not_fed_any_more() {
     // It does not come back to say how that went.
     node.try_tool("stonith_admin", &["-F", "node1", "-t", "5"]);
     assert_eq!(node.end(), Some(101));
-    assert!(node.log().contains("this node fences itself (off)"));
+    assert!(node.log().contains("self-fencing this node (off)"));
     node.expect_armed();
 }
 
@@ -374,7 +377,7 @@ fn a_node_that_comes_back_without_quorum_where_services_were_started_is_not_fed(
     std::fs::write(node.path("log"), "").unwrap();
     let before = node.written();
     node.again(Device::Works, "30");
-    node.until_logged("not fed until these are well: fencer");
+    node.until_logged("keepalives suspended until these subsystems pass the health check: fencer");
     std::thread::sleep(TIMEOUT);
     assert_eq!(node.written(), before);
     assert!(!node.log().contains("is armed"), "to open it would feed it");
@@ -391,7 +394,7 @@ fn a_supervisor_that_takes_over_goes_on_feeding() {
     node.end();
     std::fs::write(node.path("log"), "").unwrap();
     node.again(Device::Works, "3");
-    node.until_logged("runs already, and goes on");
+    node.until_logged("is already running; supervising it without a restart");
     node.until_fed();
     until("the log line", || is_armed(&node).then_some(()));
     send(node.supervisor(), Signal::TERM);
@@ -409,5 +412,5 @@ fn a_time_of_half_seconds_is_refused() {
         .unwrap();
     assert_eq!(output.status.code(), Some(2));
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(text.contains("whole seconds are accepted, from 1 up"), "{text}");
+    assert!(text.contains("expected a whole number of seconds, at least 1"), "{text}");
 }

@@ -23,7 +23,7 @@ pub struct Arguments {
     /// Directory of corosync.conf, or the file itself
     #[arg(value_name = "DIR", default_value = "/etc/corosync")]
     config: PathBuf,
-    /// This node's name in the node list, if it is not this machine's name or address
+    /// This node's name in the nodelist (default: found by host name or address)
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
     /// State directory, as for `run`
@@ -37,11 +37,11 @@ pub struct Arguments {
 /// Status with which the classic daemon ends when its configuration cannot be used.
 const CLASSIC_UNUSABLE: u8 = 8;
 
-/// Options of the classic daemon.
+/// Options of the `corosync` command.
 #[derive(Debug, Parser)]
 #[command(
     name = "corosync",
-    about = "Test a corosync.conf; `node-daemon run` is what runs a node",
+    about = "Test a corosync.conf; to start a node, use `node-daemon run`",
     disable_version_flag = true
 )]
 struct Classic {
@@ -107,7 +107,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
     for warning in findings.warnings() {
         println!("Note: {warning}");
     }
-    println!("A node can start with this.");
+    println!("The configuration is valid: a node can start.");
     ExitCode::SUCCESS
 }
 
@@ -139,7 +139,7 @@ fn usable(config: &Path, name: Option<&str>, state: &Path) -> Option<(NodeSettin
 fn describe(node: &NodeSettings) -> String {
     let cluster = node.cluster();
     let mut lines = vec![format!(
-        "This machine is node {} ({}) of the cluster {}.",
+        "This host is node {} ({}) of the cluster {}.",
         node.name,
         node.id,
         cluster.cluster_name.as_deref().unwrap_or("without a name")
@@ -155,7 +155,7 @@ fn describe(node: &NodeSettings) -> String {
         lines.push(format!("Votes expected: {}{arbiter}.", votes.expected_votes));
     }
     lines.push(match &cluster.crypto {
-        Crypto::Off => "Messages are sent in clear.".to_owned(),
+        Crypto::Off => "Messages are not encrypted.".to_owned(),
         Crypto::On { inline_key: Some(_), .. } => {
             "Messages are encrypted with the key in the file itself.".to_owned()
         }

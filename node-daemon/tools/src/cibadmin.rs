@@ -33,15 +33,15 @@ const COMMANDS: [&str; 13] = [
 pub fn command() -> Command {
     tool("cibadmin", "Query and edit the cluster configuration")
         .arg(flag("query", 'Q', "Show the contents of the CIB"))
-        .arg(flag("create", 'C', "Add an object; it must not be there yet"))
-        .arg(flag("modify", 'M', "Change an object; it must be there"))
+        .arg(flag("create", 'C', "Create an object; fails if it already exists"))
+        .arg(flag("modify", 'M', "Modify an existing object"))
         .arg(flag("replace", 'R', "Replace an object"))
         .arg(flag("delete", 'D', "Delete the first object that matches"))
         .arg(flag("delete-all", 'd', "Delete all objects that match --xpath"))
         .arg(flag("erase", 'E', "Erase the whole CIB"))
         .arg(flag("bump", 'B', "Raise the CIB's epoch by 1"))
         .arg(flag("patch", 'P', "Apply a patch"))
-        .arg(flag("upgrade", 'u', "Bring the CIB to the latest schema"))
+        .arg(flag("upgrade", 'u', "Upgrade the CIB to the latest schema"))
         .arg(
             Arg::new("empty")
                 .long("empty")
@@ -51,16 +51,16 @@ pub fn command() -> Command {
                 .value_name("SCHEMA")
                 .help("Print an empty CIB"),
         )
-        .arg(flag("md5-sum", '5', "Print the digest of a CIB on disk"))
-        .arg(flag("md5-sum-versioned", '6', "Print the digest of a CIB on the wire"))
+        .arg(flag("md5-sum", '5', "Print the on-disk digest of the input XML"))
+        .arg(flag("md5-sum-versioned", '6', "Print the on-the-wire digest of the input XML"))
         .arg(value("xml-file", 'x', "Read XML from a file"))
-        .arg(value("xml-text", 'X', "XML as an argument"))
+        .arg(value("xml-text", 'X', "Read XML from this argument"))
         .arg(flag("xml-pipe", 'p', "Read XML from standard input"))
         .arg(value("scope", 'o', "Section to work on"))
         .arg(value("xpath", 'A', "XPath expression to work on"))
-        .arg(flag("force", 'f', "Do it, even if it is dangerous"))
-        .arg(flag("allow-create", 'c', "With --modify: create what is not there"))
-        .arg(flag("no-children", 'n', "With --query: leave out what is below"))
+        .arg(flag("force", 'f', "Confirm a dangerous command"))
+        .arg(flag("allow-create", 'c', "With --modify: create the object if it does not exist"))
+        .arg(flag("no-children", 'n', "With --query: omit child elements"))
         .arg(flag("node-path", 'e', "With --query --xpath: print paths of matches"))
         .arg(
             Arg::new("show-access")
@@ -71,12 +71,18 @@ pub fn command() -> Command {
                 .value_name("VIEW")
                 .help("With --query --user: show access as color, text, namespace or auto"),
         )
-        .arg(value("timeout", 't', "Seconds to wait"))
+        .arg(value("timeout", 't', "Timeout in seconds"))
         .arg(value("user", 'U', "Act as this user"))
-        .arg(flag("sync-call", 's', "Wait for the call to complete (always so)").hide(true))
-        .arg(flag("local", 'l', "Ask this node only (always so)").hide(true))
-        .arg(long_value("node", "Ask another node").short('N').hide(true))
-        .arg(long_flag("score", "Take name++ and name+=N for sums (always so)").hide(true))
+        .arg(flag("sync-call", 's', "Wait for the call to complete (always enabled)").hide(true))
+        .arg(
+            flag("local", 'l', "Send the request to the local node only (always enabled)")
+                .hide(true),
+        )
+        .arg(long_value("node", "Send the request to this node").short('N').hide(true))
+        .arg(
+            long_flag("score", "Treat name++ and name+=N as increments (always enabled)")
+                .hide(true),
+        )
         .arg(flag("quiet", 'q', "Say less").hide(true))
 }
 
@@ -318,7 +324,7 @@ fn print_empty(matches: &ArgMatches, out: &mut Output) -> u8 {
         Some(name) => Schema::ALL.iter().find(|schema| schema.name() == name).copied(),
     };
     let Some(schema) = schema else {
-        out.error("cibadmin: no such schema");
+        out.error("cibadmin: unknown schema");
         return exit::CONFIGURATION;
     };
     let document = empty_cib(schema, policy_engine::transition::FEATURE_SET, 1);

@@ -24,20 +24,20 @@ use super::{commands, crm_resource, exit};
 const ABOUT: &str = "Keep passwords and other secret parameters of resources out of the CIB
 
 Commands:
-  set RESOURCE PARAMETER [VALUE]   make VALUE the secret value; without VALUE it is read from standard input,
-                                   where no list of processes shows it
-  get RESOURCE PARAMETER           show the value that this node has
-  check RESOURCE PARAMETER         see whether this node's value is whole
-  stash RESOURCE PARAMETER         make the value that the CIB has a secret
-  unstash RESOURCE PARAMETER       put the secret value into the CIB
-  delete RESOURCE PARAMETER        forget the secret, and the parameter
+  set RESOURCE PARAMETER [VALUE]   store VALUE as the secret; without VALUE it is read from standard input,
+                                   which keeps it out of the process list
+  get RESOURCE PARAMETER           show the value stored on this node
+  check RESOURCE PARAMETER         verify this node's value against its digest
+  stash RESOURCE PARAMETER         move the value from the CIB into a secret file
+  unstash RESOURCE PARAMETER       move the secret value back into the CIB
+  delete RESOURCE PARAMETER        delete the secret and the parameter
   sync                             copy all secrets of this node to the others";
 
 pub fn command() -> Command {
     tool("cibsecret", ABOUT)
-        .arg(flag("local", 'C', "Leave the CIB alone, and the other nodes"))
-        .arg(long_value("state", "State directory of the node, if it is not the usual one"))
-        .arg(long_value("rsh", "Command by which other nodes are reached, instead of ssh -T"))
+        .arg(flag("local", 'C', "Do not change the CIB or the other nodes"))
+        .arg(long_value("state", "State directory of the node, if not the default"))
+        .arg(long_value("rsh", "Remote shell command for reaching other nodes (default: ssh -T)"))
         .arg(Arg::new("words").num_args(0..).value_name("COMMAND").allow_hyphen_values(true))
 }
 
@@ -76,7 +76,7 @@ fn usage(text: &str) -> (u8, String) {
 fn execute(matches: &ArgMatches, words: &[&str], root: PathBuf) -> Done {
     let local = given(matches, "local");
     let (command, resource, parameter, value) = match *words {
-        [] => return Err(usage("no command is given")),
+        [] => return Err(usage("no command specified")),
         ["sync"] => return distribute(matches, &root),
         ["set", resource, parameter, value] => ("set", resource, parameter, Some(value)),
         [command, resource, parameter] => (command, resource, parameter, None),
@@ -86,7 +86,7 @@ fn execute(matches: &ArgMatches, words: &[&str], root: PathBuf) -> Done {
     };
     let plain = |name: &str| !name.is_empty() && !name.starts_with('.') && !name.contains('/');
     if !plain(resource) || !plain(parameter) {
-        return Err(usage("a resource or a parameter cannot have this name"));
+        return Err(usage("invalid resource or parameter name"));
     }
     let secret = Secret { root, resource, parameter };
     match command {
@@ -109,7 +109,10 @@ fn execute(matches: &ArgMatches, words: &[&str], root: PathBuf) -> Done {
                 (exit::NO_SUCH, text)
             })?;
             if value == PLACEHOLDER {
-                return Err((exit::EXISTS, format!("{parameter} of {resource} is secret already")));
+                return Err((
+                    exit::EXISTS,
+                    format!("{parameter} of {resource} is already a secret"),
+                ));
             }
             secret.write(&value)?;
             secret.set_in_cib(PLACEHOLDER)?;
@@ -124,7 +127,7 @@ fn execute(matches: &ArgMatches, words: &[&str], root: PathBuf) -> Done {
                 secret.change_cib(&["-d", parameter])?;
             }
         }
-        other => return Err(usage(&format!("there is no command '{other}'"))),
+        other => return Err(usage(&format!("unknown command '{other}'"))),
     }
     let changes = !matches!(command, "get" | "check");
     if changes && !local { distribute(matches, &secret.root) } else { Ok(()) }
@@ -133,7 +136,7 @@ fn execute(matches: &ArgMatches, words: &[&str], root: PathBuf) -> Done {
 fn from_standard_input() -> Result<String, (u8, String)> {
     let read = source::read(Path::new("-")).ok().and_then(|bytes| String::from_utf8(bytes).ok());
     let value = read.map(|text| text.trim_end().to_owned()).filter(|text| !text.is_empty());
-    value.ok_or_else(|| (exit::DATA, "there is no value on standard input".to_owned()))
+    value.ok_or_else(|| (exit::DATA, "no value on standard input".to_owned()))
 }
 
 impl Secret<'_> {
@@ -196,14 +199,15 @@ impl Secret<'_> {
     /// The parameter as the CIB has it.
     fn in_cib(&self) -> Result<Option<String>, (u8, String)> {
         let whole = Source::open("cibsecret").and_then(|mut source| source.whole());
-        let cib =
-            whole.map_err(|failure| (failure.exit(), format!("the CIB: {}", failure.text())))?;
+        let cib = whole.map_err(|failure| {
+            (failure.exit(), format!("failed to read the CIB: {}", failure.text()))
+        })?;
         let resource = cib
             .root()
             .descendants()
             .find(|e| e.name() == "primitive" && e.xml_id() == Some(self.resource));
         let Some(resource) = resource else {
-            return Err((exit::NO_SUCH, format!("there is no resource {}", self.resource)));
+            return Err((exit::NO_SUCH, format!("resource {} not found", self.resource)));
         };
         let pairs = resource.children_named("instance_attributes").flat_map(|set| set.children());
         let mut pairs = pairs.filter(|pair| pair.attribute("name") == Some(self.parameter));
@@ -219,7 +223,7 @@ impl Secret<'_> {
         let line: Vec<OsString> = fixed.iter().chain(change).map(OsString::from).collect();
         match crm_resource::run(&line) {
             exit::OK => Ok(()),
-            code => Err((code, format!("the CIB is not changed: {}", exit::text(code)))),
+            code => Err((code, format!("failed to update the CIB: {}", exit::text(code)))),
         }
     }
 }
@@ -239,7 +243,7 @@ fn distribute(matches: &ArgMatches, root: &Path) -> Done {
         return Ok(());
     }
     let text = format!(
-        "these nodes do not have the secrets of this one: {}; run `cibsecret sync` here when they can be reached",
+        "failed to copy secrets to these nodes: {}; run `cibsecret sync` here when they are reachable",
         missing.join(" ")
     );
     Err((exit::ERROR, text))
@@ -254,8 +258,9 @@ fn other_nodes() -> Result<Vec<String>, (u8, String)> {
         let own = controller.ask("node-info", &ask)?;
         Ok((own, controller.ask("list-nodes", &ask)?))
     });
-    let (own, all) =
-        asked.map_err(|error| (node::exit_of(&error), format!("the other nodes: {error}")))?;
+    let (own, all) = asked.map_err(|error| {
+        (node::exit_of(&error), format!("failed to list the other nodes: {error}"))
+    })?;
     let names = |document: &cib_model::Document| -> Vec<String> {
         let nodes = document.root().descendants().filter(|e| e.name() == "node");
         nodes.filter_map(|node| node.attribute("uname").map(str::to_owned)).collect()
@@ -275,7 +280,7 @@ fn send(root: &Path, shell: &str, node: &str) -> std::io::Result<()> {
         return Err(failed(String::from_utf8_lossy(&packed.stderr).trim()));
     }
     let mut words = shell.split_whitespace();
-    let program = words.next().ok_or_else(|| failed("--rsh names no program"))?;
+    let program = words.next().ok_or_else(|| failed("--rsh is empty"))?;
     let place = root.display().to_string().replace('\'', r"'\''");
     let mut child = process::Command::new(program)
         .args(words)
@@ -286,5 +291,5 @@ fn send(root: &Path, shell: &str, node: &str) -> std::io::Result<()> {
         stdin.write_all(&packed.stdout)?;
     }
     let status = child.wait()?;
-    if status.success() { Ok(()) } else { Err(failed(&format!("{program} ended with {status}"))) }
+    if status.success() { Ok(()) } else { Err(failed(&format!("{program} failed with {status}"))) }
 }

@@ -63,7 +63,7 @@ pub fn tool(name: &'static str, about: &'static str) -> Command {
                 .action(ArgAction::Version)
                 .help("Show version and exit"),
         )
-        .arg(flag("verbose", 'V', "Show more; may be given several times"))
+        .arg(flag("verbose", 'V', "Increase verbosity; may be repeated"))
         .arg(long_value("output-as", "Format of the output: text, xml or none"))
         .arg(long_value("output-to", "File to write to, instead of standard output"))
 }

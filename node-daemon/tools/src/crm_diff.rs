@@ -18,8 +18,8 @@ pub fn command() -> Command {
         .arg(value("new", 'n', "File with the XML to compare with the original"))
         .arg(value("new-string", 'N', "The XML to compare with the original"))
         .arg(value("patch", 'p', "File with a patch to apply to the original"))
-        .arg(flag("cib", 'c', "Take both for the CIB of a cluster, with its versions"))
-        .arg(flag("no-version", 'u', "Leave versions out of the difference"))
+        .arg(flag("cib", 'c', "Compare or patch the inputs as CIBs, including version fields"))
+        .arg(flag("no-version", 'u', "Omit version fields from the difference"))
         .arg(flag("stdin", 's', "Read the XML that is not given as a string from standard input"))
 }
 

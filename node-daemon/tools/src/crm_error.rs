@@ -146,11 +146,11 @@ impl Meaning {
 }
 
 pub fn command() -> Command {
-    tool("crm_error", "Show what the numbers mean with which tools and calls end")
-        .arg(flag("name", 'n', "Show names, too"))
-        .arg(flag("list", 'l', "Show all known numbers; so it is if none is given"))
-        .arg(flag("exit", 'X', "Numbers are exit codes of tools"))
-        .arg(flag("rc", 'r', "Numbers are return codes, as in logs"))
+    tool("crm_error", "Show the meaning of exit statuses and return codes")
+        .arg(flag("name", 'n', "Also show each code's name"))
+        .arg(flag("list", 'l', "List all known codes (the default if no code is given)"))
+        .arg(flag("exit", 'X', "Interpret codes as exit statuses of tools"))
+        .arg(flag("rc", 'r', "Interpret codes as function return codes, as seen in logs"))
         .arg(
             Arg::new("codes")
                 .num_args(0..)

@@ -15,11 +15,11 @@ use super::{crm_attribute, crm_resource, exit, node};
 pub fn command() -> Command {
     tool("crm_failcount", "Query or delete the fail counts of a resource")
         .arg(flag("query", 'G', "Show how often the resource has failed"))
-        .arg(flag("delete", 'D', "Forget the resource's failures"))
+        .arg(flag("delete", 'D', "Clear the resource's fail count"))
         .arg(value("resource", 'r', "The resource"))
         .arg(value("operation", 'n', "Only failures of this operation"))
         .arg(value("interval", 'I', "Only failures of the operation with this interval"))
-        .arg(value("node", 'N', "The node, instead of this one").short_alias('U'))
+        .arg(value("node", 'N', "Node to act on (default: the local node)").short_alias('U'))
         .arg(flag("quiet", 'q', "Print the value only").short_alias('Q'))
         .arg(value("update", 'v', "Accepted for compatibility: 0 is --delete").hide(true))
         .arg(value("lifetime", 'l', "Accepted for compatibility").hide(true))

@@ -22,13 +22,13 @@ pub fn command() -> Command {
     tool("crm_node", "Show information about the cluster's nodes")
         .arg(flag("name", 'n', "Show the name of the local node"))
         .arg(flag("cluster-id", 'i', "Show the id of the local node"))
-        .arg(flag("quorum", 'q', "Show 1 if this partition may act, else 0"))
+        .arg(flag("quorum", 'q', "Print 1 if this partition has quorum, otherwise 0"))
         .arg(flag("list", 'l', "List all nodes"))
         .arg(flag("partition", 'p', "List the names of this partition's nodes"))
         .arg(value("name-for-id", 'N', "Show the name of the node with this id"))
-        .arg(value("remove", 'R', "Forget a node that is gone"))
+        .arg(value("remove", 'R', "Remove a stopped node from the CIB and the cluster's caches"))
         .arg(flag("quiet", 'Q', "Say less"))
-        .arg(flag("force", 'f', "Do it, even if it is dangerous"))
+        .arg(flag("force", 'f', "Confirm a dangerous command"))
 }
 
 /// Runs the tool with these arguments and returns its exit code.

@@ -29,23 +29,23 @@ const MAX_LOG: u64 = 64 << 20;
 const MASKED: &str = "passw.*|key";
 
 pub fn command() -> Command {
-    tool("crm_report", "Collect what is needed to find out what went wrong in a cluster")
-        .arg(value("from", 'f', "Time before the trouble began, as \"2026-02-03 04:05\""))
-        .arg(value("to", 't', "Time when it was over; now, if not given"))
-        .arg(value("nodes", 'n', "Nodes to collect from, instead of all of the cluster"))
-        .arg(flag("single-node", 'S', "Collect from this node alone"))
-        .arg(value("logfile", 'l', "A log, besides those in corosync.conf"))
+    tool("crm_report", "Collect logs, configuration and state from a cluster for troubleshooting")
+        .arg(value("from", 'f', "Start of the period to collect, such as \"2026-02-03 04:05\""))
+        .arg(value("to", 't', "End of the period to collect (default: now)"))
+        .arg(value("nodes", 'n', "Nodes to collect from (default: all cluster nodes)"))
+        .arg(flag("single-node", 'S', "Collect from the local node only"))
+        .arg(value("logfile", 'l', "Log file to collect in addition to those in corosync.conf"))
         .arg(value(
             "pattern",
             'p',
             "Names of parameters whose values are masked, besides those of usual secrets",
         ))
-        .arg(value("rsh", 'e', "Command by which other nodes are reached, instead of ssh -T"))
-        .arg(value("user", 'u', "User on the other nodes, instead of root"))
-        .arg(flag("as-directory", 'd', "Leave a directory instead of an archive"))
-        .arg(long_value("dest", "Name of the archive, without its ending"))
-        .arg(long_value("state", "State directory of the node, if it is not the usual one"))
-        .arg(long_value("config", "Directory of corosync.conf, if it is not the usual one"))
+        .arg(value("rsh", 'e', "Remote shell command for reaching other nodes (default: ssh -T)"))
+        .arg(value("user", 'u', "User to log in as on other nodes (default: root)"))
+        .arg(flag("as-directory", 'd', "Create a directory instead of an archive"))
+        .arg(long_value("dest", "Name of the archive, without the extension"))
+        .arg(long_value("state", "State directory of the node, if not the default"))
+        .arg(long_value("config", "Directory of corosync.conf, if not the default"))
         .arg(Arg::new("name").num_args(0..=1).value_name("DEST"))
 }
 
@@ -58,7 +58,9 @@ pub fn run(arguments: &[OsString]) -> u8 {
     match collect(&matches) {
         Ok(path) => {
             println!("Collected results are available in {}", path.display());
-            println!("It may hold secrets that were not recognised: look before you pass it on.");
+            println!(
+                "The report may contain secrets that were not masked: review it before sharing."
+            );
             exit::OK
         }
         Err((code, text)) => {
@@ -83,8 +85,9 @@ fn moment(matches: &ArgMatches, option: &str) -> Result<Option<SystemTime>, Fail
 }
 
 fn collect(matches: &ArgMatches) -> Result<PathBuf, Failed> {
-    let from = moment(matches, "from")?
-        .ok_or_else(|| (exit::USAGE, "--from is needed: when was all well yet?".to_owned()))?;
+    let from = moment(matches, "from")?.ok_or_else(|| {
+        (exit::USAGE, "--from is required: give a time before the problem began".to_owned())
+    })?;
     let span = (from, moment(matches, "to")?.unwrap_or_else(SystemTime::now));
     let secret_names = secret_names(matches)?;
     let (own, others) = nodes(matches);
@@ -99,7 +102,9 @@ fn collect(matches: &ArgMatches) -> Result<PathBuf, Failed> {
     Collector { matches, directory: here, span, secret_names }.all().map_err(at(&root))?;
     for other in others {
         if let Err(error) = fetch(matches, &other, &root) {
-            eprintln!("crm_report: {other}: {error}; its part is missing");
+            eprintln!(
+                "crm_report: failed to collect from {other}: {error}; its data is missing from the report"
+            );
         }
     }
     if given(matches, "as-directory") {
@@ -130,7 +135,7 @@ fn pack(root: &Path, file: File) -> io::Result<()> {
     encoder.finish()?.sync_all()?;
     match tar.wait()? {
         status if status.success() => Ok(()),
-        status => Err(io::Error::other(format!("tar ended with {status}"))),
+        status => Err(io::Error::other(format!("tar failed with {status}"))),
     }
 }
 
@@ -161,7 +166,7 @@ fn nodes(matches: &ArgMatches) -> (String, Vec<String>) {
 /// Has another node collect its part, and takes it.
 fn fetch(matches: &ArgMatches, node: &str, root: &Path) -> io::Result<()> {
     let mut words = text(matches, "rsh").unwrap_or("ssh -T").split_whitespace();
-    let program = words.next().ok_or_else(|| io::Error::other("--rsh names no program"))?;
+    let program = words.next().ok_or_else(|| io::Error::other("--rsh is empty"))?;
     let quoted = |text: &str| format!("'{}'", text.replace('\'', r"'\''"));
     let mut order = "cd \"$(mktemp -d)\" && crm_report -S -d".to_owned();
     for option in ["from", "to", "state", "config", "logfile", "pattern"] {

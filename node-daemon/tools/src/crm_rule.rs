@@ -17,8 +17,8 @@ pub fn command() -> Command {
     tool("crm_rule", "Show whether rules of the configuration are in effect")
         .arg(flag("check", 'c', "Check whether a rule is in effect"))
         .arg(value("rule", 'r', "Id of the rule; may be given several times"))
-        .arg(value("date", 'd', "At this date and time instead of now"))
-        .arg(value("xml-text", 'X', "XML with the rule, instead of the cluster's; - reads it"))
+        .arg(value("date", 'd', "Evaluate at this date and time (default: now)"))
+        .arg(value("xml-text", 'X', "XML to use instead of the live CIB; - reads standard input"))
 }
 
 /// Runs the tool with these arguments and returns its exit code.

@@ -31,22 +31,25 @@ const COMMANDS: [&str; 11] = [
 ];
 
 pub fn command() -> Command {
-    tool("crm_shadow", "Try changes of the configuration on a copy before the cluster has them")
-        .arg(flag("which", 'w', "Show the name of the copy in use"))
-        .arg(flag("display", 'p', "Show the copy in use"))
-        .arg(flag("edit", 'E', "Edit the copy in use with $EDITOR"))
-        .arg(flag("diff", 'd', "Show what differs between the cluster and the copy in use"))
-        .arg(flag("file", 'F', "Show where the copy in use is"))
-        .arg(value("create", 'c', "Make a copy of the cluster's configuration"))
-        .arg(value("create-empty", 'e', "Make an empty configuration"))
-        .arg(value("commit", 'C', "Give the cluster the configuration of a copy"))
-        .arg(value("delete", 'D', "Delete a copy"))
-        .arg(value("reset", 'r', "Make a copy anew from the cluster's configuration"))
-        .arg(value("switch", 's', "Use another copy"))
-        .arg(flag("force", 'f', "Do it, even if it is dangerous"))
-        .arg(flag("batch", 'b', "Do not start a shell that uses the copy"))
-        .arg(flag("all", 'a', "With --commit: the status, too"))
-        .arg(value("validate-with", 'v', "With --create-empty: schema of the configuration"))
+    tool(
+        "crm_shadow",
+        "Prepare configuration changes in a shadow copy of the CIB before committing them",
+    )
+    .arg(flag("which", 'w', "Show the name of the active shadow copy"))
+    .arg(flag("display", 'p', "Show the contents of the active shadow copy"))
+    .arg(flag("edit", 'E', "Edit the active shadow copy with $EDITOR"))
+    .arg(flag("diff", 'd', "Show the differences between the live CIB and the active shadow copy"))
+    .arg(flag("file", 'F', "Show the path of the active shadow copy"))
+    .arg(value("create", 'c', "Create a shadow copy of the live CIB"))
+    .arg(value("create-empty", 'e', "Create a shadow copy with an empty configuration"))
+    .arg(value("commit", 'C', "Commit a shadow copy's configuration to the cluster"))
+    .arg(value("delete", 'D', "Delete a shadow copy"))
+    .arg(value("reset", 'r', "Recreate a shadow copy from the live CIB"))
+    .arg(value("switch", 's', "Switch to another shadow copy"))
+    .arg(flag("force", 'f', "Confirm a dangerous command"))
+    .arg(flag("batch", 'b', "Do not start a shell that uses the copy"))
+    .arg(flag("all", 'a', "With --commit: include the status section"))
+    .arg(value("validate-with", 'v', "With --create-empty: schema of the configuration"))
 }
 
 /// Runs the tool with these arguments and returns its exit code.
@@ -182,9 +185,9 @@ fn edit(name: &str, out: &mut Output) -> Result<(), u8> {
     let edited = process::Command::new("sh").arg("-c").arg(line).arg("sh").arg(&path).status();
     match edited {
         Ok(status) if status.success() => read(&path, out).map(drop),
-        Ok(status) => Err(refuse(out, format!("the editor ended with {status}"), exit::ERROR)),
+        Ok(status) => Err(refuse(out, format!("the editor failed with {status}"), exit::ERROR)),
         Err(error) => {
-            Err(refuse(out, format!("the editor cannot be started: {error}"), exit::NO_SUCH))
+            Err(refuse(out, format!("failed to start the editor: {error}"), exit::NO_SUCH))
         }
     }
 }
@@ -297,7 +300,7 @@ fn empty(matches: &ArgMatches, out: &mut Output) -> Result<Document, u8> {
         Some(name) => Schema::ALL.iter().find(|schema| schema.name() == name).copied(),
     };
     let Some(schema) = schema else {
-        let reason = format!("there is no schema '{}'", name.unwrap_or_default());
+        let reason = format!("unknown schema '{}'", name.unwrap_or_default());
         return Err(refuse(out, reason, exit::USAGE));
     };
     out.line(format!("Created new {} configuration", schema.name()));

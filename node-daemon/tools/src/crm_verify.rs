@@ -31,7 +31,7 @@ pub fn command() -> Command {
         .arg(value("xml-file", 'x', "Check the configuration in a file"))
         .arg(flag("xml-pipe", 'p', "Check the configuration on standard input"))
         .arg(value("xml-text", 'X', "Check the configuration in the argument"))
-        .arg(value("save-xml", 'S', "Save what was checked to a file"))
+        .arg(value("save-xml", 'S', "Save the checked XML to a file"))
         .arg(flag("quiet", 'q', "Say less"))
         .arg(
             Arg::new("advice")

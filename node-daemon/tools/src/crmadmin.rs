@@ -32,9 +32,9 @@ pub fn command() -> Command {
                 .value_name("TYPE")
                 .help("Show nodes: all, or of some types: cluster, guest, remote"),
         )
-        .arg(value("ipc-name", 'i', "With --pacemakerd: name to be known by"))
-        .arg(value("timeout", 't', "Time to wait"))
-        .arg(flag("quiet", 'q', "Show only the essential"))
+        .arg(value("ipc-name", 'i', "With --pacemakerd: IPC client name"))
+        .arg(value("timeout", 't', "Timeout"))
+        .arg(flag("quiet", 'q', "Print only the essential value"))
         .arg(flag("bash-export", 'B', "Show nodes as shell variables"))
 }
 

@@ -11,12 +11,16 @@ use super::output::Output;
 use super::{exit, source};
 
 pub fn command() -> Command {
-    tool("iso8601", "Show how the cluster reads dates, durations and periods")
+    tool("iso8601", "Parse and display ISO 8601 dates, durations and periods")
         .arg(flag("now", 'n', "Show the date and time now"))
         .arg(value("date", 'd', "A date and time, as 2020-02-03 04:05:06 +01:00 or 2020-034"))
         .arg(value("duration", 'D', "A duration, as P1M or PT30M"))
         .arg(value("period", 'p', "A period, as 2020-040/2020-043 or 2020-040/P1M"))
-        .arg(value("expected", 'E', "End with an error unless the date is this text"))
+        .arg(value(
+            "expected",
+            'E',
+            "Exit with an error unless the resulting date equals this text",
+        ))
         .arg(flag("seconds", 's', "Show dates as seconds since the year 1"))
         .arg(flag("epoch", 'S', "Show dates as seconds since 1970"))
         .arg(flag("local", 'L', "Show dates with their own offset from UTC"))

@@ -19,7 +19,7 @@ pub struct Arguments {
     /// File to write; readable by its owner only
     #[arg(value_name = "FILE", default_value = "/etc/corosync/authkey")]
     file: PathBuf,
-    /// Replace a key that is there: nodes with the old one are no longer heard
+    /// Overwrite an existing key; nodes with the old key cannot communicate with nodes that have the new one
     #[arg(long)]
     force: bool,
 }
@@ -30,14 +30,14 @@ pub fn run(arguments: &Arguments) -> ExitCode {
     let shown = path.display();
     match write(path, arguments.force) {
         Ok(()) => {
-            println!("A new key is in {shown}.");
+            println!("Wrote a new key to {shown}.");
             println!("Every node needs this same file. Copy it with its permissions:");
             println!("    scp -p {shown} root@OTHER-NODE:{shown}");
             ExitCode::SUCCESS
         }
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
             eprintln!(
-                "{} keygen: {shown} is there already. All nodes must have the same key: copy \
+                "{} keygen: {shown} already exists. All nodes must have the same key: copy \
                  this one to the others, or replace it with --force.",
                 cluster_configuration::program::name()
             );

@@ -72,7 +72,7 @@ impl Output {
             }
         };
         if !matches!(format, Format::Text | Format::None) && !formats.contains(&format) {
-            eprintln!("{}: this form of output is not available here", program(arguments));
+            eprintln!("{}: this output format is not supported", program(arguments));
             return Err(exit::USAGE);
         }
         let to = commands::text(matches, "output-to").filter(|to| *to != "-").map(str::to_owned);

@@ -14,7 +14,7 @@ use super::{exit, node, version};
 const PATIENCE: Duration = Duration::from_secs(30 * 60);
 
 pub fn command() -> clap::Command {
-    tool("pacemakerd", "Show the version, or stop the node; `node-daemon run` is what runs one")
+    tool("pacemakerd", "Show the version, or stop the node; to start one, use `node-daemon run`")
         .arg(flag("features", 'F', "Show the version and the features and exit"))
         .arg(flag("shutdown", 'S', "Stop the node on this machine, and wait until it has exited"))
 }

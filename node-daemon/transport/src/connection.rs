@@ -79,7 +79,9 @@ impl Connection {
                         }
                     }
                     // It may come from a node of another version.
-                    Err(error) => log::warn!("wiring: {error}"),
+                    Err(error) => {
+                        log::warn!("wiring: dropping a message that failed to decode: {error}")
+                    }
                 }
             }
             mailbox.put(Mail::Detach(Room::Messaging));

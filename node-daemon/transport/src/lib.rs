@@ -52,7 +52,7 @@ use std::path::Path;
 pub fn make_private(path: &Path) -> io::Result<()> {
     let made = std::fs::DirBuilder::new().recursive(true).mode(0o750).create(path);
     made.map_err(|error| {
-        let text = format!("the directory {} cannot be made: {error}", path.display());
+        let text = format!("failed to create directory {}: {error}", path.display());
         io::Error::new(error.kind(), text)
     })
 }

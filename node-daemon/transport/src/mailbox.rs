@@ -80,7 +80,7 @@ impl Inbox {
 
 /// The other side is gone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the other side is gone")]
+#[error("the peer closed the connection")]
 pub struct Gone;
 
 /// The sending end of a mailbox.
@@ -150,7 +150,10 @@ impl Mailbox {
             (Mailbox::Here(queue), mail) => return queue.put(mail),
             (Mailbox::There(outgoing), Mail::Envelope(envelope)) => match frame(&*envelope) {
                 Ok(frame) => outgoing.send(frame),
-                Err(error) => log::error!("wiring: to {}: {error}", envelope.to.room()),
+                Err(error) => log::error!(
+                    "wiring: failed to encode a message to {}: {error}; dropping it",
+                    envelope.to.room()
+                ),
             },
             (Mailbox::There(outgoing), Mail::Sealed(sealed)) => outgoing.send(sealed.into_frame()),
             (Mailbox::There(_), Mail::Attach(_) | Mail::Detach(_)) => {}
@@ -163,7 +166,9 @@ impl Queue {
     fn put(&self, mail: Mail) -> bool {
         if self.waiting.fetch_add(1, Ordering::Relaxed) >= MAX_WAITING {
             self.waiting.fetch_sub(1, Ordering::Relaxed);
-            log::error!("wiring: a subsystem is {MAX_WAITING} messages behind, and is given up");
+            log::error!(
+                "wiring: a subsystem has a backlog of {MAX_WAITING} messages; treating it as failed"
+            );
             return false;
         }
         if self.sender.send(mail).is_err() {
@@ -173,7 +178,7 @@ impl Queue {
             && !(self.is_drained && self.woken.swap(true, Ordering::AcqRel))
             && let Err(error) = waker.wake()
         {
-            log::error!("wiring: {error}");
+            log::error!("wiring: failed to wake a subsystem's event loop: {error}");
         }
         true
     }
@@ -263,7 +268,7 @@ impl Mailboxes {
         match mailbox {
             Some(mailbox) if !mailbox.put(mail) => self.with(|boxes| drop(boxes.remove(&room))),
             Some(_) => {}
-            None => log::debug!("wiring: no {room} to take a message"),
+            None => log::debug!("wiring: dropping a message to {room}, which is not connected"),
         }
     }
 }
@@ -295,7 +300,7 @@ impl Mailboxes {
         }
         match sealed.open() {
             Ok(envelope) => self.put(room, Mail::Envelope(Box::new(envelope))),
-            Err(error) => log::warn!("wiring: to {room}: {error}"),
+            Err(error) => log::warn!("wiring: dropping an invalid message to {room}: {error}"),
         }
     }
 }

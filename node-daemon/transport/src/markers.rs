@@ -17,7 +17,10 @@ impl Markers {
                     continue;
                 };
                 if let Err(error) = fs::write(&path, process.to_string()) {
-                    log::warn!("subsystem socket: {}: {error}", path.display());
+                    log::warn!(
+                        "subsystem socket: failed to write marker file {}: {error}",
+                        path.display()
+                    );
                 }
             }
         })?;

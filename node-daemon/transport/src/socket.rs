@@ -156,15 +156,19 @@ impl SubsystemSocket {
             match self.listener.accept() {
                 Ok((stream, _)) if self.callers.len() < MAX_CONNECTIONS => {
                     if let Err(error) = self.admit(stream) {
-                        log::error!("subsystem socket: {error}");
+                        log::error!("subsystem socket: failed to accept a connection: {error}");
                     }
                 }
                 Ok(_) => {
-                    log::warn!("subsystem socket: there are {MAX_CONNECTIONS} connections already")
+                    log::warn!(
+                        "subsystem socket: rejected a connection: the limit of {MAX_CONNECTIONS} is reached"
+                    )
                 }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return log::error!("subsystem socket: {error}"),
+                Err(error) => {
+                    return log::error!("subsystem socket: failed to accept a connection: {error}");
+                }
             }
         }
     }
@@ -189,7 +193,7 @@ impl SubsystemSocket {
             let Some(Known { room, .. }) = caller.known else {
                 let room: Room = decode(bytes).map_err(io::Error::other)?;
                 if room == Room::Messaging || mailboxes.has(room) {
-                    return Err(io::Error::other(format!("there is a {room} already")));
+                    return Err(io::Error::other(format!("subsystem {room} is already connected")));
                 }
                 let outgoing = Outgoing::new(caller.stream.try_clone()?, &format!("to {room}"))?;
                 mailboxes.enter(room, Mailbox::There(outgoing.clone()));
@@ -230,7 +234,7 @@ impl SubsystemSocket {
         if let Some(process) = &known.process
             && let Err(error) = pidfd_send_signal(process, Signal::KILL)
         {
-            log::error!("subsystem socket: {room}: {error}");
+            log::error!("subsystem socket: failed to kill {room}: {error}");
         }
         self.hang_up(token, &io::ErrorKind::ConnectionReset.into(), mailboxes);
         true
@@ -239,7 +243,7 @@ impl SubsystemSocket {
     fn hang_up(&mut self, token: Token, error: &io::Error, mailboxes: &Mailboxes) {
         use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
         if !matches!(error.kind(), UnexpectedEof | ConnectionReset | BrokenPipe) {
-            log::warn!("subsystem socket: {error}");
+            log::warn!("subsystem socket: closing a connection after an error: {error}");
         }
         let Some(caller) = self.callers.remove(&token) else { return };
         // Closing it would do the same.

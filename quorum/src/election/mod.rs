@@ -121,7 +121,7 @@ pub enum Output {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CountError {
     /// A no-vote for another node's election round was sent to this node.
-    #[error("no-vote for the election of node {0}, which is not ours")]
+    #[error("received a no-vote for a DC election started by node {0}, not by this node")]
     NotOurs(NodeId),
 }
 

@@ -75,7 +75,9 @@ pub enum Refusal {
         total: u32,
     },
     /// This partition would lose its quorum.
-    #[error("quorum would be {quorum} where {total} votes are present")]
+    #[error(
+        "the partition would lose quorum: {quorum} votes would be needed, but only {total} are present"
+    )]
     WouldLoseQuorum {
         /// Votes needed for quorum after the change.
         quorum: u32,
@@ -86,10 +88,12 @@ pub enum Refusal {
     #[error("node {0} is not known")]
     UnknownNode(NodeId),
     /// The name is not the registered one.
-    #[error("the quorum device has another name")]
+    #[error("the name does not match the registered quorum device")]
     WrongName,
     /// A name must be 1 to 254 bytes, extra information at most 4096.
-    #[error("a device name has 1 to 254 bytes, its extra information at most 4096")]
+    #[error(
+        "a quorum device name must have 1 to 254 bytes, and its extra information at most 4096"
+    )]
     TooLong,
     /// Another device is registered in the cluster.
     #[error("another quorum device is registered")]
@@ -98,7 +102,7 @@ pub enum Refusal {
     #[error("no quorum device is registered on this node")]
     NotRegistered,
     /// The decision of the device applies to another ring than the present one.
-    #[error("the poll is about another ring and was ignored")]
+    #[error("ignored a quorum device poll for a different ring id")]
     StaleRing,
     /// No device is configured, or its configuration is impossible.
     #[error(

@@ -24,7 +24,7 @@ pub struct View {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ViewError {
     /// The ring has no members, or more than the protocol can list.
-    #[error("a view has 1 to 1024 members, not {0}")]
+    #[error("a membership must have 1 to 1024 members, not {0}")]
     Size(usize),
 }
 

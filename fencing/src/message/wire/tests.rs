@@ -178,11 +178,11 @@ proptest! {
 fn errors_say_where() {
     assert_eq!(
         Message::parse(b"UF\x01").unwrap_err().to_string(),
-        "the message ends at byte 3 within the kind of message"
+        "fencer message truncated at byte 3 while reading the kind of message"
     );
     assert_eq!(
         Message::parse(b"UF\x09\x01").unwrap_err().to_string(),
-        "byte 3: 9 is no version known here"
+        "malformed fencer message at byte 3: invalid value (9) for protocol version"
     );
     let mut bytes = Message::HistoryCleanup { target: None }.encode();
     bytes.push(0);

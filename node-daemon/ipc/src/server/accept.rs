@@ -36,14 +36,16 @@ impl Transport {
         match self.listeners[index].1.accept() {
             Ok((stream, _)) => {
                 if let Err(error) = self.enter(index, stream, is_allowed) {
-                    log::warn!("ipc: {endpoint}: {error}");
+                    log::warn!("ipc: {endpoint}: failed to set up a connection: {error}");
                 }
                 true
             }
             Err(error) if matches!(error.kind(), Interrupted | ConnectionAborted) => true,
             Err(error) if error.kind() == WouldBlock => false,
             Err(error) => {
-                log::warn!("ipc: {endpoint}: {error}");
+                log::warn!(
+                    "ipc: {endpoint}: failed to accept a connection: {error}; retrying shortly"
+                );
                 self.accept_again = Some(self.now + EXHAUSTED);
                 false
             }

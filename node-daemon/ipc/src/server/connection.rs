@@ -136,7 +136,7 @@ impl Connection {
         token: Token,
     ) -> io::Result<usize> {
         let State::Asking { request } = self.state else {
-            return Err(io::Error::other("a client that does not wait to be let in"));
+            return Err(io::Error::other("the client is not waiting for admission"));
         };
         let (client, number) = (self.client, self.setup.as_raw_fd());
         if let Road::Memory { most } = road {
@@ -287,5 +287,5 @@ fn is_hung_up(setup: &mut UnixStream) -> io::Result<bool> {
             Err(error) => return Err(error),
         }
     }
-    Err(io::Error::other("a client that floods its setup socket"))
+    Err(io::Error::other("the client is flooding its setup socket"))
 }

@@ -139,14 +139,14 @@ impl Datagrams {
             });
             if sender != Some(self.uid) {
                 log::warn!(
-                    "ipc: a message of user {sender:?} on a connection of user {}",
+                    "ipc: dropped a message from user {sender:?} on a connection that belongs to user {}",
                     self.uid
                 );
                 continue;
             }
             if received.bytes > self.size {
                 let size = self.size;
-                return Err(io::Error::other(format!("a message of more than {size} bytes")));
+                return Err(io::Error::other(format!("message exceeds the limit of {size} bytes")));
             }
             return Ok(Some(received.bytes));
         }

@@ -54,7 +54,10 @@ pub(super) fn clear() {
         if server(&entry.file_name().to_string_lossy()).is_some_and(has_ended)
             && let Err(error) = std::fs::remove_dir_all(entry.path())
         {
-            log::info!("ipc: {}: {error}", entry.path().display());
+            log::warn!(
+                "ipc: failed to remove stale shared-memory directory {}: {error}",
+                entry.path().display()
+            );
         }
     }
 }
@@ -79,7 +82,10 @@ impl Drop for Directory {
     fn drop(&mut self) {
         match std::fs::remove_dir_all(&self.0) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                log::info!("ipc: {}: {error}", self.0.display());
+                log::warn!(
+                    "ipc: failed to remove shared-memory directory {}: {error}",
+                    self.0.display()
+                );
             }
             _ => {}
         }

@@ -267,7 +267,7 @@ impl Transport {
         if let Some(connection) = self.connections.get_mut(&id)
             && let Err(error) = connection.refuse(errno)
         {
-            log::debug!("ipc: a refusal was not taken: {error}");
+            log::debug!("ipc: failed to send the rejection to a client: {error}");
         }
         self.close(id);
     }
@@ -354,7 +354,7 @@ impl Transport {
         let mut total: usize = waiting.iter().map(|(_, held, _)| held).sum();
         while let Some((_, held, id)) = waiting.pop().filter(|_| total > most) {
             total -= held;
-            self.fail(id, &io::Error::other("too much waits for all clients together"));
+            self.fail(id, &io::Error::other("the data queued for all clients exceeds the limit"));
         }
     }
 
@@ -396,7 +396,10 @@ impl Transport {
 
     fn fail(&mut self, id: ConnectionId, error: &io::Error) {
         if let Some(connection) = self.connections.get(&id) {
-            log::info!("ipc: {}: {error}", self.listeners[connection.endpoint].0);
+            log::info!(
+                "ipc: {}: closing a client connection: {error}",
+                self.listeners[connection.endpoint].0
+            );
         }
         self.lose(id);
     }

@@ -45,7 +45,7 @@ impl Outbox {
         self.flush()?;
         if self.waiting.len() > MAX_FRAMES || self.bytes > MAX_BYTES {
             let behind =
-                format!("{} messages wait for a client that does not read", self.waiting.len());
+                format!("the client is not reading; {} messages are queued", self.waiting.len());
             return Err(io::Error::other(behind));
         }
         Ok(())

@@ -122,7 +122,7 @@ impl Rings {
             Channel::Event => self.untold += self.events.send(packets)?,
         }
         if self.held() > self.most {
-            let behind = format!("{} bytes wait for a client that does not read", self.held());
+            let behind = format!("the client is not reading; {} bytes are queued", self.held());
             return Err(io::Error::other(behind));
         }
         Ok(())
@@ -158,7 +158,7 @@ impl Rings {
         }
         match self.requests.read()? {
             Some(message) if message.len() > self.size => {
-                Err(io::Error::other(format!("a message of more than {} bytes", self.size)))
+                Err(io::Error::other(format!("message exceeds the limit of {} bytes", self.size)))
             }
             message => Ok(message),
         }

@@ -63,7 +63,7 @@ impl<S: StateMachine> Node<S> {
         let listener = transport::listen(own.1)?;
         let seed = ring::rand::generate(&SystemRandom::new())
             .map(|bytes| u64::from_le_bytes(bytes.expose()))
-            .map_err(|_| Error::system(std::io::Error::other("no random numbers")))?;
+            .map_err(|_| Error::system(std::io::Error::other("failed to get random numbers")))?;
         let (timeout, compaction) =
             (cluster.timeout(), COMPACTION + seed as usize % (COMPACTION / 2));
         // Terms are the fencing tokens, which should also rise when a lost cluster is created again.

@@ -110,7 +110,7 @@ fn a_failover_a_question_and_a_what_if() {
     browser.wait_for("document.getElementById('if').dataset.ms");
     assert_eq!(browser.evaluate(&cell("shop", 2)), json!("● 2 → –"));
     let told = browser.evaluate("document.getElementById('if').innerText").to_string();
-    assert!(told.contains("the cluster comes to rest"), "{told}");
+    assert!(told.contains("the cluster reaches a stable state"), "{told}");
     browser.evaluate("[...document.querySelectorAll('#if button')].find((b) => b.textContent.startsWith('And then')).click()");
     browser.wait_for("document.getElementById('survey').dataset.tried");
     picture(&mut browser, "page-what-if.png");
@@ -310,5 +310,5 @@ fn with_tls_and_a_token_others_are_let_in() {
         String::from_utf8_lossy(&output.stdout).into_owned()
     };
     assert!(ask("node1.example", "/api/state").contains("\"web\""));
-    assert!(ask("rebound.example", "/api/state").contains("not called by that name"));
+    assert!(ask("rebound.example", "/api/state").contains("Host header not allowed"));
 }

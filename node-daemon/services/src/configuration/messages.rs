@@ -79,7 +79,7 @@ impl Request {
             1 => Request::EnableLinks,
             2 => {
                 let length = usize::from(fields.u16(24)?).min(256);
-                let reason = fields.text(26, length).unwrap_or("no reason was given in words");
+                let reason = fields.text(26, length).unwrap_or("no readable reason given");
                 Request::Kill { node: fields.u32(16)?, reason: reason.to_owned() }
             }
             3 => Request::Stop(match fields.u32(16)? {

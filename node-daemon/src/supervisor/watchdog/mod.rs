@@ -58,7 +58,7 @@ impl Guard {
         if let Some(thread) = self.thread.take()
             && thread.join().is_err()
         {
-            log::error!("watchdog: its feeder has failed");
+            log::error!("watchdog: the keepalive thread panicked");
         }
     }
 }
@@ -66,7 +66,9 @@ impl Guard {
 impl Drop for Guard {
     fn drop(&mut self) {
         if self.thread.is_some() {
-            log::error!("watchdog: armed and not fed any more; it resets this machine");
+            log::error!(
+                "watchdog: keepalives stopped while the watchdog is armed; it will reset this host"
+            );
             self.end(Mail::Detach(Room::Messaging));
         }
     }
@@ -99,7 +101,7 @@ pub(super) fn guard(
         let watchdog = HardwareWatchdog::arm(&settings.device, device)?;
         let (path, time) = (settings.device.display(), settings.timeout.as_secs());
         log::info!(
-            "watchdog: {path} is armed with {}s, to reset this machine within twice {time}s",
+            "watchdog: {path} is armed with a device timeout of {}s; a failed host is reset within twice the watchdog timeout of {time}s",
             device.as_secs()
         );
         Ok(watchdog)
@@ -120,10 +122,12 @@ fn begin<W: Watchdog + Send + 'static>(
     let me = keeper.me;
     let thread = thread::Builder::new().name("watchdog".to_owned()).spawn(move || {
         if let Err(error) = lrm::driver::run_first() {
-            log::info!("watchdog: its feeder has no precedence: {error}");
+            log::warn!(
+                "watchdog: failed to raise the scheduling priority of the keepalive thread: {error}"
+            );
         }
         if let Err(error) = keeper.keep(&inbox) {
-            log::error!("watchdog: {error}");
+            log::error!("watchdog: keepalives failed: {error}; requesting self-fencing");
             send_news(&news, News::Ended(Room::Watchdog, Ending::Panic));
         }
     })?;
@@ -155,7 +159,7 @@ impl<W: Watchdog, A: Fn() -> Result<W, WatchdogError>> Keeper<W, A> {
             if awake_until.is_some_and(|limit| time_asleep() > limit) {
                 awake_until = None;
                 log::error!(
-                    "watchdog: not fed any more: this machine slept, and may have been given up"
+                    "watchdog: this host was suspended and may have been declared dead; stopping keepalives to self-fence"
                 );
                 vigil.tell(now(), FeederInput::MustReset, &mut duties);
             }

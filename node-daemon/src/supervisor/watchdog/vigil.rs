@@ -74,7 +74,10 @@ impl Vigil {
         }
         if !self.missing.is_empty() && !self.is_told {
             let names: Vec<&str> = self.missing.iter().map(|room| room.name()).collect();
-            log::warn!("watchdog: not fed until these are well: {}", names.join(", "));
+            log::warn!(
+                "watchdog: keepalives suspended until these subsystems pass the health check: {}",
+                names.join(", ")
+            );
             self.is_told = true;
         }
         self.round += 1;
@@ -94,7 +97,7 @@ impl Vigil {
         let counts = answer.round == self.round && answer.is_fit && self.missing.remove(&room);
         if counts && self.missing.is_empty() {
             if std::mem::take(&mut self.is_told) {
-                log::info!("watchdog: fed again");
+                log::info!("watchdog: keepalives resumed");
             }
             let output = self.feeder.confirm(now, self.asked);
             self.carry_out(output, duties);

@@ -131,7 +131,9 @@ impl RingLoop {
                 self.messaging.order_end(member.into());
                 Answer::default()
             }
-            None => Answer::refused(Code::NotExist, &format!("node {node} is not in the ring")),
+            None => {
+                Answer::refused(Code::NotExist, &format!("node {node} is not a member of the ring"))
+            }
         }
     }
 
@@ -170,7 +172,7 @@ impl RingLoop {
                     continue;
                 }
                 Wanted::Kill { node, reason } => {
-                    log::warn!("a program has node {node} end: {reason}");
+                    log::warn!("a corosync client requested that node {node} be killed: {reason}");
                     Order::Kill(node.get())
                 }
                 Wanted::Key { key, value } => {

@@ -111,7 +111,10 @@ impl Programs {
                     if let Err(refused) =
                         admitted.and_then(|()| services.connect(number, service, client, node))
                     {
-                        log::info!("{endpoint}: process {} is not let in: {refused}", client.pid);
+                        log::info!(
+                            "{endpoint}: rejected IPC connection from process {}: {refused}",
+                            client.pid
+                        );
                         self.transport.refuse(id, refused.errno());
                     } else if self.transport.admit(id, None).is_some() {
                         self.connections.insert(number, id);

@@ -184,15 +184,17 @@ fn read(directory: &impl Directory, file: usize) -> Option<Vec<u8>> {
         Ok(bytes) => bytes,
         Err(error) => {
             if error.kind() != io::ErrorKind::NotFound {
-                log::error!("cib: {}: {error}; what it says is lost", path.display());
+                log::error!(
+                    "cib: failed to read journal {}: {error}; the CIB changes in it are lost",
+                    path.display()
+                );
             }
             return None;
         }
     };
     if bytes.starts_with(ANY_MAGIC.as_bytes()) && !bytes.starts_with(MAGIC.as_bytes()) {
         log::error!(
-            "cib: {}: a journal of another version of this program; what it says is not \
-             read; the program that wrote it can",
+            "cib: ignoring journal {}: unsupported format version; only the release that wrote it can read its changes",
             path.display()
         );
     }
@@ -225,9 +227,7 @@ pub fn replay(directory: &impl Directory, base: Document) -> (Document, Certific
     let Some(found) = found.max_by_key(|found| found.turn.number) else {
         if highest > 0 {
             log::warn!(
-                "cib: {}: it was changed while this node was stopped, and is taken as it is. At a join the CIB of \
-                 nodes that have been in the cluster since goes before it: if the change is missing then, make it \
-                 again with cibadmin",
+                "cib: {} was changed while this node was stopped; loading it as is. On joining, the CIB of nodes that stayed in the cluster takes precedence; if the change is then missing, repeat it with cibadmin",
                 directory.path().join("cib.xml").display()
             );
         }
@@ -241,7 +241,9 @@ pub fn replay(directory: &impl Directory, base: Document) -> (Document, Certific
             Ok(changed) => (document, certificate) = (changed, record.certificate),
             Err(error) => {
                 let name = NAMES[turn.file];
-                log::error!("cib: {name}: {error}; what follows is lost");
+                log::error!(
+                    "cib: failed to replay a record of journal {name}: {error}; this change and all later ones are lost"
+                );
                 break;
             }
         }

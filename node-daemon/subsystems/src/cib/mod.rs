@@ -49,7 +49,9 @@ impl CibManager {
             Loaded::Found(document, certificate) => (document, certificate),
             Loaded::Nothing => (apply::empty(schema), Certificate::default()),
             Loaded::Unusable(error) => {
-                log::error!("cib: {error}; the cluster's copy will be taken");
+                log::error!(
+                    "cib: no usable CIB on disk: {error}; starting empty until the CIB is synced from the cluster"
+                );
                 (apply::empty(schema), Certificate::default())
             }
         };
@@ -179,7 +181,7 @@ impl Subsystem for CibManager {
                 self.step(now, self.disk(), out);
                 return out.end(Ending::Done);
             }
-            other => return log::warn!("cib: unexpected {other:?}"),
+            other => return log::warn!("cib: ignoring unexpected message {other:?}"),
         };
         self.step(now, input, out);
     }

@@ -39,7 +39,9 @@ pub enum LoadError {
         reason: String,
     },
     /// The file's digest does not match its `.sig` file.
-    #[error("{path}: the content does not match its digest; it was changed by hand or by a fault")]
+    #[error(
+        "{path}: the content does not match its digest; the file was edited manually or is corrupt"
+    )]
     Modified {
         /// Path of the file.
         path: PathBuf,
@@ -148,7 +150,7 @@ impl<D: Directory> CibFiles<D> {
             Ok(_) => Err(LoadError::Modified { path }),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 log::warn!(
-                    "cib: {}: there is no digest; the file is taken as it is",
+                    "cib: {} has no digest (.sig) file; loading it without verification",
                     path.display()
                 );
                 Ok(Some(document))
@@ -175,11 +177,11 @@ impl<D: Directory> CibFiles<D> {
             }
             for name in ["cib.xml", "cib.xml.sig"] {
                 if let Err(error) = self.directory.rename(name, &format!("{aside}/{name}")) {
-                    log::warn!("cib: {name} stays where it is: {error}");
+                    log::warn!("cib: failed to move the unusable {name} aside: {error}");
                 }
             }
             log::error!(
-                "cib: what was on disk is now in {}. If it was changed by hand and is to be used: stop this node, \
+                "cib: moved the unusable CIB to {}. To use it after a manual edit: stop this node, \
                  copy cib.xml from there to {}, remove cib.xml.sig there, and start again",
                 self.directory.path().join(aside).display(),
                 self.directory.path().display()
@@ -236,7 +238,9 @@ impl<D: Directory> CibFiles<D> {
     /// Puts the new CIB in the place of the present one.
     fn replace(&self) -> io::Result<()> {
         if let Err(error) = self.back_up() {
-            log::warn!("cib: the former version is not kept: {error}");
+            log::warn!(
+                "cib: failed to back up the previous CIB: {error}; replacing it without a backup"
+            );
         }
         // Between the two renames the digest is the former one's: then the new pair is completed.
         self.directory.rename("cib.new", "cib.xml")?;
@@ -284,17 +288,20 @@ impl<D: Directory> CibFiles<D> {
         };
         if let Some(document) = self.half_replaced() {
             if let Err(error) = self.complete() {
-                log::warn!("cib: {}", self.named(&error));
+                log::warn!(
+                    "cib: failed to complete an interrupted CIB write: {}",
+                    self.named(&error)
+                );
             }
             return found(document);
         }
         if let Some(error) = &error {
-            log::error!("cib: {error}");
+            log::error!("cib: failed to load the CIB: {error}; trying backups");
             self.set_aside();
         }
         for name in self.backups() {
             if let Ok(Some(document)) = self.read(&name) {
-                log::warn!("cib: using the former version {name}");
+                log::warn!("cib: loaded backup {name} because cib.xml is missing or unusable");
                 return found(document);
             }
         }

@@ -289,7 +289,7 @@ impl<T: Fn()> Writer<T> {
         }
         self.whole_at = None;
         if self.overdue.take().is_some() {
-            log::warn!("cib: the disk takes the CIB again; nothing is missing on it");
+            log::warn!("cib: disk writes succeed again; the CIB on disk is up to date");
         }
         Written { kept: true, failure: None }
     }
@@ -299,7 +299,7 @@ impl<T: Fn()> Writer<T> {
         let appended = records.map(|records| self.files.append(records));
         appended.is_some_and(|appended| {
             appended.unwrap_or_else(|error| {
-                log::warn!("cib: the journal cannot be continued: {error}");
+                log::warn!("cib: failed to append to the journal: {error}");
                 false
             })
         })
@@ -313,13 +313,13 @@ impl<T: Fn()> Writer<T> {
         }
         self.overdue = Some(Instant::now());
         let consequence = match health {
-            Health::Well => "changes go to the journal, which has room for some",
+            Health::Well => "changes are persisted in the journal until it is full",
             Health::Scarce => "the journal is almost full, so changes by clients are refused",
             Health::Failing => {
-                "what has changed is in the memory of the cluster's nodes only, and changes by clients are refused"
+                "recent changes are in memory only, and changes by clients are refused"
             }
         };
-        log::error!("cib: {error}; {consequence}; the disk is tried again all the time");
+        log::error!("cib: failed to write the CIB to disk: {error}; {consequence}; retrying");
     }
 
     /// Tells what came of it. False at the end, when nothing more can be done.

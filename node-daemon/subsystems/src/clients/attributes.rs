@@ -36,7 +36,10 @@ impl Clients {
         }
         let privileged = session.access.privileged;
         if task == "peer-remove" && !privileged {
-            log::warn!("ipc: attrd: {} may not remove nodes", session.access.user);
+            log::warn!(
+                "ipc: attrd: permission denied: user {} may not remove nodes",
+                session.access.user
+            );
             return self.acknowledge(id, &message, 4);
         }
         // An update is acknowledged even when the client did not ask for it.
@@ -65,7 +68,7 @@ impl Clients {
             AttributesAnswer::Accepted { .. } => self.acknowledge_always(id, question, 112),
             AttributesAnswer::TimedOut { .. } => self.acknowledge_always(id, question, 124),
             AttributesAnswer::Refused { reason, .. } => {
-                log::info!("ipc: attrd: refused: {reason}");
+                log::info!("ipc: attrd: rejected a client request: {reason}");
                 self.acknowledge_always(id, question, 76);
             }
             AttributesAnswer::Values { name, values, .. } => {

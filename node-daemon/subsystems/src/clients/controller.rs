@@ -38,19 +38,26 @@ impl Clients {
     ) {
         self.acknowledge(id, &message, 112);
         let Some(request) = Request::read(document) else {
-            return log::info!("ipc: crmd: a message without crm_task");
+            return log::warn!("ipc: crmd: ignoring a client message without crm_task");
         };
         if request.task == "hello" {
             return self.hello(id, document);
         }
         let Some(session) = self.sessions.get(&id) else { return };
         if session.client.is_none() && request.task != "rm_node_cache" {
-            log::info!("ipc: crmd: {} did not say hello", session.access.pid);
+            log::warn!(
+                "ipc: crmd: process {} sent a request before its hello message; disconnecting it",
+                session.access.pid
+            );
             return self.close(id);
         }
         let changes = matches!(request.task.as_str(), "lrm_fail" | "probe_again" | "rm_node_cache");
         if changes && !session.access.privileged {
-            log::warn!("ipc: crmd: {} may not {}", session.access.user, request.task);
+            log::warn!(
+                "ipc: crmd: permission denied: user {} may not request {}; disconnecting the client",
+                session.access.user,
+                request.task
+            );
             return self.close(id);
         }
         self.controller_request(
@@ -134,7 +141,7 @@ impl Clients {
                 let (node, resource, agent) = (node.clone(), resource.clone(), agent.clone());
                 ControllerRequest::Fail { token, node, resource, agent }
             }),
-            _ => log::info!("ipc: crmd: {task} is not understood"),
+            _ => log::warn!("ipc: crmd: ignoring unsupported or incomplete request {task}"),
         }
     }
 

@@ -200,12 +200,18 @@ impl Clients {
             return self.relay_message(id, message);
         }
         let Ok(document) = Document::parse(&message.text) else {
-            log::info!("ipc: {endpoint}: {} sent what is no XML", session.name());
+            log::warn!(
+                "ipc: {endpoint}: rejected a request from client {}: invalid XML",
+                session.name()
+            );
             return self.acknowledge(id, &message, 76);
         };
         let session = &self.sessions[&id];
         if self.pending_of(session) >= MAX_PENDING {
-            log::warn!("ipc: {endpoint}: {} has {MAX_PENDING} pending requests", session.name());
+            log::warn!(
+                "ipc: {endpoint}: client {} has {MAX_PENDING} pending requests; disconnecting it",
+                session.name()
+            );
             return self.close(id);
         }
         match endpoint {
@@ -250,7 +256,7 @@ impl Clients {
             Body::Membership(_) | Body::GroupView(_) => {}
             other => match other.extension() {
                 Some(notice) => self.presence_changed(&notice, out),
-                None => log::debug!("ipc: nothing to do about {other:?}"),
+                None => log::debug!("ipc: ignoring message {other:?}"),
             },
         }
         self.fail_unanswerable(now, out);
@@ -329,7 +335,10 @@ impl Clients {
         match parts::frames(number, flags, session.layout, text, session.size) {
             Ok(frames) => self.actions.push_back(Action::Send { session: id, channel, frames }),
             Err(error) => {
-                log::error!("ipc: {} cannot be answered: {error}", session.name());
+                log::error!(
+                    "ipc: failed to encode a message for client {}: {error}; disconnecting it",
+                    session.name()
+                );
                 self.close(id);
             }
         }

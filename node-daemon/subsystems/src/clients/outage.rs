@@ -51,7 +51,10 @@ impl Clients {
         let Some(pending) = self.pending.get(&token) else { return };
         let server = pending.kind.server();
         if let Some(session) = self.sessions.get(&pending.session) {
-            log::info!("ipc: failed a request of {}: {server} is not running", session.name());
+            log::warn!(
+                "ipc: request from client {} failed: subsystem {server} is not running",
+                session.name()
+            );
         }
         let not_connected = CibAnswer { token, result: Err(CibError::NotConnected) };
         match pending.kind {

@@ -109,7 +109,7 @@ impl Server {
             let largest = holding.max_by_key(|(_, guest)| (!guest.privileged, guest.held));
             let Some(largest) = largest.map(|(id, _)| *id) else { return };
             log::warn!(
-                "ipc: more than {} bytes wait; the client for which the most do loses its connection",
+                "ipc: client buffers exceed {} bytes in total; disconnecting the client with the largest backlog",
                 self.most
             );
             self.close(largest);
@@ -120,7 +120,9 @@ impl Server {
     fn receive_client(&mut self, id: ConnectionId, endpoint: &str, client: super::Credentials) {
         let Some(access) = self.authority.access(client) else {
             let (pid, uid) = (client.pid, client.uid);
-            log::warn!("ipc: {endpoint}: process {pid} of user {uid} may not connect");
+            log::warn!(
+                "ipc: {endpoint}: permission denied: process {pid} of user {uid} may not connect"
+            );
             return self.transport.refuse(id, EACCES);
         };
         let known = Endpoint::ALL.into_iter().find(|known| known.name() == endpoint);
@@ -149,7 +151,10 @@ impl Server {
             match guest.assembly.take(bytes) {
                 Ok(message) => messages.extend(message),
                 Err(error) => {
-                    log::info!("ipc: {}: {error}", guest.endpoint);
+                    log::warn!(
+                        "ipc: {}: invalid message: {error}; disconnecting the client",
+                        guest.endpoint
+                    );
                     return self.close(id);
                 }
             }

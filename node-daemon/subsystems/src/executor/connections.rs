@@ -310,7 +310,8 @@ impl Connections {
             }
             ("reload" | "reload-agent", _) => Outcome::OK,
             (action, _) => {
-                let reason = format!("a connection knows no action `{action}`");
+                let reason =
+                    format!("a remote connection resource does not support action `{action}`");
                 Outcome::new(OcfExit::Unimplemented, ExecStatus::Error, reason)
             }
         };
@@ -358,7 +359,7 @@ impl Connections {
                 self.ended(now, run, Outcome::OK);
             }
             (LinkEvent::Failed { reason, is_final }, Phase::Opening(opening)) => {
-                log::info!("executor: {node} cannot be connected: {reason}");
+                log::warn!("executor: failed to connect to remote node {node}: {reason}");
                 let left = opening.until.saturating_sub(now.elapsed);
                 if !is_final && left > TOO_LATE {
                     opening.again = Some(now.elapsed + PAUSE);
@@ -375,7 +376,9 @@ impl Connections {
                 }
             }
             (LinkEvent::TakenOver, Phase::Open { given_away, .. }) if !*given_away => {
-                log::warn!("executor: another node has taken the connection to {node}");
+                log::warn!(
+                    "executor: another cluster node took over the connection to remote node {node}; closing ours"
+                );
                 self.links.order(now, &node, LinkOrder::Close);
                 self.broken(now, &node);
             }
@@ -414,7 +417,9 @@ impl Connections {
         let Some(connection) = self.table.get(node) else { return };
         for request in connection.monitors.values().cloned().collect::<Vec<_>>() {
             if let Err(error) = self.core.execute(now.into(), CONTROLLER, request) {
-                log::debug!("executor: {error}");
+                log::debug!(
+                    "executor: failed to run the monitor of remote connection {node} early: {error}"
+                );
             }
         }
     }

@@ -132,7 +132,7 @@ impl Conversation {
             }
             (Asked::Hello, _) => {
                 let reason =
-                    format!("the executor does not want to speak with us ({})", reply.code);
+                    format!("the remote executor rejected the handshake (code {})", reply.code);
                 self.events.push_back(LinkEvent::Failed { reason, is_final: true });
             }
             (Asked::Execute { agent, request, again: false }, _) if reply.code == NO_DEVICE => {
@@ -141,7 +141,8 @@ impl Conversation {
                 self.execute(agent, request, true);
             }
             (Asked::Execute { agent, request, .. }, _) if reply.code < 0 => {
-                let reason = format!("the executor refuses the operation ({})", reply.code);
+                let reason =
+                    format!("the remote executor rejected the operation (code {})", reply.code);
                 let outcome = Outcome::new(OcfExit::Error, ExecStatus::Error, reason);
                 let result = refused(*request, reply.call, outcome).of_agent(agent);
                 self.events.push_back(LinkEvent::Completed(Box::new(result)));

@@ -184,7 +184,10 @@ impl LocalExecutor for RealExecutor {
 
     fn alert(&mut self, _: Now, alert: Alert) -> Result<(), ExecuteError> {
         if self.no_alert_user {
-            log::error!("executor: alert {}: this machine has no user for alerts", alert.id);
+            log::error!(
+                "executor: cannot run alert {}: this node has no unprivileged user to run alert agents as",
+                alert.id
+            );
             return Ok(());
         }
         self.driver.alert(alert).map(drop)
@@ -204,7 +207,7 @@ impl LocalExecutor for RealExecutor {
 
     fn turn(&mut self, _: Now) {
         if let Err(error) = self.driver.turn(Some(Duration::ZERO)) {
-            log::error!("executor: {error}");
+            log::error!("executor: failed to poll running agents: {error}");
         }
     }
 

@@ -278,7 +278,9 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
             let ask = || match local.metadata(now, CONTROLLER, Arc::new(agent.clone())) {
                 Ok(()) => true,
                 Err(error) => {
-                    log::warn!("executor: metadata of {agent}: {error}");
+                    log::warn!(
+                        "executor: failed to request the metadata of agent {agent}: {error}"
+                    );
                     false
                 }
             };
@@ -356,7 +358,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
         let timeout = Duration::from_millis(run.timeout_ms);
         let alert = Alert { id: run.id, path: run.path.into(), environment, timeout };
         if let Err(error) = self.local.alert(now, alert) {
-            log::warn!("executor: {error}");
+            log::warn!("executor: failed to start an alert agent: {error}");
         }
     }
 
@@ -365,7 +367,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
             EventKind::Completed(result) => self.completed(ExecutorPlace::Here, &result, out),
             EventKind::Metadata { agent, result, .. } => self.learn(now, &agent, result, out),
             EventKind::Alerted { alert, outcome } if !outcome.is_ok() => {
-                log::warn!("executor: alert {}: {}", alert.id, outcome.exit.text());
+                log::warn!("executor: alert {} failed: {}", alert.id, outcome.exit.text());
             }
             EventKind::Alerted { .. }
             | EventKind::Registered { .. }
@@ -383,7 +385,9 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
         let answer =
             result.and_then(|xml| AgentMetadata::from_xml(&xml).map_err(|e| e.to_string()));
         if let Err(error) = &answer {
-            log::info!("executor: no metadata of {agent}: {error}");
+            log::warn!(
+                "executor: failed to get the metadata of agent {agent}: {error}; continuing without it"
+            );
         }
         for (place, request) in self.agents.learn(agent, answer.ok()) {
             match request {

@@ -148,7 +148,11 @@ impl NetworkLinks {
             Stage::Seeking(_) if !link.addresses.is_empty() => return self.connect(node),
             Stage::Seeking(found) => match found.try_recv() {
                 Ok(Ok(addresses)) if addresses.is_empty() => {
-                    return self.fail(node, "the name has no address".to_owned(), false);
+                    return self.fail(
+                        node,
+                        "the host name resolves to no address".to_owned(),
+                        false,
+                    );
                 }
                 Ok(Ok(addresses)) => {
                     link.addresses.extend(addresses);
@@ -156,7 +160,7 @@ impl NetworkLinks {
                 }
                 Ok(Err(error)) => return self.fail(node, error.to_string(), false),
                 Err(TryRecvError::Disconnected) => {
-                    return self.fail(node, "the resolver is gone".to_owned(), false);
+                    return self.fail(node, "the name resolver thread exited".to_owned(), false);
                 }
                 Err(TryRecvError::Empty) => Ok(()),
             },
@@ -175,7 +179,7 @@ impl NetworkLinks {
         let is_open = link.until.is_none();
         match exchanged {
             Err(error) if is_open => {
-                log::info!("executor: {node}: {error}");
+                log::warn!("executor: lost the connection to remote node {node}: {error}");
                 self.links.remove(node);
                 self.events.push_back((node.to_owned(), LinkEvent::Lost));
             }
@@ -184,7 +188,7 @@ impl NetworkLinks {
                 self.connect(node);
             }
             Ok(()) if link.until.is_some_and(|until| until <= self.now) => {
-                self.fail(node, "no answer in time".to_owned(), false);
+                self.fail(node, "connection timed out".to_owned(), false);
             }
             Ok(()) => {}
         }
@@ -203,7 +207,9 @@ fn exchange(
         }
         match executor.receive()? {
             Some(Ok(message)) => conversation.received(message),
-            Some(Err(error)) => log::warn!("executor: a remote executor said: {error}"),
+            Some(Err(error)) => {
+                log::warn!("executor: ignoring an invalid message from a remote executor: {error}")
+            }
             None => return Ok(()),
         }
     }

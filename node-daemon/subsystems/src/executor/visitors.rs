@@ -42,7 +42,9 @@ impl Visitors {
         match message {
             ProxyMessage::Open { session, service } => {
                 if self.table.len() >= MOST {
-                    log::warn!("executor: {node}: {MOST} programs on remote nodes are connected");
+                    log::warn!(
+                        "executor: rejected a client on remote node {node}: limit of {MOST} proxied clients reached"
+                    );
                     return Some(ProxyMessage::Close { session });
                 }
                 self.last += 1;
@@ -83,7 +85,9 @@ impl Visitors {
         let payload = |text: &HiddenText| match Payload::new(&text.0) {
             Ok(payload) => Some(payload),
             Err(error) => {
-                log::error!("executor: an answer cannot travel: {error}");
+                log::error!(
+                    "executor: failed to encode a message for a client on a remote node: {error}; dropping it"
+                );
                 None
             }
         };

@@ -39,7 +39,10 @@ impl BootMark {
         if !self.is_set()
             && let Err(error) = written()
         {
-            log::error!("{}: that services run here cannot be kept: {error}", self.path.display());
+            log::error!(
+                "fencer: failed to write {}: {error}; a restarted fencer will not know that resources may be running here",
+                self.path.display()
+            );
         }
     }
 
@@ -48,7 +51,10 @@ impl BootMark {
         if let Err(error) = fs::remove_file(&self.path)
             && error.kind() != io::ErrorKind::NotFound
         {
-            log::error!("{}: {error}", self.path.display());
+            log::error!(
+                "fencer: failed to remove {} after a clean shutdown: {error}",
+                self.path.display()
+            );
         }
     }
 }

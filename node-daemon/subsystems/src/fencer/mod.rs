@@ -263,7 +263,7 @@ impl<A: FenceAgents> FencerRoom<A> {
         let FenceRequest { token, client, task } = request;
         events::requested(&client, &task, out);
         if self.calls.len() >= MAX_CALLS {
-            let result = result_of(&Outcome::invalid(1, "too many requests wait"));
+            let result = result_of(&Outcome::invalid(1, "too many pending fencing requests"));
             return out.reply(from, FenceAnswer::Ended { token, result });
         }
         let (request, then_monitor) = match translate(task) {
@@ -412,7 +412,7 @@ impl<A: FenceAgents> FencerRoom<A> {
             Output::Reply { call, response } => self.answered(now, call.call, response, out),
             Output::Notify(notification) => self.notify(notification, out),
             Output::SelfFence { action } => {
-                log::error!("fencer: this node fences itself ({action})");
+                log::error!("fencer: self-fencing this node ({action})");
                 out.end(Ending::Panic);
             }
             Output::Log(line) => log::log!(line.level, "fencer: {}", line.text),
@@ -454,10 +454,10 @@ impl<A: FenceAgents> FencerRoom<A> {
 fn consequence(mismatch: &WatchdogMismatch) -> &'static str {
     match mismatch {
         WatchdogMismatch::NotActive { .. } => {
-            "this node relies on no watchdog, and has none that would end it when others rely on one"
+            "this node will not use watchdog fencing, and will not self-fence when other nodes assume that it does"
         }
         WatchdogMismatch::TooShort { .. } => {
-            "this node waits long enough for watchdogs like its own; others do only if theirs are like it"
+            "this node waits long enough for its own watchdog timeout; other nodes do so only if they have the same timeout"
         }
     }
 }

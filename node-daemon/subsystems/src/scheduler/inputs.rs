@@ -193,7 +193,7 @@ fn write_all(jobs: &Receiver<Job>) {
             }
         }
         if let Err(error) = write(&job) {
-            log::warn!("scheduler: {} is not kept: {error}", job.path.display());
+            log::warn!("scheduler: failed to save scheduler input {}: {error}", job.path.display());
         }
         // The job holds a whole CIB, which must not stay in memory during the wait.
         drop(job);

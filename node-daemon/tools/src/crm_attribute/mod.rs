@@ -25,24 +25,28 @@ use super::{exit, node};
 pub fn command() -> Command {
     tool("crm_attribute", "Query and update node attributes and cluster options")
         .arg(value("name", 'n', "The attribute's name"))
-        .arg(value("pattern", 'P', "Expression that names of attributes match"))
+        .arg(value("pattern", 'P', "Regular expression that selects attributes by name"))
         .arg(flag("query", 'G', "Show the value"))
         .arg(value("update", 'v', "Set the value").visible_alias("attr-value"))
         .arg(flag("delete", 'D', "Delete the attribute"))
         .arg(optional("delete-attr", "The same as --delete").require_equals(true).hide(true))
-        .arg(value("node", 'N', "A node's attribute").alias("uname").short_alias('U'))
+        .arg(value("node", 'N', "Act on an attribute of this node").alias("uname").short_alias('U'))
         .arg(value("type", 't', "Section of the configuration"))
-        .arg(value("lifetime", 'l', "How long it lasts: reboot or forever"))
-        .arg(optional("promotion", "A promotion score").short('p').value_name("RESOURCE"))
-        .arg(flag("utilization", 'z', "A utilization attribute"))
+        .arg(value("lifetime", 'l', "Lifetime of the attribute: reboot or forever"))
+        .arg(
+            optional("promotion", "Act on the promotion score of a resource")
+                .short('p')
+                .value_name("RESOURCE"),
+        )
+        .arg(flag("utilization", 'z', "Act on a utilization attribute"))
         .arg(value("set-name", 's', "Id of the attribute set"))
         .arg(value("id", 'i', "Id of the attribute").alias("attr-id"))
-        .arg(value("default", 'd', "Value to show if there is none"))
+        .arg(value("default", 'd', "Value to show if the attribute is not set"))
         .arg(flag("quiet", 'q', "Print the value only").short_alias('Q'))
-        .arg(value("wait", 'W', "Wait until done: no, local or cluster"))
+        .arg(value("wait", 'W', "Wait for the change to take effect: no, local or cluster"))
         .arg(long_flag("score", "Accepted for compatibility").hide(true))
         .arg(long_value("list-options", "List the options of a kind: cluster"))
-        .arg(flag("all", 'a', "With --list-options: those that are seldom needed, too"))
+        .arg(flag("all", 'a', "With --list-options: include advanced options"))
         .arg(long_flag("inhibit-policy-engine", "Accepted for compatibility").hide(true))
 }
 
@@ -56,7 +60,7 @@ pub fn master_command() -> Command {
     command()
         .name("crm_master")
         .about("Query, update or delete the promotion score of a resource")
-        .arg(value("resource", 'r', "The resource, instead of the one whose agent calls"))
+        .arg(value("resource", 'r', "Resource to act on (default: that of the calling agent)"))
 }
 
 /// Runs `crm_master`, which manages the node attribute with the promotion score of the calling agent's resource.
@@ -325,11 +329,11 @@ fn tell_attribute_manager(
 
 pub fn standby_command() -> Command {
     tool("crm_standby", "Query and set whether a node is in standby")
-        .arg(flag("query", 'G', "Show whether it is"))
-        .arg(value("update", 'v', "Set it: on or off"))
-        .arg(flag("delete", 'D', "Do not set it any more"))
+        .arg(flag("query", 'G', "Show whether the node is in standby"))
+        .arg(value("update", 'v', "Set standby: on or off"))
+        .arg(flag("delete", 'D', "Delete the standby attribute"))
         .arg(value("node", 'N', "The node").short_alias('U'))
-        .arg(value("lifetime", 'l', "How long it lasts: reboot or forever"))
+        .arg(value("lifetime", 'l', "Lifetime of the attribute: reboot or forever"))
         .arg(value("id", 'i', "Id of the attribute"))
         .arg(flag("quiet", 'q', "Print the value only").short_alias('Q'))
 }

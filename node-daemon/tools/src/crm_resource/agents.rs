@@ -129,7 +129,7 @@ pub fn metadata(of: &str, out: &mut Output) -> u8 {
 fn describe(unit: &str) -> Result<String, String> {
     let found =
         describe_unit(&SystemdConfig::default(), unit).map_err(|error| error.to_string())?;
-    let description = found.ok_or_else(|| format!("there is no unit {unit}"))?;
+    let description = found.ok_or_else(|| format!("systemd unit {unit} not found"))?;
     Ok(systemd_metadata(unit, Some(&description)))
 }
 

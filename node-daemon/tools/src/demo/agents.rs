@@ -24,14 +24,14 @@ const NOT_RUNNING: u8 = 7;
 const ACTIONS: &str = "<actions><action name=\"start\" timeout=\"20s\"/><action name=\"stop\" timeout=\"20s\"/>\
 <action name=\"monitor\" timeout=\"20s\" interval=\"10s\"/><action name=\"meta-data\" timeout=\"5s\"/></actions>";
 
-/// What an agent of the demonstration is called with.
+/// Arguments of a demo agent.
 #[derive(Debug, Clone, Args)]
 pub struct AgentArguments {
-    /// Which: service, presence, fence, serve or janitor
+    /// Agent to run: service, presence, fence, serve or janitor
     pub kind: String,
     /// Directory of the demonstration
     pub directory: PathBuf,
-    /// The action, and what belongs to it
+    /// The action and its arguments
     pub rest: Vec<String>,
 }
 
@@ -100,7 +100,7 @@ fn service(directory: &Path, action: &str) -> io::Result<u8> {
             let end = Instant::now() + Duration::from_secs(10);
             while TcpStream::connect(&address).is_err() {
                 if Instant::now() > end {
-                    return Err(io::Error::other("the service does not listen"));
+                    return Err(io::Error::other("the demo service is not listening"));
                 }
                 thread::sleep(Duration::from_millis(1));
             }
@@ -177,7 +177,7 @@ fn fence(directory: &Path) -> io::Result<u8> {
         "off" | "reboot" => {
             let plain = !target.is_empty() && target.chars().all(char::is_alphanumeric);
             if !plain {
-                return Err(io::Error::other(format!("'{target}' is no node")));
+                return Err(io::Error::other(format!("unknown node '{target}'")));
             }
             let home = directory.join(&target);
             kill_node(&home);

@@ -17,16 +17,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use clap::Args;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 
-/// What to show.
+/// Options of `demo`.
 #[derive(Debug, Clone, Args)]
 pub struct Arguments {
-    /// How many nodes, 2 to 9
+    /// Number of nodes, 2 to 9
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(2..=9))]
     pub nodes: u32,
     /// Leave the cluster running until Ctrl-C
     #[arg(long)]
     pub keep: bool,
-    /// Token time-out in milliseconds: how soon a silent node is given up
+    /// Token timeout in milliseconds, after which a silent node is declared dead
     #[arg(long, value_name = "MS", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(100..=60_000))]
     pub token: u32,
     /// Run the subsystems of a node as threads of one process

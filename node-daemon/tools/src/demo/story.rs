@@ -74,19 +74,19 @@ impl Teller<'_> {
             view.is_idle() && view.online() == count && !answers.instances.is_empty()
         };
         if !self.wait(client, ready) {
-            return Ok(self.give_up("the cluster does not come up"));
+            return Ok(self.give_up("the cluster failed to start"));
         }
-        self.say_good("All nodes are in, everything runs. The service answers.");
+        self.say_good("All nodes are online and all resources are started. The service answers.");
         self.show_change();
         self.pause(Duration::from_millis(1500));
         let answers = client.answers();
         let Some(victim) =
             answers.last().map(|who| who.split(' ').next().unwrap_or(who).to_owned())
         else {
-            return Ok(self.give_up("nobody answers"));
+            return Ok(self.give_up("no node answers"));
         };
         let Some(index) = self.cluster.nodes.iter().position(|node| node.name == victim) else {
-            return Ok(self.give_up("a stranger answers"));
+            return Ok(self.give_up("an unknown node answers"));
         };
         let before = answers.instances.len();
         let killed_at = jiff::Timestamp::now().as_millisecond();
@@ -96,21 +96,21 @@ impl Teller<'_> {
         ));
         let moved = |_: &View, answers: &Answers| answers.instances.len() > before;
         if !self.wait(client, moved) {
-            return Ok(self.give_up("the service does not come back"));
+            return Ok(self.give_up("the service did not recover"));
         }
         self.say_good("The service answers again.");
         let settled = |view: &View, _: &Answers| view.is_idle() && view.online() == count - 1;
         let settled = self.wait(client, settled);
         self.timeline(&victim, killed_at);
         if !settled {
-            return Ok(self.give_up("the cluster does not come to rest"));
+            return Ok(self.give_up("the cluster did not become idle"));
         }
         self.show_change();
         self.say(&format!("Starting {victim} again."));
         self.cluster.start(index)?;
         let whole = |view: &View, _: &Answers| view.is_idle() && view.online() == count;
         if !self.wait(client, whole) {
-            return Ok(self.give_up("the node does not come back"));
+            return Ok(self.give_up("the node did not rejoin"));
         }
         self.say_good(&format!("{victim} is back."));
         self.pause(Duration::from_millis(500));

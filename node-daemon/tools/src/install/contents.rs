@@ -41,16 +41,16 @@ const COMPLETIONS: [(Shell, &str, &str, &str); 3] = [
     (Shell::Fish, "/usr/share/fish/vendor_completions.d", "", ".fish"),
 ];
 
-/// What can be installed by itself, with its manual pages and completions.
+/// A component that can be installed separately, with its manual pages and completions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Part {
-    /// This program and its systemd units
+    /// The binary and its systemd units
     Node,
-    /// Links to it, named like the classic command lines
+    /// Links to the binary, named after the Pacemaker and corosync CLI tools
     Commands,
     /// The names corosync.service, pacemaker.service and pacemaker_remote.service for its units
     Names,
-    /// Of the commands, only pacemaker-remoted
+    /// Only the pacemaker-remoted link
     Remote,
 }
 

@@ -30,10 +30,10 @@ pub struct Arguments {
     /// With --only names: leave the names to Pacemaker if this host may be using it, as a full install does
     #[arg(long, requires = "only", conflicts_with = "remove")]
     keep_stack: bool,
-    /// Say what would be done, and do nothing
+    /// Show the changes without making them
     #[arg(long)]
     dry_run: bool,
-    /// Take away what was installed; configuration, keys and state stay
+    /// Uninstall; configuration, keys and state are kept
     #[arg(long)]
     remove: bool,
 }
@@ -155,7 +155,10 @@ fn tell(arguments: &Arguments, outcome: &Outcome) {
         println!("{verb} {} files.", outcome.done.len());
     }
     if !outcome.foreign.is_empty() && !arguments.remove {
-        println!("{} files of another package stay as they are:", outcome.foreign.len());
+        println!(
+            "{} files belong to another package and were not replaced:",
+            outcome.foreign.len()
+        );
         for path in &outcome.foreign {
             println!("    {}", path.display());
         }
@@ -172,7 +175,7 @@ fn tell(arguments: &Arguments, outcome: &Outcome) {
     }
     println!("Next steps:");
     println!("    understudy check                      # is the configuration right?");
-    println!("    systemctl enable --now {UNIT}     # start this node, now and with the machine");
+    println!("    systemctl enable --now {UNIT}     # start this node now and at boot");
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ pub use policy_engine::options::{cluster, fencing, primitive};
 
 /// Daemons by the names of their programs, with what they are.
 const DAEMONS: [(&str, Daemon, &str); 4] = [
-    ("pacemaker-based", Daemon::Cib, "Options of the configuration's manager"),
+    ("pacemaker-based", Daemon::Cib, "Options of the CIB manager"),
     ("pacemaker-controld", Daemon::Controller, "Options of the controller"),
     ("pacemaker-fenced", Daemon::Fencer, "Parameters of all fence devices"),
     ("pacemaker-schedulerd", Daemon::Scheduler, "Options of the scheduler"),
@@ -154,7 +154,9 @@ pub fn metadata(arguments: &[OsString]) -> u8 {
     }
     let asked = arguments.get(1).is_some_and(|word| word == "metadata") && arguments.len() == 2;
     let Some((name, daemon, about)) = known.filter(|_| asked) else {
-        eprintln!("{program}: a node runs this part itself; here it only says: {program} metadata");
+        eprintln!(
+            "{program}: this subsystem is started by the node; the only supported command is: {program} metadata"
+        );
         return exit::USAGE;
     };
     let all = cluster().into_iter().chain(fencing()).filter(|option| option.daemon == *daemon);

@@ -31,14 +31,17 @@ pub(super) fn read(path: &Path, visit: Visit<'_>) -> io::Result<bool> {
         return entries(BufReader::new(file), visit);
     };
     let started = Command::new(program).arg("-dc").stdin(file).stdout(Stdio::piped()).spawn();
-    let mut child = started
-        .map_err(|error| io::Error::other(format!("it needs the program {program}: {error}")))?;
+    let mut child = started.map_err(|error| {
+        io::Error::other(format!("failed to run {program} to unpack it: {error}"))
+    })?;
     let read = child.stdout.take().map_or(Ok(false), |output| entries(output, visit));
     // The pipe is closed by now, which ends the program.
     match (child.wait()?.code(), read?) {
-        (Some(1), _) => Err(io::Error::other(format!("{program} finds it damaged"))),
+        (Some(1), _) => {
+            Err(io::Error::other(format!("{program} reports that the archive is corrupt")))
+        }
         (_, false) => {
-            Err(io::Error::other(format!("it is no tar archive; unpack it with {program} -d")))
+            Err(io::Error::other(format!("not a tar archive; unpack it with {program} -d")))
         }
         (_, true) => Ok(true),
     }

@@ -38,11 +38,11 @@ const SILENCE: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Arguments {
-    /// A file with a CIB, shown again whenever it changes; a crm_report or a folder of planner inputs; without
+    /// A CIB file (reloaded when it changes), a crm_report archive or a directory of scheduler inputs; without
     /// one, the running cluster
     #[arg(value_name = "CIB|REPORT|FOLDER")]
     cib: Option<PathBuf>,
-    /// Address and port; beyond this machine only with a token, a certificate and a key
+    /// Address and port to listen on; a non-loopback address requires a token, a certificate and a key
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:7680")]
     listen: SocketAddr,
     /// A file with a token of 20 characters or more, which admits users other than you and root; mode 0600 or 0640
@@ -51,7 +51,7 @@ pub struct Arguments {
     /// A file with another such token, which is valid for /metrics only
     #[arg(long, value_name = "FILE")]
     metrics_token_file: Option<PathBuf>,
-    /// A file with the server's certificate, and those between it and its authority (PEM)
+    /// A file with the server's certificate and any intermediate certificates (PEM)
     #[arg(long, value_name = "FILE", requires = "key")]
     certificate: Option<PathBuf>,
     /// A file with the key of the certificate (PEM); mode 0600 or 0640

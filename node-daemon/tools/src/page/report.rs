@@ -99,7 +99,7 @@ impl Found {
         if self.bytes > MOST_BYTES || self.files.len() == MOST_INPUTS {
             let most = MOST_BYTES >> 20;
             return Err(io::Error::other(format!(
-                "it has more than {MOST_INPUTS} inputs or {most} MiB of them; open a shorter time"
+                "it has more than {MOST_INPUTS} inputs or {most} MiB of them; use a report that covers a shorter period"
             )));
         }
         bytes.shrink_to_fit();

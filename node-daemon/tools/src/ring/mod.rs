@@ -20,15 +20,15 @@ use cluster_page::metrics::Ring;
 enum Part {
     /// Show members, links and votes; exit with 2 if there is no quorum
     Status,
-    /// Counters of the ring and of the links
+    /// Show ring and link counters
     Stats,
-    /// Process groups and their members
+    /// Show process groups (CPG) and their members
     Groups,
     /// Reload corosync.conf on all nodes
     Reload,
     /// Set the expected votes of the running cluster
     Expected {
-        /// New expected votes: not fewer than are present, nor so many that quorum is lost
+        /// New expected votes; refused if below the current total votes or if quorum would be lost
         #[arg(value_parser = order::expected_votes, allow_hyphen_values = true)]
         votes: u32,
     },
@@ -84,8 +84,7 @@ fn show(arguments: &Arguments) -> ExitCode {
         Err(error) => {
             let path = report_socket::socket_of(&arguments.state);
             eprintln!(
-                "{} ring: {}: {error}; does a node run with this state directory, and may you \
-                 open it?",
+                "{} ring: {}: {error}; is a node running with this state directory, and do you have permission to access it?",
                 cluster_configuration::program::name(),
                 path.display()
             );
@@ -136,13 +135,10 @@ fn status(report: &RingReport, out: &mut String) -> std::fmt::Result {
                 members.join(" ")
             )?;
         }
-        None => writeln!(out, "No ring: the members are being agreed upon")?,
+        None => writeln!(out, "No ring: a new membership is being formed")?,
     }
     if let Some(time) = report.holds_for_ms {
-        writeln!(
-            out,
-            "The verdict on quorum holds for {time} ms if the token does not come again"
-        )?;
+        writeln!(out, "The quorum state expires in {time} ms unless the token is received again")?;
     }
     for link in &report.links {
         let state = if link.connected { "connected" } else { "DISCONNECTED" };

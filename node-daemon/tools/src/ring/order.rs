@@ -79,8 +79,7 @@ pub(super) fn ask(state: &Path, order: &Order) -> Option<Answer> {
             Ok(answer) => return Some(answer),
             Err(error) => {
                 eprintln!(
-                    "{} ring: no answer: {error}; does a node run with this state directory, and \
-                     may you order it anything?",
+                    "{} ring: no answer: {error}; is a node running with this state directory, and do you have permission to control it?",
                     cluster_configuration::program::name()
                 );
                 return None;

@@ -12,7 +12,7 @@ pub const ABOUT: &str = "Simulate a cluster's response to events";
 pub enum Format {
     /// Nested lists.
     Text,
-    /// The reference's XML.
+    /// XML, as Pacemaker's crm_simulate prints it.
     Xml,
     /// JSON.
     Json,
@@ -38,10 +38,10 @@ pub struct Arguments {
     #[arg(short = 'L', long = "live-check", help_heading = "Input")]
     pub live_check: bool,
 
-    /// Calculate what would be done
+    /// Calculate the transition and show its actions
     #[arg(short = 'R', long, help_heading = "Operations")]
     pub run: bool,
-    /// Calculate what would be done, do it in the simulation, and show the result
+    /// Calculate the transition, simulate its execution, and show the resulting status
     #[arg(short = 'S', long, help_heading = "Operations")]
     pub simulate: bool,
     /// Like --simulate, and store the result in the input file
@@ -56,7 +56,7 @@ pub struct Arguments {
     /// Show the scores that decided where resources go
     #[arg(short = 's', long, help_heading = "Operations")]
     pub show_scores: bool,
-    /// Tell why a resource is where it is, or why an action is needed: a resource id, an operation key
+    /// Explain a resource's placement, or why an action is needed: a resource id, an operation key
     /// (web_start_0, web_start_0@node1) or an action number; may be given several times
     #[arg(long, value_name = "ID", help_heading = "Operations")]
     pub explain: Vec<String>,
@@ -86,13 +86,13 @@ pub struct Arguments {
     /// Take a node offline cleanly
     #[arg(short = 'd', long, value_name = "NODE", help_heading = "Synthetic cluster events")]
     pub node_down: Vec<String>,
-    /// Let a node fail
+    /// Simulate the failure of a node
     #[arg(short = 'f', long, value_name = "NODE", help_heading = "Synthetic cluster events")]
     pub node_fail: Vec<String>,
-    /// Pretend an operation had a result before: RESOURCE_TASK_INTERVALMS@NODE=RC
+    /// Inject an operation result before scheduling: RESOURCE_TASK_INTERVALMS@NODE=RC
     #[arg(short = 'i', long, value_name = "OPSPEC", help_heading = "Synthetic cluster events")]
     pub op_inject: Vec<String>,
-    /// Let an operation have a result when it is simulated: RESOURCE_TASK_INTERVALMS@NODE=RC
+    /// Make an operation return this result during the simulation: RESOURCE_TASK_INTERVALMS@NODE=RC
     #[arg(short = 'F', long, value_name = "OPSPEC", help_heading = "Synthetic cluster events")]
     pub op_fail: Vec<String>,
     /// Evaluate rules at this time (ISO 8601)
@@ -101,7 +101,7 @@ pub struct Arguments {
     /// Set whether the partition has quorum
     #[arg(short = 'q', long, value_name = "VALUE", help_heading = "Synthetic cluster events")]
     pub quorum: Option<String>,
-    /// Set whether a watchdog is there
+    /// Set whether a watchdog is available
     #[arg(short = 'w', long, value_name = "VALUE", help_heading = "Synthetic cluster events")]
     pub watchdog: Option<String>,
     /// Grant a ticket
@@ -129,14 +129,14 @@ pub struct Arguments {
     /// Save the transition graph (DOT)
     #[arg(short = 'D', long, value_name = "FILE", help_heading = "Artifacts")]
     pub save_dotfile: Option<PathBuf>,
-    /// Show all actions in the DOT file, those not needed too
+    /// Include optional actions in the DOT file
     #[arg(short = 'a', long, help_heading = "Artifacts")]
     pub all_actions: bool,
 
-    /// How to print: for people, or for machines
+    /// Output format
     #[arg(long = "output-as", value_enum, default_value_t = Format::Text, value_name = "FORMAT", help_heading = "Output")]
     pub output_as: Format,
-    /// Where to print: a file, or - for standard output
+    /// Output destination: a file, or - for standard output
     #[arg(long = "output-to", value_name = "DEST", help_heading = "Output")]
     pub output_to: Option<PathBuf>,
     /// Essential output only

@@ -16,13 +16,13 @@ pub struct Arguments {
     /// Single failures only, no pairs
     #[arg(long, help_heading = "What fails")]
     pub single: bool,
-    /// Let every active resource fail as well, one at a time
+    /// Also simulate the failure of each active resource, one at a time
     #[arg(long, help_heading = "What fails")]
     pub resources: bool,
-    /// Let resources fail, and no nodes
+    /// Simulate resource failures only, no node failures
     #[arg(long, help_heading = "What fails")]
     pub resources_only: bool,
-    /// Let every pair of active resources fail as well (many: half the square of their number)
+    /// Also simulate the failure of each pair of active resources (about n*n/2 scenarios)
     #[arg(long, help_heading = "What fails")]
     pub resource_pairs: bool,
     /// A node attribute (like rack): nodes with the same value fail together; may be given several times
@@ -32,23 +32,23 @@ pub struct Arguments {
     #[arg(long, help_heading = "What fails")]
     pub keep_quorum: bool,
 
-    /// Give a scenario up after so many transitions
+    /// Abort a scenario after this many transitions
     #[arg(long, value_name = "N", default_value_t = Bounds::default().transitions, help_heading = "Bounds")]
     pub max_transitions: usize,
-    /// Give a scenario up after so many actions
+    /// Abort a scenario after this many actions
     #[arg(long, value_name = "N", default_value_t = Bounds::default().actions, help_heading = "Bounds")]
     pub max_actions: usize,
     /// Threads to use; 0 for one per core
     #[arg(long, value_name = "N", default_value_t = 0, help_heading = "Bounds")]
     pub threads: usize,
 
-    /// Write one self-contained page with plots
+    /// Write a self-contained HTML report with plots
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     pub html: Option<PathBuf>,
     /// Print everything as JSON
     #[arg(long, help_heading = "Output")]
     pub json: bool,
-    /// Print the table although a page is written
+    /// Print the table even with --html
     #[arg(long, conflicts_with = "json", help_heading = "Output")]
     pub table: bool,
 }
@@ -101,7 +101,7 @@ const EXAMPLES: &str = "Examples:
   What if a node is lost, or two?
       survey cib.xml
       survey -L
-  What if a rack is lost, as told by the node attribute 'rack'?
+  What if a rack is lost, as defined by the node attribute 'rack'?
       survey cib.xml --domain rack
-  Which failing resource takes others along? As a page with plots:
+  Which resource failures affect other resources? As an HTML report with plots:
       survey cib.xml --resources-only --html survey.html";

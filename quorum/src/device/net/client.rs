@@ -108,22 +108,22 @@ pub enum Problem {
     #[error("{0}")]
     Closed(String),
     /// The arbiter did not accept this node within the connect timeout.
-    #[error("no answer within {} ms", .0.as_millis())]
+    #[error("connection timeout: no answer from qnetd within {} ms", .0.as_millis())]
     TimedOut(Duration),
     /// Nothing was received from the arbiter for a heartbeat interval.
-    #[error("not heard for {} ms", .0.as_millis())]
+    #[error("heartbeat timeout: nothing received from qnetd for {} ms", .0.as_millis())]
     Silent(Duration),
     /// The arbiter rejected this node.
-    #[error("refused: {0}")]
+    #[error("qnetd refused this node: {0}")]
     Refused(Complaint),
     /// The arbiter requires TLS, but TLS is off on this node.
-    #[error("it requires TLS; use tls: on or tls: required")]
+    #[error("qnetd requires TLS; use tls: on or tls: required")]
     TlsRequired,
     /// This node requires TLS, but the arbiter does not support it.
-    #[error("it does not offer TLS, and tls: required is configured")]
+    #[error("qnetd does not offer TLS, but tls: required is configured")]
     TlsMissing,
     /// The node list exceeds the arbiter's maximum message size.
-    #[error("it takes messages of at most {limit} bytes, a list of nodes needs {needed}")]
+    #[error("qnetd accepts messages of at most {limit} bytes, but the node list needs {needed}")]
     TooManyNodes {
         /// The arbiter's maximum message size, in bytes.
         limit: u32,
@@ -131,10 +131,10 @@ pub enum Problem {
         needed: usize,
     },
     /// The arbiter sent a malformed message.
-    #[error("it does not keep to the protocol: {0}")]
+    #[error("qnetd protocol error: {0}")]
     Malformed(#[from] Malformed),
     /// The arbiter sent an unexpected message, or far too many of one type.
-    #[error("it does not keep to the protocol: a message out of turn")]
+    #[error("qnetd protocol error: unexpected message")]
     OutOfTurn,
 }
 

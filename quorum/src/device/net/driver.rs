@@ -148,7 +148,7 @@ impl NetDevice {
     /// Begins TLS behind what waits to be sent.
     fn secure(&mut self, now: Duration) {
         let Connection::Open { outgoing, tls, .. } = &mut self.connection else { return };
-        let missing = || io::Error::other("there are no credentials for TLS");
+        let missing = || io::Error::other("no TLS certificate and key are loaded");
         let begun = self.credentials.as_ref().ok_or_else(missing).and_then(Credentials::connect);
         match begun.and_then(|mut new| seal(&mut new, outgoing).map(|()| new)) {
             Ok(new) => *tls = Some(Box::new(new)),
@@ -202,7 +202,11 @@ impl NetDevice {
             IpVersion::V4 => addresses.retain(SocketAddr::is_ipv4),
             IpVersion::V6 => addresses.retain(SocketAddr::is_ipv6),
         }
-        self.try_next(now, addresses, io::Error::other("the name has no usable address"));
+        self.try_next(
+            now,
+            addresses,
+            io::Error::other("the qnetd host name resolves to no usable address"),
+        );
     }
 
     fn try_next(&mut self, now: Duration, mut further: Vec<SocketAddr>, mut error: io::Error) {
@@ -262,7 +266,7 @@ impl NetDevice {
             let Connection::Open { stream, unread, .. } = &mut self.connection else { return };
             match stream.read(&mut buffer) {
                 Ok(0) => {
-                    let closed = io::Error::other("the arbiter has closed the connection");
+                    let closed = io::Error::other("qnetd closed the connection");
                     return self.close(now, &closed);
                 }
                 Ok(length) => self.received(now, &buffer[..length]),
@@ -321,7 +325,7 @@ impl NetDevice {
             }
         }
         if outgoing.len() > MAX_OUTGOING {
-            return Err(io::Error::other("the arbiter does not read"));
+            return Err(io::Error::other("send queue full: qnetd is not reading"));
         }
         Ok(())
     }

@@ -49,7 +49,7 @@ pub enum TlsError {
     },
     /// The file contains a private key but is accessible by other users.
     #[error(
-        "{path} has mode {mode:04o}: a file with a key may be accessible by its owner only (0400 or 0600)"
+        "{path} has mode {mode:04o}: a private key file must be accessible by its owner only (0400 or 0600)"
     )]
     Permissions {
         /// The path of the PEM file.
@@ -148,15 +148,13 @@ impl Credentials {
             if subject == issuer {
                 roots
                     .add(certificate)
-                    .map_err(|error| content(format!("the authority's certificate: {error}")))?;
+                    .map_err(|error| content(format!("invalid CA certificate: {error}")))?;
             } else {
                 own.push(certificate);
             }
         }
         if roots.is_empty() {
-            return Err(content(
-                "the certificate of the arbiter's authority is missing".to_owned(),
-            ));
+            return Err(content("the qnetd CA certificate is missing".to_owned()));
         }
         let Some(first) = own.first() else {
             return Err(content("the cluster's certificate is missing".to_owned()));

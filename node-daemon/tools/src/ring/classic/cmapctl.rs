@@ -250,7 +250,7 @@ fn watch(wanted: &[String], exact: bool, style: Style, look: impl Fn() -> Option
     let Some(mut before) = before else { return printed(String::new()) };
     while entered.recv_timeout(LOOK_AGAIN) == Err(RecvTimeoutError::Timeout) {
         let Some(now) = look() else {
-            return failed("The node has ended");
+            return failed("The node has shut down");
         };
         let mut out = std::io::stdout();
         let told = write!(out, "{}", differences(&before, &now, style)).and_then(|()| out.flush());

@@ -193,10 +193,12 @@ pub enum Message {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum Complaint {
     /// The arbiter does not support the algorithm (error 12).
-    #[error("it does not know the algorithm")]
+    #[error("the configured algorithm is not supported by qnetd")]
     Algorithm,
     /// The heartbeat interval is outside the arbiter's limits (error 13).
-    #[error("the heartbeat interval is out of its bounds (by default 1 to 120 seconds)")]
+    #[error(
+        "the heartbeat interval is outside the range that qnetd accepts (by default 1 to 120 seconds)"
+    )]
     Heartbeat,
     /// Other nodes of the cluster use a different tie-breaker (error 15).
     #[error("other nodes of the cluster have another tie_breaker")]
@@ -206,10 +208,10 @@ pub enum Complaint {
     AlgorithmDiffers,
     /// A node with the same id is already connected (error 17). This also occurs until the arbiter notices that an
     /// earlier connection is dead.
-    #[error("a node of this id and cluster is connected already")]
+    #[error("a node with the same node id and cluster name is connected already")]
     DuplicateNode,
     /// Any other error, with its number.
-    #[error("error {0}")]
+    #[error("qnetd error code {0}")]
     Other(u16),
 }
 
@@ -230,10 +232,10 @@ impl From<u16> for Complaint {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum Malformed {
     /// Longer than [`MAX_LENGTH`].
-    #[error("a message of {0} bytes, at most {MAX_LENGTH} are accepted")]
+    #[error("message too large: {0} bytes (limit {MAX_LENGTH})")]
     TooLong(u32),
     /// A type that is not in use.
-    #[error("message type {0} is not in use")]
+    #[error("unknown message type {0}")]
     Type(u16),
     /// An option ends after its message, or has a wrong length or value.
     #[error("option {option} of message type {kind} is not well-formed")]
@@ -252,7 +254,7 @@ pub enum Malformed {
         option: u16,
     },
     /// More nodes than a cluster can have.
-    #[error("more than {MAX_MEMBERS} nodes")]
+    #[error("the node list has more than {MAX_MEMBERS} nodes")]
     TooManyNodes,
 }
 
