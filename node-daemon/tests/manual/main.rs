@@ -34,7 +34,7 @@ const EXCERPTED: [&str; 4] = [
 ];
 
 /// These change the host, need a running node or its files, or do not exit. Only their arguments are checked.
-const PARSED_ONLY: [&str; 12] = [
+const PARSED_ONLY: [&str; 13] = [
     "node-daemon apply --try",
     "node-daemon check",
     "node-daemon claims",
