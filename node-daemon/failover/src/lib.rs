@@ -38,7 +38,7 @@
 //! - A start, promotion or migration needs a claim from `cluster-tenure`, whatever the transition says. A refusal is
 //!   logged with the holder, which the next transition probes or fences.
 //!
-//! `docs/own-daemon.md` lists what needs `node-daemon`. Without default features, neither D-Bus nor TLS is built.
+//! `docs/tutorial/own-daemon.md` lists what needs `node-daemon`. Without default features, neither D-Bus nor TLS is built.
 
 #![forbid(unsafe_code)]
 

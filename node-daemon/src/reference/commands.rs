@@ -34,7 +34,7 @@ pub(super) fn overview() -> Page {
     let link = |part: &Command| [format!("[`{0}`](commands/{0}.md)", part.get_name()), about(part)];
     page.table(["subcommand", "purpose"], subcommands(&program).map(link));
     page.heading("Commands of Pacemaker and corosync");
-    page.paragraph("These are links to the same binary. `--help` lists their options; see also [what differs](../command-lines.md).");
+    page.paragraph("These are links to the same binary. `--help` lists their options; see also [what differs](command-lines.md).");
     let (known, others): (Vec<_>, Vec<_>) =
         links().into_iter().partition(|(_, tool)| tool.is_some());
     let row = |(name, tool): (&str, Option<Command>)| {

@@ -45,7 +45,7 @@ fn cluster() -> Page {
         "cluster-options.md",
         "Cluster options",
         "Set one with `crm_attribute --name NAME --update VALUE`, or under `[options]` in a \
-         [policy file](../policy-format.md).\nA duration is a number of seconds, or has a unit as in `500ms`, `30s` or \
+         [policy file](policy-format.md).\nA duration is a number of seconds, or has a unit as in `500ms`, `30s` or \
          `2min`. A score is an integer, `INFINITY` or `-INFINITY`.",
     );
     tables(&mut page, &options::cluster());
@@ -58,7 +58,7 @@ fn meta_attributes() -> Page {
         "Meta attributes",
         "Meta attributes tell the cluster how to manage a [resource](resources.md). Set one with\n\
          `crm_resource -r ID --meta -p NAME -v VALUE`, or in `meta` of a resource in a \
-         [policy file](../policy-format.md).\nA primitive inherits those of its group, clone or bundle, and then the \
+         [policy file](policy-format.md).\nA primitive inherits those of its group, clone or bundle, and then the \
          resource defaults.",
     );
     for (title, options) in [
@@ -76,7 +76,7 @@ fn operations() -> Page {
     let mut page = Page::new(
         "operations.md",
         "Operation options",
-        "An operation is an action of a [resource](resources.md)'s agent. In a [policy file](../policy-format.md), its \
+        "An operation is an action of a [resource](resources.md)'s agent. In a [policy file](policy-format.md), its \
          options are\nunder `monitor` or `op.ACTION`, and defaults for all resources under `[op-defaults]`. A resource \
          is monitored only if it has\na `monitor` operation with an interval.",
     );
@@ -90,7 +90,7 @@ fn fencing() -> Page {
         "Fence device parameters",
         "A fence device is a [resource](resources.md) with an agent such as `stonith:fence_ipmilan`. It takes these \
          parameters besides\nthose of its agent, which `stonith_admin --metadata --agent NAME` lists. See also\n\
-         [the default of `pcmk_host_check`](../rules/fencing.md#which-device-can-fence-whom).",
+         [the default of `pcmk_host_check`](../design/rules/fencing.md#which-device-can-fence-whom).",
     );
     tables(&mut page, &options::fencing());
     page

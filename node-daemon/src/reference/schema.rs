@@ -37,7 +37,7 @@ const RULES: &[Section] = &[
     (
         "Rule",
         "RuleTable",
-        "Tests of node attributes can also be [a string](../policy-format.md#rules).",
+        "Tests of node attributes can also be [a string](policy-format.md#rules).",
     ),
     ("Attribute test", "AttributeTest", ""),
     ("Date test", "DateTest", ""),
@@ -61,7 +61,7 @@ const PAGES: [(&str, &str, &str, &[Section]); 3] = [
 ];
 
 const FORMAT: &str =
-    "[The format](../policy-format.md) has examples; `understudy export` converts a CIB to it.";
+    "[The format](policy-format.md) has examples; `understudy export` converts a CIB to it.";
 
 pub(super) fn pages(schema: &str) -> Vec<Page> {
     let schema: Value = serde_json::from_str(schema).unwrap();
@@ -134,7 +134,7 @@ fn named(definitions: &Value, name: &str) -> String {
             let text = heading.to_lowercase();
             format!("[{text}]({file}#{})", text.replace(' ', "-"))
         }
-        (None, "Settings") => "[settings](../policy-format.md#settings)".to_owned(),
+        (None, "Settings") => "[settings](policy-format.md#settings)".to_owned(),
         (None, "Monitor") => "interval, [operation](operations.md)".to_owned(),
         (None, "Score") => "score".to_owned(),
         (None, "Text") => "value".to_owned(),

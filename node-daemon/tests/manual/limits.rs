@@ -1,4 +1,4 @@
-//! The numbers in the tables of docs/limits.md are those of the code. Most constants are private, so they are read from
+//! The numbers in the tables of docs/reference/limits.md are those of the code. Most constants are private, so they are read from
 //! the source.
 
 use super::source;
@@ -122,7 +122,7 @@ fn numbers(cell: &str) -> Vec<u64> {
 
 #[test]
 fn the_limits_in_the_manual_are_those_of_the_code() {
-    let page = source("docs/limits.md");
+    let page = source("docs/reference/limits.md");
     let disagreement = |(row, constants): &(&str, &[Constant])| {
         let cell = page
             .lines()

@@ -18,12 +18,17 @@ pub fn root() -> PathBuf {
 /// Paths relative to [`root`].
 pub fn all() -> Vec<String> {
     let mut pages = Vec::new();
-    for folder in ["", "docs/", "docs/how-to/", "docs/reference/", "docs/rules/", "node-daemon/"] {
-        let entries = fs::read_dir(root().join(folder)).unwrap();
-        let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-        pages.extend(
-            names.filter(|name| name.ends_with(".md")).map(|name| format!("{folder}{name}")),
-        );
+    let mut folders = vec![String::new(), "docs/".to_owned(), "node-daemon/".to_owned()];
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(root().join(&folder)).unwrap() {
+            let name = entry.unwrap().file_name().into_string().unwrap();
+            let path = format!("{folder}{name}");
+            if path.ends_with(".md") {
+                pages.push(path);
+            } else if path.starts_with("docs/") && root().join(&path).is_dir() {
+                folders.push(format!("{path}/"));
+            }
+        }
     }
     pages.sort();
     pages
