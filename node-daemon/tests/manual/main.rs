@@ -34,7 +34,8 @@ const EXCERPTED: [&str; 4] = [
 ];
 
 /// These change the host, need a running node or its files, or do not exit. Only their arguments are checked.
-const PARSED_ONLY: [&str; 13] = [
+const PARSED_ONLY: [&str; 14] = [
+    "node-daemon adopt",
     "node-daemon apply --try",
     "node-daemon check",
     "node-daemon claims",
@@ -45,9 +46,9 @@ const PARSED_ONLY: [&str; 13] = [
     "node-daemon release",
     "node-daemon run",
     "node-daemon simulate /var/lib/",
+    "node-daemon status --",
     "node-daemon why",
     "pacemakerd",
-    "understudy status --",
 ];
 
 /// Other programs. The web UI's tests send the request that `curl` does.
@@ -84,7 +85,9 @@ fn check_command(terminal: &Terminal, command: &Command) -> Result<(), String> {
         .replace("cargo run -p node-daemon --", "node-daemon")
         .replace("cargo run -p policy-engine --example plan --", "example-plan")
         .replace("~/.cargo/bin/", "");
-    let is_in = |list: &[&str]| list.iter().any(|prefix| line.starts_with(prefix));
+    // `understudy` is a link to `node-daemon`, so the same rules apply to both names.
+    let canonical = line.replace("understudy ", "node-daemon ");
+    let is_in = |list: &[&str]| list.iter().any(|prefix| canonical.starts_with(prefix));
     let sets_variable = line.split(' ').next().is_some_and(|word| word.contains('='));
     if is_in(&NOT_RUN) || sets_variable && line.contains(" cargo ") {
         return Ok(());
@@ -94,11 +97,11 @@ fn check_command(terminal: &Terminal, command: &Command) -> Result<(), String> {
         return terminal.run(&format!("{without_redirection} --help")).map(drop);
     }
     let output = terminal.run(&line)?;
-    let should_plan = line.starts_with("node-daemon simulate") && !line.contains("--explain");
+    let should_plan = canonical.starts_with("node-daemon simulate") && !line.contains("--explain");
     if should_plan && !output.contains("Transition Summary:") {
         return Err(format!("no transition in\n{output}"));
     }
-    if line.contains("node-daemon apply")
+    if canonical.contains("node-daemon apply")
         || line.starts_with("cibadmin")
         || line.starts_with("crm_resource")
     {
