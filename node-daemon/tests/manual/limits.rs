@@ -1,5 +1,5 @@
-//! The numbers in the tables of docs/reference/limits.md are those of the code. Most constants are private, so they are read from
-//! the source.
+//! The numbers in the tables of docs/reference/limits.md are those of the code. Most constants are private, so they are
+//! read from the source.
 
 use super::source;
 
@@ -27,8 +27,8 @@ const ROWS: &[(&str, &[Constant])] = &[
         ("node-daemon/messaging/src/lib.rs", "MAX_WAITING:"),
         ("node-daemon/messaging/src/waiting.rs", "MAX_WAITING_BYTES:"),
     ]),
-    ("events that a reader of a group leaves", &[("cpg/src/group/inbox.rs", "INBOX_BYTES:")]),
-    ("what a subsystem leaves unread", &[
+    ("unread events of a group member", &[("cpg/src/group/inbox.rs", "INBOX_BYTES:")]),
+    ("unread messages of a subsystem", &[
         ("node-daemon/transport/src/outgoing.rs", "MAX_WAITING:"),
         ("node-daemon/transport/src/outgoing.rs", "MAX_WAITING_BYTES:"),
     ]),
@@ -48,9 +48,9 @@ const ROWS: &[(&str, &[Constant])] = &[
     ("XPath query", &[("cib-model/src/xpath/mod.rs", "MAX_VISITS:")]),
     ("rule", &[("cib-model/src/rule/mod.rs", "MAX_CONDITIONS:"), ("cib-model/src/rule/mod.rs", "MAX_DEPTH:")]),
     ("paths through colocations of one resource", &[("policy-engine/src/placement/colocation/merge.rs", "MOST_SOURCES:")]),
-    ("changes of the CIB under way at a node", &[("cib-model/src/manager/state.rs", "MAX_UNDER_WAY:")]),
+    ("CIB changes in flight on a node", &[("cib-model/src/manager/state.rs", "MAX_UNDER_WAY:")]),
     ("transient attributes", &[(ATTRIBUTES, "    max_attributes: "), (ATTRIBUTES, "    max_nodes: ")]),
-    ("time for a plan", &[("node-daemon/controller/src/leader/schedule.rs", "PATIENCE:")]),
+    ("time to calculate a transition", &[("node-daemon/controller/src/leader/schedule.rs", "PATIENCE:")]),
     ("operations that wait for one resource", &[("lrm/src/executor/mod.rs", "    max_queue: ")]),
     ("output of a resource agent", &[("lrm/src/driver/process.rs", "LIMIT:")]),
     ("fencing operations that a node owns", &[("fencing/src/fencer/mod.rs", "MAX_OWNED:")]),
@@ -67,8 +67,8 @@ const ROWS: &[(&str, &[Constant])] = &[
     ("key for remote nodes", &[("lrm/src/remote/key.rs", "MAX_KEY:")]),
     ("token of the web UI; its certificate or key", &[(CREDENTIALS, "MAX_TOKEN:"), (CREDENTIALS, "MAX_PEM:")]),
     ("log lines that wait to be written", &[("node-daemon/src/logging/writer.rs", "MAX_WAITING:")]),
-    ("starts of a subsystem that fails again and again", &[("node-daemon/src/supervisor/processes.rs", "MAX_RESTARTS:")]),
-    ("time for which a subsystem neither answers nor works", &[(PULSE, "IDLE:"), (PULSE, "BEGINS:"), (PULSE, "SILENT:")]),
+    ("restarts of a failing subsystem", &[("node-daemon/src/supervisor/processes.rs", "MAX_RESTARTS:")]),
+    ("time that a subsystem may be unresponsive", &[(PULSE, "IDLE:"), (PULSE, "BEGINS:"), (PULSE, "SILENT:")]),
 ];
 
 fn value_of((file, marker): Constant) -> u64 {

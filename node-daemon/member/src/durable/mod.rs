@@ -33,7 +33,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! `docs/tutorial/own-daemon.md` states each guarantee and its limit, and `docs/design/rules/member.md` the protocol and the formats.
+//! `docs/tutorial/own-daemon.md` states each guarantee and its limit, and `docs/design/rules/member.md` the protocol
+//! and the formats.
 
 mod core;
 mod error;
