@@ -48,7 +48,9 @@ impl<'u> Rights<'u> {
         let Some(limits) = &self.limits else { return true };
         limits
             .check(&old.unpacked(), &new.unpacked())
-            .inspect_err(|refusal| log::info!("cib: {}: {refusal}", self.user))
+            .inspect_err(|refusal| {
+                log::info!("cib: denied a request of user {}: {refusal}", self.user)
+            })
             .is_ok()
     }
 }

@@ -108,7 +108,11 @@ fn change(
 ) -> Outcome {
     let mut document = current.clone();
     if let Err(Failure { error, about, output }) = perform(&mut document, request) {
-        log::info!("{}: {error}: {}", request.operation.wire_name(), about.unwrap_or_default());
+        log::info!(
+            "CIB operation {} failed: {error}: {}",
+            request.operation.wire_name(),
+            about.unwrap_or_default()
+        );
         return Outcome { output: output.map(|output| *output), ..Outcome::failed(error) };
     }
     if !rights.permit(current, &document) {

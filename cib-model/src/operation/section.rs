@@ -73,7 +73,7 @@ pub(super) fn matches(
         }
     };
     let found = path.select(document).map_err(|error| {
-        log::warn!("{expression:?}: {error}");
+        log::warn!("XPath query {expression:?} failed: {error}");
         OperationError::Invalid
     })?;
     let elements = found.into_iter().filter_map(|one| match one {

@@ -233,11 +233,10 @@ pub(super) fn fate_of(fate: Fate, end: ProcessEnd) -> Fate {
 }
 
 fn log_result(result: &OperationResult, pid: Option<u32>) {
-    // Only the caller knows which exit status it expects of a monitor.
+    // Only the caller knows which result it expects of a monitor.
     let level = match result.outcome.status {
-        ExecStatus::Done | ExecStatus::Cancelled if result.action.is("monitor") => {
-            log::Level::Debug
-        }
+        ExecStatus::Timeout => log::Level::Warn,
+        _ if result.action.is("monitor") => log::Level::Debug,
         ExecStatus::Cancelled => log::Level::Info,
         ExecStatus::Done if result.outcome.is_ok() => log::Level::Info,
         _ => log::Level::Warn,
@@ -259,6 +258,7 @@ fn log_result(result: &OperationResult, pid: Option<u32>) {
     };
     log::log!(
         level,
+        resource = result.resource.as_str(), operation = result.action.as_str();
         "{} {} (call {}{pid}{what}{reason} (execution time {}{queued})",
         result.resource,
         result.action,

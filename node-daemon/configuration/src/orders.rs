@@ -288,9 +288,7 @@ mod tests {
         let honest = std::thread::spawn(move || give(&place, &Order::Expected(1)).unwrap());
         assert_eq!(serve(&mut desk, &mut poll, 1), [Order::Expected(1)]);
         assert_eq!(honest.join().unwrap().refused, None);
-        for (mut stream, reason) in
-            [(long, "an order has at most 4096 bytes"), (senseless, "invalid value")]
-        {
+        for (mut stream, reason) in [(long, "limit of 4096 bytes"), (senseless, "invalid value")] {
             let mut answer = String::new();
             stream.read_to_string(&mut answer).unwrap();
             let answer: Answer = serde_json::from_str(&answer).unwrap();

@@ -164,7 +164,9 @@ impl Writer {
                 );
             }
         } else if let lost @ 1.. = self.lost.swap(0, Ordering::Relaxed) {
-            log::warn!("events: {lost} events did not reach {directory}; a restart will lose them");
+            log::warn!(
+                "failed to write {lost} events of the incident record to {directory}; `why` will lack them after a restart"
+            );
         }
     }
 

@@ -69,7 +69,7 @@ pub fn run(arguments: &RemoteArguments) -> ExitCode {
     let code = match ended {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            log::error!("remote: {error}");
+            log::error!("remote: exiting after an error: {error}");
             let in_use = error.kind() == io::ErrorKind::AddrInUse;
             ExitCode::from(if in_use { crate::supervisor::FATAL } else { 1 })
         }

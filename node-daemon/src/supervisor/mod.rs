@@ -199,7 +199,7 @@ fn run_logged(command: &RunCommand) -> ExitCode {
             ExitCode::SUCCESS
         }
         Err(error) => {
-            log::error!("supervisor: {error}");
+            log::error!("supervisor: exiting after an error: {error}");
             // Starting it again would not help.
             let for_good = [io::ErrorKind::AddrInUse, io::ErrorKind::Unsupported];
             ExitCode::from(if for_good.contains(&error.kind()) { FATAL } else { 1 })

@@ -73,7 +73,11 @@ fn serve(node: &NodeSettings) -> io::Result<u8> {
     let follows = node.clone();
     logging::on_hangup(move || logging::follow(&follows))?;
     notify("READY=1");
-    log::info!("supervisor: node {} ({}) started, with messaging alone", node.name, node.id);
+    log::info!(
+        "supervisor: node {} ({}) started messaging and quorum, without the resource manager",
+        node.name,
+        node.id
+    );
     // The others take a node for dead that does not get to answer for the token time-out.
     precedence::take(Room::Messaging, node);
     let state = node.state.clone();

@@ -79,7 +79,9 @@ impl Sources {
             match sealed.open() {
                 Ok(envelope) => return Ok(Some(Mail::Envelope(Box::new(envelope)))),
                 Err(error) => {
-                    log::warn!("wiring: dropping a message that failed to decode: {error}")
+                    log::warn!(
+                        "subsystem messages: dropping a message that failed to decode: {error}"
+                    )
                 }
             }
         }
@@ -91,11 +93,13 @@ impl Sources {
                     Ok(envelope) => return Ok(Some(Mail::Envelope(Box::new(envelope)))),
                     // It may come from a node of another version.
                     Err(error) => {
-                        log::warn!("wiring: dropping a message that failed to decode: {error}")
+                        log::warn!(
+                            "subsystem messages: dropping a message that failed to decode: {error}"
+                        )
                     }
                 },
                 Err(error) => {
-                    log::debug!("wiring: lost the connection to messaging: {error}");
+                    log::debug!("subsystem messages: lost the connection to messaging: {error}");
                     return Err(Gone);
                 }
             }

@@ -44,7 +44,7 @@ fn stop(machines: &Machines, name: &str) {
 fn the_resource_manager_restarts_on_a_messaging_daemon_and_stops_before_it() {
     let machines = machine();
     machines.start_messaging(1);
-    logged(&machines, "messaging", "with messaging alone");
+    logged(&machines, "messaging", "started messaging and quorum");
     start_node(&machines, "");
     is_online(&machines);
     stop(&machines, "node");
@@ -68,7 +68,7 @@ fn a_messaging_daemon_takes_over_from_a_node_that_ran_as_one_unit() {
     logged(&machines, "messaging", "taking over when that exits");
     is_online(&machines);
     stop(&machines, "node");
-    logged(&machines, "messaging", "with messaging alone");
+    logged(&machines, "messaging", "started messaging and quorum");
 }
 
 /// Any other exit of its watcher makes sbd reset the host.
@@ -77,7 +77,7 @@ fn a_messaging_daemon_takes_over_from_a_node_that_ran_as_one_unit() {
 fn diskless_sbd_triggers_the_start_and_sees_a_clean_shutdown() {
     let machines = machine();
     machines.start_messaging(1);
-    logged(&machines, "messaging", "with messaging alone");
+    logged(&machines, "messaging", "started messaging and quorum");
     machines.run(1, &format!("env {SBD_SETTINGS} {UNPACKED}/sbd -p /run/sbd.pid watch"));
     start_node(&machines, SBD_SETTINGS);
     is_online(&machines);

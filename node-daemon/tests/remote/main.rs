@@ -168,7 +168,7 @@ fn it_logs_to_pacemakers_file_and_reopens_it_on_sighup() {
     fs::remove_file(&file).unwrap();
     let pid = rustix::process::Pid::from_child(&daemon.process);
     rustix::process::kill_process(pid, rustix::process::Signal::HUP).unwrap();
-    wait_for("connected with the cluster by n1");
+    wait_for("connected to the cluster through n1");
 }
 
 #[test]

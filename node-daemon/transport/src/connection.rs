@@ -80,7 +80,9 @@ impl Connection {
                     }
                     // It may come from a node of another version.
                     Err(error) => {
-                        log::warn!("wiring: dropping a message that failed to decode: {error}")
+                        log::warn!(
+                            "subsystem messages: dropping a message that failed to decode: {error}"
+                        )
                     }
                 }
             }

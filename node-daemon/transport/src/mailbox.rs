@@ -151,7 +151,7 @@ impl Mailbox {
             (Mailbox::There(outgoing), Mail::Envelope(envelope)) => match frame(&*envelope) {
                 Ok(frame) => outgoing.send(frame),
                 Err(error) => log::error!(
-                    "wiring: failed to encode a message to {}: {error}; dropping it",
+                    "subsystem messages: failed to encode a message to {}: {error}; dropping it",
                     envelope.to.room()
                 ),
             },
@@ -167,7 +167,7 @@ impl Queue {
         if self.waiting.fetch_add(1, Ordering::Relaxed) >= MAX_WAITING {
             self.waiting.fetch_sub(1, Ordering::Relaxed);
             log::error!(
-                "wiring: a subsystem has a backlog of {MAX_WAITING} messages; treating it as failed"
+                "subsystem messages: a subsystem has a backlog of {MAX_WAITING} messages; treating it as failed"
             );
             return false;
         }
@@ -178,7 +178,7 @@ impl Queue {
             && !(self.is_drained && self.woken.swap(true, Ordering::AcqRel))
             && let Err(error) = waker.wake()
         {
-            log::error!("wiring: failed to wake a subsystem's event loop: {error}");
+            log::error!("subsystem messages: failed to wake a subsystem's event loop: {error}");
         }
         true
     }
@@ -268,7 +268,9 @@ impl Mailboxes {
         match mailbox {
             Some(mailbox) if !mailbox.put(mail) => self.with(|boxes| drop(boxes.remove(&room))),
             Some(_) => {}
-            None => log::debug!("wiring: dropping a message to {room}, which is not connected"),
+            None => log::debug!(
+                "subsystem messages: dropping a message to {room}, which is not connected"
+            ),
         }
     }
 }
@@ -300,7 +302,9 @@ impl Mailboxes {
         }
         match sealed.open() {
             Ok(envelope) => self.put(room, Mail::Envelope(Box::new(envelope))),
-            Err(error) => log::warn!("wiring: dropping an invalid message to {room}: {error}"),
+            Err(error) => {
+                log::warn!("subsystem messages: dropping an invalid message to {room}: {error}")
+            }
         }
     }
 }

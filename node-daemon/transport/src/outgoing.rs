@@ -111,7 +111,7 @@ impl Outgoing {
             || state.bytes + frame.len() > MAX_WAITING_BYTES
         {
             log::error!(
-                "wiring: a subsystem has a backlog of {} messages ({} bytes); closing its connection",
+                "subsystem messages: a subsystem has a backlog of {} messages ({} bytes); closing its connection",
                 state.waiting.len(),
                 state.bytes
             );

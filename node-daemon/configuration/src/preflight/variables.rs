@@ -47,7 +47,7 @@ fn support(name: &str, daemon: Daemon) -> Option<Support> {
         "fail_fast" => Works(|value| parse_boolean(value).is_some(), "yes or no"),
         "panic_action" => Works(
             |value| ["reboot", "crash", "off"].contains(&value.trim_start_matches("sync-")),
-            "reboot, crash or off, each also with the prefix sync-; the node will reboot",
+            "reboot, crash or off, each also with the prefix sync-; the default, reboot, applies",
         ),
         "remote_port" | "remote_address" if is_remote => ANY,
         "remote_port" => {
