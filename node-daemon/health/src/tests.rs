@@ -321,7 +321,7 @@ fn fencing_and_the_watchdog() {
             &["--name stonith-enabled --update true"]),
         ("no device", |c| { c.has_device = false; c.stop("power") }, &[(Critical, NoFencing)], &[]),
         ("not all nodes", |c| c.settings.push(("power", "instance_attributes", "pcmk_host_list", "anna bert")),
-            &[(Warning, UnfenceableNode)], &["Node cleo cannot be fenced"]),
+            &[(Critical, UnfenceableNode)], &["Node cleo cannot be fenced"]),
         ("device stopped", |c| c.stop("power"), &[(Warning, FenceDevice)], &[]),
         ("device disabled", |c| { c.stop("power"); c.meta("power", "target-role", "Stopped") },
             &[(Warning, FenceDevice)], &["cannot fence"]),
@@ -372,6 +372,6 @@ fn resources_and_settings() {
         ("invalid setting", |c| c.meta("web", "requires", "luck"), &[(Warning, ConfigurationError)], &["luck"]),
         ("upgraded", |c| c.facts.replaced_binary = Probe::Known(Some("/usr/sbin/node-daemon".into())), &[(Warning, RestartDue)], &[]),
         ("edited", |c| c.facts.drift = Probe::Known(Drift { reload: vec!["totem.token".into()], restart: vec!["totem.transport".into()] }),
-            &[(Warning, RestartDue), (Warning, ReloadDue)], &["totem.token. $ corosync-cfgtool -R"]),
+            &[(Warning, RestartDue), (Warning, ReloadDue)], &["totem.token. $ understudy ring reload"]),
     ]);
 }

@@ -24,11 +24,16 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
         out.push(finding.fix("Add one. List the agents", &["stonith_admin", "--list-installed"]));
     }
     for node in unfenceable_nodes(cluster.cib, cluster.facts.now) {
-        let reason =
-            "No fence device that another node may use has it in pcmk_host_list or pcmk_host_map.";
+        let reason = "If it fails, its resources are not recovered. Every fence device is disabled, is banned from the \
+                      other nodes, or lacks it in pcmk_host_list and pcmk_host_map.";
         let title = format!("Node {node} cannot be fenced");
-        let finding = Finding::new(Warning, Code::UnfenceableNode, &node, title, reason);
-        out.push(finding.fix("Add it to one, then verify", &["stonith_admin", "--list", &node]));
+        let finding = Finding::new(Critical, Code::UnfenceableNode, &node, title, reason);
+        out.push(
+            finding.fix(
+                "Enable or correct a device, then verify",
+                &["stonith_admin", "--list", &node],
+            ),
+        );
     }
     out.extend(watchdog(cluster));
 }

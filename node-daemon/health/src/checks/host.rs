@@ -79,7 +79,7 @@ fn drift(drift: &Drift) -> impl Iterator<Item = Finding> {
         (!keys.is_empty()).then(|| Finding::new(Warning, code, "corosync.conf", title, reason))
     };
     let reload = finding(Code::ReloadDue, "reload", &drift.reload).map(|finding| {
-        finding.fix("Copy the file to all nodes, then reload", &["corosync-cfgtool", "-R"])
+        finding.fix("Copy the file to all nodes, then reload", &["understudy", "ring", "reload"])
     });
     finding(Code::RestartDue, "restart", &drift.restart).map(restart).into_iter().chain(reload)
 }

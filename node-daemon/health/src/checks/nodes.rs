@@ -89,7 +89,9 @@ fn unclean(cluster: &Cluster<'_>, name: &str) -> Finding {
     if !pending.is_empty() && failure.is_none() {
         return finding.fix("Follow it", &["stonith_admin", "--history", name]);
     }
-    let advice = format!("Only after you have verified that {name} is powered off");
+    let advice = format!(
+        "Repair fencing. As a last resort, after you have verified that {name} is powered off"
+    );
     finding.fix(advice, &["stonith_admin", "--confirm", name])
 }
 
