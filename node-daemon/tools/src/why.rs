@@ -54,10 +54,10 @@ pub fn run(arguments: &Arguments) -> ExitCode {
                 .iter()
                 .for_each(|line| println!("{}", line.replace(char::is_control, "?")));
         }
-        Ok(())
+        Ok(report.is_known)
     });
     match printed {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(is_known) => ExitCode::from(u8::from(!is_known)),
         Err(error) => {
             eprintln!("node-daemon why: {error}");
             ExitCode::FAILURE

@@ -107,6 +107,7 @@ fn clock_offsets(records: &Records) -> BTreeMap<Run<'_>, i64> {
             rings.entry(entry.position.ring).or_default().push(entry);
         }
     }
+    refine(&rings, &mut offsets);
     let mut runs: Vec<&Entry> = latest.into_values().collect();
     runs.sort_by_key(|entry| entry.position);
     loop {
@@ -115,6 +116,19 @@ fn clock_offsets(records: &Records) -> BTreeMap<Run<'_>, i64> {
             return offsets;
         };
         offsets.insert(run_of(entry), entry.wall_ms.wrapping_sub(entry.uptime_ms).cast_signed());
+    }
+}
+
+/// A clock that is read over an idle ring is late by up to a token rotation, differently each time. The installation
+/// of a shared ring gives a repeatable offset, which is used unless the clocks have drifted further since.
+fn refine<'r>(rings: &BTreeMap<RingId, Vec<&'r Entry>>, offsets: &mut BTreeMap<Run<'r>, i64>) {
+    const MAX_DELAY_MS: u64 = 2000;
+    let anchor = offsets.iter().next().map(|(run, offset)| (*run, *offset));
+    let mut aligned: BTreeMap<Run<'_>, i64> = anchor.into_iter().collect();
+    while align(rings, &mut aligned) {}
+    for (run, offset) in offsets {
+        let is_near = |by_ring: &&i64| by_ring.abs_diff(*offset) <= MAX_DELAY_MS;
+        *offset = aligned.get(run).filter(is_near).copied().unwrap_or(*offset);
     }
 }
 
