@@ -52,6 +52,13 @@ enum Command {
     Claims(claims::Arguments),
     /// Explain the last incident of a node or resource: cause, timeline and outage
     Why(why::Arguments),
+    /// Collect logs, configuration and incident records from all nodes (options of crm_report)
+    #[command(disable_help_flag = true)]
+    Report {
+        /// Options of crm_report; --help lists them
+        #[arg(allow_hyphen_values = true, trailing_var_arg = true)]
+        options: Vec<OsString>,
+    },
     /// Install this binary, its systemd units, links for the Pacemaker and corosync tools, manual pages and completions
     Install(install::Arguments),
     /// Take over a running corosync and Pacemaker cluster; its resources keep running
@@ -128,6 +135,10 @@ fn main() -> ExitCode {
             Command::Ring(arguments) => ring::run(&arguments),
             Command::Claims(arguments) => claims::run(&arguments),
             Command::Why(arguments) => why::run(&arguments),
+            Command::Report { mut options } => {
+                options.insert(0, "crm_report".into());
+                cluster_tools::run("crm_report", &options).unwrap_or(ExitCode::FAILURE)
+            }
             Command::Install(arguments) => install::run(&arguments, Cli::command(), links()),
             Command::Adopt(arguments) => moving::adopt(&arguments),
             Command::Release(arguments) => moving::release(&arguments),

@@ -163,12 +163,16 @@ fn nodes(matches: &ArgMatches) -> (String, Vec<String>) {
     (own.clone(), wanted.into_iter().filter(|name| !alone && *name != own).collect())
 }
 
+/// Where Pacemaker's tools are installed, `crm_report` is theirs and collects no incident record.
+const OWN_REPORT: &str =
+    "report='node-daemon report' && { $report --help >/dev/null 2>&1 || report=crm_report; }";
+
 /// Has another node collect its part, and takes it.
 fn fetch(matches: &ArgMatches, node: &str, root: &Path) -> io::Result<()> {
     let mut words = text(matches, "rsh").unwrap_or("ssh -T").split_whitespace();
     let program = words.next().ok_or_else(|| io::Error::other("--rsh is empty"))?;
     let quoted = |text: &str| format!("'{}'", text.replace('\'', r"'\''"));
-    let mut order = "cd \"$(mktemp -d)\" && crm_report -S -d".to_owned();
+    let mut order = format!("cd \"$(mktemp -d)\" && {OWN_REPORT} && $report -S -d");
     for option in ["from", "to", "state", "config", "logfile", "pattern"] {
         for value in matches.get_many::<String>(option).into_iter().flatten() {
             order.push_str(&format!(" --{option} {}", quoted(value)));

@@ -63,6 +63,7 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
             ("Assess a saved CIB, for a script", "status cib.xml --json"),
         ]),
         "why" => (USUAL, &[STATE], &[("Show the last incident of a node or resource", "why node2")]),
+        "report" => (PACEMAKER, &[CONF, INPUTS], &[("Collect everything since a date", "report --from 2030-01-31 incident")]),
         "simulate" => (&[SUCCESS, USAGE, ("other", "As for crm_simulate; crm_error -X STATUS explains it.")],
             &[INPUTS, CIB_FILE], &[]),
         "survey" => (&[SUCCESS, FAILURE, USAGE, ("other", "The input cannot be used; crm_error -X STATUS explains it.")],
