@@ -6,7 +6,12 @@ set -euo pipefail
 machines=$1 binary=$2
 export CLUSTER=adopt-$$
 on() { "$machines" sh "$1" "$2"; }
-trap '"$machines" down' EXIT
+ADMIN_DIR=$(mktemp -d) loop=
+export ADMIN_DIR
+disk=$ADMIN_DIR/sbd.img
+trap '"$machines" down; [ -z "$loop" ] || losetup --detach "$loop"; rm -rf "$ADMIN_DIR"' EXIT
+(cd "$ADMIN_DIR" && apt-get download -qq sbd 2>/dev/null)
+package=$(echo "$ADMIN_DIR"/sbd_*.deb)
 "$machines" up none
 
 # n1 and n2 are cluster nodes, and only n1 starts the stack at boot. n3 runs Pacemaker's remote daemon.
@@ -50,13 +55,13 @@ on n1 'crm_ticket -t site --grant --force && crm_attribute -N n2 -l reboot -n st
 # Placement, attributes, fail counts, tickets, the time of each resource's last action, and the state at boot.
 state() {
     on n1 'crm_resource --wait 2>/dev/null; crm_mon -1 --exclude=all --include=nodes,resources,failcounts,attributes,tickets
-        attrd_updater -n "#health-disk" -Q; cibadmin -Q | grep -c understudy-move || true' | grep -v pacemakerd
+        attrd_updater -n "#health-disk" -Q; cibadmin -Q | grep -c understudy-move || true' |
+        grep -v 'pacemakerd\|mixed-version' | sort
     for node in n1 n2 n3; do
-        on $node 'stat -c "%n %y" /run/*.state 2>/dev/null; systemctl show --value -p UnitFileState pacemaker'
+        on $node 'stat -c "%n %y" /run/*.state 2>/dev/null; systemctl show --value -p UnitFileState pacemaker | grep -cx enabled || true'
     done
 }
 there_and_back() {
-    on n1 'until crm_mon -1 | grep -Eq "(Remote|Guest)Online: \[ n3"; do sleep 1; done'
     local before
     before=$(state)
     echo "$before"
@@ -67,15 +72,42 @@ there_and_back() {
 }
 
 echo "== with a remote node"
-on n1 'crm configure primitive n3 ocf:pacemaker:remote op monitor interval=20s'
+on n1 'crm configure primitive n3 ocf:pacemaker:remote op monitor interval=20s
+    until crm_mon -1 | grep -q "RemoteOnline: \[ n3"; do sleep 1; done'
 there_and_back
 
 echo "== with a guest node"
 on n1 'crm -w resource stop n3 && crm -F configure delete n3 && crm_node -R n3 --force
-    crm -F configure primitive vm ocf:pacemaker:Dummy meta remote-node=n3 && crm -F configure location far-guest far 100: n3'
+    crm -F configure primitive vm ocf:pacemaker:Dummy meta remote-node=n3 && crm -F configure location far-guest far 100: n3
+    until crm_mon -1 | grep -q "GuestOnline: \[ n3"; do sleep 1; done'
+there_and_back
+
+echo "== with sbd on a disk, and external/sbd"
+truncate -s 8M "$disk"
+loop=$(losetup --find --show "$disk")
+on n1 'crm_resource -r vm --meta -p target-role -v Stopped && crm_resource --wait'
+for node in n1 n2; do
+    on $node 'systemctl stop pacemaker corosync'
+    # The machines cannot create device nodes themselves.
+    cp -a "$loop" "/proc/$(cut -d ' ' -f 1 "$ADMIN_DIR/$CLUSTER/$node.pid")/root/dev/sbd0"
+    on $node 'cat >sbd.deb' <"$package"
+    on $node 'dpkg -x sbd.deb unpacked && tar -C unpacked -c . | tar -C / -x --keep-directory-symlink &&
+        printf "SBD_DEVICE=/dev/sbd0\nSBD_WATCHDOG_DEV=/dev/null\nSBD_SYNC_RESOURCE_STARTUP=yes\n" >/etc/default/sbd &&
+        systemctl daemon-reload && systemctl enable --quiet sbd'
+done
+on n1 'sbd -d /dev/sbd0 -1 15 -4 30 create >/dev/null'
+for node in n1 n2; do on $node 'systemctl start corosync pacemaker'; done
+on n1 'until crm_mon -1 | grep -q "Online: \[ n1 n2"; do sleep 1; done; crm_resource --wait
+    crm -F configure primitive disk stonith:external/sbd params sbd_device=/dev/sbd0 op monitor interval=60s
+    crm_attribute -N n2 -n standby -v on'
 there_and_back
 
 echo "== refused while DLM runs"
 on n2 'cp /bin/sleep dlm_controld && systemd-run --quiet --unit dlm /root/dlm_controld infinity'
 on n1 '! node-daemon adopt 2>refusal && grep "DLM is in use" refusal && ! systemctl is-active --quiet understudy'
+
+echo "== external/sbd fences"
+on n2 'systemctl stop dlm'
+on n1 'node-daemon adopt && crm_resource -r fence --meta -p target-role -v Stopped && stonith_admin --timeout 60 --reboot n2'
+"$machines" status | grep 'n2 off'
 echo passed
