@@ -86,13 +86,12 @@ fn report(env: &mut Environment, recovery: &Recovery, joined: &[NodeId], left: &
         [] => String::new(),
         nodes => {
             let ids: Vec<String> = nodes.iter().map(NodeId::to_string).collect();
-            format!("[ {label}: {}]", ids.join(" "))
+            format!(" {label}: {}", ids.join(" "))
         }
     };
     let ring = recovery.ring();
     let (joined, departed) = (list("joined", joined), list("left", left));
-    let members = format!("{joined}{departed}").replacen("[ ", "[ ", 1);
-    log::info!("A new membership ({ring}) was formed. Members{members}");
+    log::info!("A new membership ({ring}) was formed. Members{joined}{departed}");
     let failed: Vec<String> = left
         .iter()
         .filter(|node| !env.left_cleanly.contains(node))
