@@ -106,7 +106,7 @@ fn all_processes_of_a_node_follow_a_reload_of_the_log_and_open_rotated_files_ane
     let (before, after) = (place("before.log"), place("after.log"));
     bed.write(1, &File { more: &section(&before, ""), ..File::default() });
     let mut node = bed.start_with(1, &[]);
-    bed.until("all run", || read(&before).contains("runs") && bed.is(1, 1, 1));
+    bed.until("all run", || read(&before).contains("node node1 (1) started") && bed.is(1, 1, 1));
     bed.write(1, &File { more: &section(&after, ""), ..File::default() });
     let output = bed.ring(1, &["reload"]);
     assert!(output.status.success(), "{}", text(&output.stderr));

@@ -227,7 +227,7 @@ fn fed_while_the_node_runs_and_disarmed_when_it_stops() {
         node.until_fed();
         until("the log line", || is_armed(&node).then_some(()));
         node.until_fed();
-        node.until_logged("runs");
+        node.until_logged(") started");
         send(node.supervisor(), Signal::TERM);
         assert_eq!(node.end(), Some(0), "{options:?}");
         let written = node.written();
@@ -284,7 +284,7 @@ fn an_end_out_of_order_leaves_it_armed() {
 
     let mut apart = Node::start(Device::Works, &[]);
     apart.until_fed();
-    apart.until_logged("runs");
+    apart.until_logged(") started");
     send(apart.subsystem("messaging"), Signal::KILL);
     assert_eq!(apart.end(), Some(102), "without messaging a node cannot go on");
     apart.expect_armed();
@@ -324,7 +324,7 @@ fn a_time_for_watchdog_fencing_that_does_not_fit_is_refused_where_it_is_set() {
         (Device::Works, "5s", "(5s) too short (must be at least 6000ms)"),
     ] {
         let mut node = Node::start(device, &[]);
-        node.until_logged("runs");
+        node.until_logged(") started");
         node.tool("crm_attribute", &["-n", "cluster-delay", "-v", "60s"]);
         for name in ["fencing-watchdog-timeout", "stonith-watchdog-timeout"] {
             let refused = node.ask_tool("crm_attribute", &["-n", name, "-v", time]);
@@ -341,7 +341,7 @@ fn a_time_for_watchdog_fencing_that_does_not_fit_is_refused_where_it_is_set() {
 fn a_node_for_which_the_time_for_watchdog_fencing_is_too_short_does_not_start() {
     need_strace();
     let mut node = Node::start(Device::Works, &[]);
-    node.until_logged("runs");
+    node.until_logged(") started");
     node.tool("crm_attribute", &["-n", "stonith-watchdog-timeout", "-v", "6s"]);
     send(node.supervisor(), Signal::TERM);
     assert_eq!(node.end(), Some(0));
@@ -357,7 +357,7 @@ fn a_node_for_which_the_time_for_watchdog_fencing_is_too_short_does_not_start() 
 fn a_node_that_comes_back_without_quorum_where_services_were_started_is_not_fed() {
     need_strace();
     let mut node = Node::start(Device::Works, &[]);
-    node.until_logged("runs");
+    node.until_logged(") started");
     node.tool("crm_attribute", &["-n", "stonith-watchdog-timeout", "-v", "60s"]);
     let service = "<primitive id='s' class='ocf' provider='test' type='Service'/>";
     let agent = node.path("ocf/resource.d/test/Service");
@@ -389,7 +389,7 @@ fn a_supervisor_that_takes_over_goes_on_feeding() {
     need_strace();
     let mut node = Node::start(Device::Works, &[]);
     node.until_fed();
-    node.until_logged("runs");
+    node.until_logged(") started");
     send(node.supervisor(), Signal::KILL);
     node.end();
     std::fs::write(node.path("log"), "").unwrap();
