@@ -9,6 +9,8 @@ const CIB: &str = r#"<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1
     <nvpair id="own-standby" name="standby" value="off"/>
   </instance_attributes></node></nodes><resources/><constraints/></configuration><status/></cib>"#;
 
+type Fault<'f> = &'f dyn Fn(&Bed);
+
 fn command(bed: &Bed, name: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_node-daemon"));
     command.env_remove("SBD_WATCHDOG_DEV");
@@ -36,7 +38,7 @@ fn with_cib() -> Bed {
 #[test]
 fn check_fails_where_run_does() {
     let log = "logging {\n to_logfile: yes\n logfile: /no/such/directory/log\n}\n";
-    let faults: [(&str, &dyn Fn(&Bed)); 4] = [
+    let faults: [(&str, Fault<'_>); 4] = [
         ("authkey", &|bed| std::fs::remove_file(bed.home(1).join("authkey")).unwrap()),
         ("two_node", &|bed| bed.write(1, &File { quorum: "two_node: x\n", ..File::default() })),
         ("/no/such/directory", &|bed| bed.write(1, &File { more: log, ..File::default() })),
