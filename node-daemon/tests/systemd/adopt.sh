@@ -36,8 +36,9 @@ END
     on $node 'systemctl start corosync pacemaker && ./node-daemon install >/dev/null'
 done
 on n1 'systemctl enable --quiet corosync pacemaker'
-on n3 'systemd-run --quiet --unit remoted /usr/local/lib/understudy-tests/pacemaker-remoted'
+on n3 'systemd-run --quiet --unit remoted -p Restart=always /usr/local/lib/understudy-tests/pacemaker-remoted'
 on n1 'until crm_mon -1 | grep -q "Online: \[ n1 n2"; do sleep 1; done; crm -F configure load update -' <<END
+node n3:remote
 primitive fence stonith:fence_test params pcmk_host_list="n1 n2 n3"
 primitive db ocf:pacemaker:Stateful op monitor interval=20s role=Promoted op monitor interval=21s role=Unpromoted
 clone db-clone db meta promotable=true
@@ -76,9 +77,12 @@ on n1 'crm configure primitive n3 ocf:pacemaker:remote op monitor interval=20s
     until crm_mon -1 | grep -q "RemoteOnline: \[ n3"; do sleep 1; done'
 there_and_back
 
-echo "== with a guest node"
-on n1 'crm -w resource stop n3 && crm -F configure delete n3 && crm_node -R n3 --force
-    crm -F configure primitive vm ocf:pacemaker:Dummy meta remote-node=n3 && crm -F configure location far-guest far 100: n3
+echo "== with an offline remote node, then a guest node"
+on n1 'crm_resource -r n3 --meta -p target-role -v Stopped && crm_resource --wait'
+there_and_back
+on n1 'cibadmin --delete --xpath "//primitive[@id=\"n3\"]" && crm_node -R n3 --force && crm_resource --wait
+    cibadmin --create --scope resources --xml-text "<primitive id=\"vm\" class=\"ocf\" provider=\"pacemaker\" type=\"Dummy\">
+        <meta_attributes id=\"vm-meta\"><nvpair id=\"vm-node\" name=\"remote-node\" value=\"n3\"/></meta_attributes></primitive>"
     until crm_mon -1 | grep -q "GuestOnline: \[ n3"; do sleep 1; done'
 there_and_back
 

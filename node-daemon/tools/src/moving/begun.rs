@@ -139,11 +139,12 @@ impl Move {
         };
         for_all(&others, |machine| {
             let alone = format!("{} || {{ {}; {}; }}", to.runs, from.stop(), start(machine));
-            machine.run(&format!(
-                "systemd-run --quiet --collect --unit {TIMER} --on-active {ALONE_AFTER} \
-                 --timer-property AccuracySec=1s sh -c {}",
-                quoted(&alone)
-            ))
+            // In a file, because systemd corrupts a `;` in the command of a transient unit when it reloads.
+            let arm = format!(
+                "cat >/run/{TIMER}.sh && systemd-run --quiet --collect --unit {TIMER} \
+                 --on-active {ALONE_AFTER} --timer-property AccuracySec=1s sh /run/{TIMER}.sh"
+            );
+            machine.run_with_input(&arm, &alone)
         })?;
         println!("Stopping {} on all nodes.", from.name);
         for_all(&others, |machine| machine.run(&from.stop()))?;

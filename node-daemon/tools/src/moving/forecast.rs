@@ -15,6 +15,11 @@ pub fn of_move(cib: &Document, before: &Picture, now: DateTime) -> Result<Vec<St
             && (element.attribute("interval").is_some_and(|interval| interval != "0")
                 || element.xml_id().is_some_and(|id| id.ends_with("_last_failure_0")))
     });
+    // Nor does it know that an absent node left cleanly, so it may fence that node at startup.
+    let is_online = |node: &str| before.online.contains(node) || before.remote.contains(node);
+    remove(&mut probed, |element| {
+        element.name() == "node_state" && !element.attribute("uname").is_some_and(is_online)
+    });
     let found = disturbances(&run(probed.clone(), now)?, before);
     if !found.is_empty() || before.built_in_ids().is_empty() {
         return Ok(found);
@@ -106,6 +111,7 @@ mod tests {
         let forecast = run(Document::parse(CLUSTER).unwrap(), now()).unwrap();
         let place = |id: &str| (id.to_owned(), forecast.after.nodes_of(id)[0].to_owned());
         let before = Picture {
+            online: ["a", "b"].map(str::to_owned).into(),
             remote: ["far", "guest", "box-0", "box-1"].map(str::to_owned).into(),
             built_in: ["fence", "far"].map(place).into(),
             ..Picture::default()
@@ -130,7 +136,17 @@ mod tests {
     }
 
     #[test]
-    fn the_holds_are_valid_and_can_be_removed_at_once() {
+    fn an_absent_node_that_would_be_fenced_at_startup_prevents_the_move() {
+        let (forecast, before) = running();
+        let mut cib = forecast.cib().clone();
+        let nodes = cib.root().child("configuration").unwrap().child("nodes").unwrap().id();
+        cib.copy_subtree(nodes, Document::parse("<node id='3' uname='gone'/>").unwrap().root());
+        cib_model::status::node_has_left(&mut cib, "3", "gone");
+        assert_eq!(of_move(&cib, &before, now()).unwrap(), ["the cluster would fence gone"]);
+    }
+
+    #[test]
+    fn the_holds_are_valid_and_keep_their_place_in_the_fragment() {
         let mut cib = Document::parse(CLUSTER).unwrap();
         let fragment = holds::add(&mut cib, &running().1);
         assert!(fragment.get_by_id("understudy-move-pin-far").is_some());

@@ -38,8 +38,8 @@ pub fn find(planned: &Move, cib: &Document, machines: &[Machine]) -> Result<Vec<
     let disturbed = forecast::of_move(cib, &planned.before, source::now())?;
     if !disturbed.is_empty() {
         found.push(format!(
-            "afterwards {}.\n  The cluster is not idle, or only a recorded failure keeps things as they are. \
-             Wait, or run `crm_resource --cleanup`, or disable the resource",
+            "afterwards {}.\n  The cluster is not idle, or only its history keeps things as they are. Wait, run \
+             `crm_resource --cleanup`, disable the resource, or remove the absent node with `crm_node -R`",
             disturbed.join("; ")
         ));
     }
