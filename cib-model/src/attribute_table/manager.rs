@@ -307,6 +307,24 @@ impl AttributeManager {
         self.writer.as_deref()
     }
 
+    /// Continues with a member under its real name, which became known after it had joined under a placeholder.
+    #[doc(hidden)]
+    pub fn rename_member(&mut self, old: &str, new: &str) {
+        if !self.members.remove(old) {
+            return;
+        }
+        self.members.insert(new.to_owned());
+        if let Some(protocol) = self.protocols.remove(old) {
+            self.protocols.insert(new.to_owned(), protocol);
+        }
+        if self.writer.as_deref() == Some(old) {
+            self.writer = Some(new.to_owned());
+        }
+        if let Some(id) = self.node_ids.remove(&NodeKey::new(old)) {
+            self.learn_id(new, &id);
+        }
+    }
+
     pub(super) fn is_writer(&self) -> bool {
         self.election == ElectionState::Won
     }

@@ -2,6 +2,8 @@
 //! nodes elect one writer, which writes transient attributes to the CIB.
 
 mod restart;
+#[cfg(test)]
+mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -418,8 +420,13 @@ impl Subsystem for Attributes {
             }
             Body::GroupView(view) => self.view(now, view, out),
             Body::Membership(membership) => {
-                let named = membership.configured.into_iter().map(|node| (node.id, node.name));
-                self.names.extend(named);
+                for node in membership.configured {
+                    let old = self.name_of(node.id);
+                    if old != node.name && node.id != self.me {
+                        self.manager.rename_member(&old, &node.name);
+                    }
+                    self.names.insert(node.id, node.name);
+                }
                 self.forget_departed(now, &membership.members);
             }
             Body::CibAnswer(answer) => self.written(now, answer.token, answer.result.err()),
