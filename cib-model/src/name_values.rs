@@ -1,4 +1,4 @@
-//! A table of names and values.
+//! An insertion-ordered map of names to values, such as resource parameters.
 
 use foldhash::HashMap;
 

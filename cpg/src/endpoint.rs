@@ -22,7 +22,7 @@ pub struct EndpointConfiguration {
     pub ring: RingConfiguration,
     /// The nodes' addresses, and how links are monitored and selected.
     pub links: LinkConfiguration,
-    /// The keys; `None` switches encryption off.
+    /// The encryption keys; `None` disables encryption.
     pub keyring: Option<Keyring>,
 }
 
@@ -68,8 +68,8 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    /// Starts a node. `ring_sequence` is the number persisted last, 0 when there is none; `seed`
-    /// must be random and secret.
+    /// Starts a node. `ring_sequence` is the last persisted ring sequence number, or 0 if there is none. `seed` must be
+    /// random and secret.
     pub fn new(
         configuration: EndpointConfiguration,
         ring_sequence: u64,
@@ -110,14 +110,15 @@ impl Endpoint {
         self.links.refused()
     }
 
-    /// Makes [`Endpoint::take_unlisted`] report nodes that have the key but are not in the node list.
+    /// Enables reporting, through [`Endpoint::take_unlisted`], of nodes that have the cluster's encryption key but are
+    /// not in the nodelist.
     #[doc(hidden)]
     pub fn report_unlisted(&mut self) {
         self.links.reports_unlisted = true;
     }
 
-    /// Takes the id and address of the last node that had the key but is not in the nodelist. The datagram may have
-    /// been a replay.
+    /// Takes the id and address of the latest sender that has the cluster's encryption key but is not in the nodelist.
+    /// Its datagram may have been a replay.
     #[doc(hidden)]
     pub fn take_unlisted(&mut self) -> Option<(NodeId, SocketAddr)> {
         self.links.unlisted.take()
@@ -143,12 +144,13 @@ impl Endpoint {
         self.links.states()
     }
 
-    /// See [`Links::limit_mtu`].
+    /// Limits the size of the IP packets that this node sends; see [`Links::limit_mtu`].
     pub fn limit_mtu(&mut self, mtu: Option<usize>) {
         self.links.limit_mtu(mtu);
     }
 
-    /// See [`crate::protocol::Protocol::compare_digests_as_versions`].
+    /// Treats the configuration digest as corosync's `config_version`; see
+    /// [`crate::protocol::Protocol::compare_digests_as_versions`].
     pub fn compare_digests_as_versions(&mut self) {
         self.node.compare_digests_as_versions();
     }

@@ -20,12 +20,13 @@ pub(crate) struct Environment {
     pub me: NodeId,
     pub configuration: RingConfiguration,
     pub incarnation: Incarnation,
-    /// Sequence of the ring adopted last; it is durable before anything is sent for that ring.
+    /// The sequence number of the ring that this node committed to last. It is persisted before any packet is sent on
+    /// that ring.
     pub adopted: u64,
     /// The highest ring sequence number seen.
     pub highest: u64,
     pub outputs: VecDeque<Output>,
-    /// Packets this node sends to itself: a ring of one passes its token here.
+    /// Packets that this node sends to itself, such as the token of a single-node ring.
     pub loopback: VecDeque<Packet>,
     pub deliveries: VecDeque<Delivery>,
     pub troubles: VecDeque<Trouble>,
@@ -39,13 +40,14 @@ pub(crate) struct Environment {
     pub silent: BTreeSet<NodeId>,
     /// Nodes that were unreachable at some point since the token of an installed ring was last received.
     pub interrupted: BTreeSet<NodeId>,
-    /// This node sends no join before then.
+    /// The earliest time at which this node may send its next join message.
     pub hushed_until: Time,
     /// Foreign rings, keyed by the node that announced them.
     pub sightings: BTreeMap<NodeId, Sighting>,
     pub admission: Admission,
     pub flapping: BTreeMap<NodeId, Flapping>,
-    /// The start of a process stall: a timer expired at this time, so packets read now may have been queued since then.
+    /// The time at which a process stall began, taken from an overdue timer. Packets read now may have been queued
+    /// since then.
     pub read_from: Option<Time>,
     /// Nodes that announced their leave since the last ring was installed.
     pub left_cleanly: BTreeSet<NodeId>,

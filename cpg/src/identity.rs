@@ -32,16 +32,16 @@ pub struct ZeroNodeId;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Incarnation(pub u64);
 
-/// The identity of one ring: the node that formed it, its sequence number, and the incarnation of
-/// that node. Printed as operators know it, `representative.sequence` in hexadecimal; the
-/// incarnation takes part in comparison only.
+/// The id of one Totem ring (membership): the node that formed it, its sequence number, and that node's
+/// [`Incarnation`]. Displayed as in corosync, `representative.sequence` in hexadecimal; the incarnation is used only in
+/// comparisons.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RingId {
     /// The ring sequence number, which increases with every ring that a node joins.
     pub sequence: u64,
     /// The lowest node id of the ring.
     pub representative: NodeId,
-    /// The representative's incarnation when it formed the ring.
+    /// The random per-start id of the representative node at the time it formed the ring.
     pub incarnation: Incarnation,
 }
 

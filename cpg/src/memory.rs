@@ -29,7 +29,7 @@ struct Running {
     record: Vec<NodeEvent>,
 }
 
-/// Several nodes in one process. Time passes only in [`Cluster::run_for`].
+/// A simulated cluster of several nodes in one process. Its virtual clock advances only in [`Cluster::run_for`].
 pub struct Cluster {
     now: Time,
     delay: Duration,
@@ -192,12 +192,12 @@ impl Cluster {
         Ok(())
     }
 
-    /// Keeps at most this many bytes of events for each membership from now on; see [`Inbox`].
+    /// Sets the event queue limit, in bytes, for group members from now on; see [`Inbox`].
     pub fn set_inbox_bytes(&mut self, bytes: usize) {
         self.inbox_bytes = bytes;
     }
 
-    /// The next event of a membership, in the group's order.
+    /// Takes the next event delivered to this group member, in the total order; `None` if there is none.
     pub fn next_event(&mut self, group: Group) -> Option<Event> {
         self.read(group).ok().flatten()
     }
@@ -217,7 +217,7 @@ impl Cluster {
         Some((ring, members.to_vec()))
     }
 
-    /// A node's table of groups.
+    /// The process groups and their members as known to `node`.
     pub fn groups(&self, node: NodeId) -> Option<&GroupTable> {
         Some(self.running.get(&node)?.node.groups())
     }

@@ -4,29 +4,29 @@
 /// A deliberate protocol bug for mutation testing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mutation {
-    /// The transitional configuration is not delivered.
+    /// The transitional configuration change is not delivered to the application.
     SkipTransitional,
-    /// A requested packet is struck off the token's list without being sent.
+    /// A retransmission request is removed from the token although the packet was not resent.
     ForgetRetransmit,
-    /// Safe messages are delivered as agreed.
+    /// Messages with the safe guarantee are delivered as if they only required agreed order.
     SafeAtOnce,
-    /// Packets are released when one visit of the token shows them as received.
+    /// Packets are freed after one token visit shows that all members have them, instead of after two.
     ReleaseEarly,
-    /// Recovery installs the ring without waiting for the others.
+    /// A node finishes recovery and installs the new ring without waiting for the other members.
     InstallEarly,
     /// After a gap, old-ring packets from nodes that are not in the new ring are delivered too.
     DeliverPastGap,
-    /// The representative re-uses the sequence of the ring before.
+    /// The node that forms a new ring reuses the previous ring's sequence number.
     ReuseRingSequence,
     /// An old token is accepted again.
     AcceptOldToken,
-    /// Join lists of an aborted synchronisation are kept.
+    /// Group membership lists collected during an interrupted group synchronisation are kept instead of discarded.
     KeepJoinLists,
     /// Retransmission is requested for packets that their originator may not have sent yet.
     AskTooEarly,
     /// A node sends more during one token visit than flow control allows.
     OverdrawVisit,
-    /// A packet missing in recovery is not re-originated by its holder.
+    /// During recovery, a node does not resend an old-ring packet that other members are missing.
     ForgetRecovery,
     /// A node that stalled while holding the token continues in its old ring.
     TrustOldRing,

@@ -27,22 +27,23 @@ pub enum NodeEvent {
     Client(ClientId, Event),
     /// A transitional or regular configuration change, at its position in the total order.
     Configuration(Configuration),
-    /// The groups of this ring are synchronised; client messages flow.
+    /// Process group membership has been synchronised on this ring, so client messages can be sent again.
     Synchronised(RingId),
     /// A packet was delivered; only with [`Node::trace_deliveries`].
     Delivered {
-        /// The ring that ordered it.
+        /// The ring on which the packet was ordered.
         ring: RingId,
-        /// Its number in the order of that ring, from 1.
+        /// The packet's sequence number on its ring, from 1.
         seq: u64,
         /// The node that sent the packet.
         originator: NodeId,
-        /// The guarantee it was sent with.
+        /// The delivery guarantee (agreed or safe) with which the packet was sent.
         guarantee: Guarantee,
     },
-    /// All nodes reached this point of a key rotation: send with the key of this id.
+    /// A key rotation step, delivered in the total order: start encrypting with the key that has this id.
     ActivateKey(u8),
-    /// All nodes send with the key of this id; the others may be dropped.
+    /// The last key rotation step: all nodes now encrypt with the key that has this id, so the other keys can be
+    /// discarded.
     RetireKeysExcept(u8),
     /// A fault that the operator should investigate.
     Trouble(Trouble),
@@ -97,7 +98,7 @@ impl Node {
         self.protocol.configuration().node
     }
 
-    /// The ring protocol below, for status and statistics.
+    /// Read-only access to the underlying ring protocol, for status and statistics.
     pub fn protocol(&self) -> &Protocol {
         &self.protocol
     }
@@ -107,8 +108,8 @@ impl Node {
         self.groups.table()
     }
 
-    /// Messages dropped because the sender's node has no member in the group, and messages and
-    /// packets that did not decode.
+    /// Returns two counts: messages dropped because the sending node had no member in the group, and messages or
+    /// packets dropped because they could not be decoded.
     pub fn dropped_messages(&self) -> (u64, u64) {
         (self.groups.unknown_sender, self.groups.undecodable + self.packing_errors)
     }
@@ -118,8 +119,8 @@ impl Node {
         self.groups.connect(process)
     }
 
-    /// Requests that the connection be sent the current ring right after its first group view. By default it is
-    /// notified only of later rings.
+    /// Requests that the client be sent the current ring membership right after its first group membership event. By
+    /// default a client is notified only of later ring changes.
     #[doc(alias = "notify_ring_after_join")]
     pub fn tell_ring_after_join(&mut self, client: ClientId) -> Result<(), Refusal> {
         self.groups.want_ring(client)
@@ -133,7 +134,8 @@ impl Node {
         self.groups.want_stable(client)
     }
 
-    /// Joins a group. The process is a member from the view that shows it as joined.
+    /// Requests that the client join a group. The process becomes a member when the group membership event that lists
+    /// it as joined is delivered.
     pub fn join(&mut self, client: ClientId, group: GroupName, now: Time) -> Result<(), Refusal> {
         self.admit()?;
         let submit = self.groups.join(client, group)?;
@@ -163,7 +165,8 @@ impl Node {
         Ok(())
     }
 
-    /// Closes a connection; if it is in a group, the others see its process go down.
+    /// Closes a client connection. If the client is in a group, the other members see it leave with the reason "process
+    /// down".
     pub fn close(&mut self, client: ClientId, now: Time) {
         if let Some(submit) = self.groups.close(client) {
             self.submit(submit, now);
@@ -182,7 +185,8 @@ impl Node {
         self.submit((GroupMessage::Key { key, step }, Guarantee::Safe), now);
     }
 
-    /// Whether requests that need the ring are accepted now.
+    /// Whether join, leave and multicast requests are accepted now. They are rejected while groups are being
+    /// synchronised or the send queue is full.
     pub fn is_ready(&self) -> bool {
         self.protocol.gate_is_open() && self.protocol.has_room()
     }
@@ -202,7 +206,7 @@ impl Node {
         self.protocol.reconfigure(change);
     }
 
-    /// See [`Protocol::compare_digests_as_versions`].
+    /// Treats the configuration digest as corosync's `config_version`; see [`Protocol::compare_digests_as_versions`].
     pub fn compare_digests_as_versions(&mut self) {
         self.protocol.compare_digests_as_versions();
     }
@@ -260,7 +264,7 @@ impl Node {
         self.pump(now);
     }
 
-    /// The next output to act upon.
+    /// Returns the next I/O action for the caller to perform, or `None` if there is none.
     #[must_use]
     pub fn poll_output(&mut self) -> Option<Output> {
         self.protocol.poll_output()

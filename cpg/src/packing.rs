@@ -16,7 +16,7 @@ const LAST: u8 = 2;
 const CHUNK_HEADER: usize = 3;
 /// A message is not split for less room than this.
 const SMALLEST_SPLIT: usize = 64;
-/// Largest message the ring carries: an application message of 1 MiB and its header fit.
+/// The maximum size in bytes of a message on the ring. It leaves space for a 1 MiB application message and its header.
 pub const MAX_RING_MESSAGE: usize = 2 << 20;
 
 /// A message on its way to the ring.

@@ -1,4 +1,5 @@
-//! The ring protocol of one node: one phase at a time, and the dispatch between them.
+//! The Totem ring protocol state machine of one node. It passes packets and timers to the current phase: gather,
+//! commit, recovery or operational.
 //!
 //! ```text
 //!  OPERATIONAL ── token loss, evidence of a death, a proven merge ──► GATHER ◄─┐
@@ -307,13 +308,14 @@ impl Protocol {
         }
     }
 
-    /// Treats [`RingConfiguration::digest`] as corosync treats `config_version`: a node is kept out only if it has not
-    /// shared a ring since it started and meets a higher version. Call it before the first packet is handled.
+    /// Treats [`RingConfiguration::digest`] like corosync's `config_version`: a node is rejected only if it sees a
+    /// higher version before it has formed a ring with another node. Call this before handling the first packet.
     pub fn compare_digests_as_versions(&mut self) {
         self.env.admission.versions = true;
     }
 
-    /// The higher version because of which this node joins no ring, until its own changes.
+    /// The higher `config_version` seen on another node that prevents this node from joining the cluster, if any. It
+    /// applies until this node's own version changes.
     pub fn newer_version(&self) -> Option<u64> {
         self.env.admission.newer
     }
@@ -379,8 +381,8 @@ impl Protocol {
         })
     }
 
-    /// Whether the predecessor is known to have passed on the token of the next rotation: the token
-    /// is on its way here and should be read before data that waits.
+    /// Whether the token is known to be in flight from the previous node in the ring. If so, read the token socket
+    /// before queued data.
     pub fn expects_token(&self) -> bool {
         match &self.phase {
             Phase::Operational(operational) => operational.rotation().expects_token,

@@ -22,9 +22,9 @@ pub enum Road {
 /// An I/O action that the caller must perform for the protocol. Actions must be performed in sequence.
 #[derive(Debug, Clone)]
 pub enum Output {
-    /// Make the ring sequence durable *before* any later output is acted upon.
+    /// Write the ring sequence number to disk. It must be durable *before* any later output is performed.
     Persist {
-        /// The number to hand in as [`Boot::ring_sequence`] at the next start.
+        /// The ring sequence number to pass as [`Boot::ring_sequence`] at the next start.
         ring_sequence: u64,
     },
     /// Send a packet to each of these nodes.
@@ -43,15 +43,15 @@ pub enum Output {
 pub enum Delivery {
     /// The payload of an ordered packet.
     Packet {
-        /// The ring that ordered it.
+        /// The ring on which the packet was ordered.
         ring: RingId,
-        /// Its number in the order of that ring, from 1.
+        /// The packet's sequence number on its ring, from 1.
         seq: u64,
         /// The node that sent the packet.
         originator: NodeId,
         /// The delivery guarantee: agreed or safe.
         guarantee: Guarantee,
-        /// Chunks of messages, see [`crate::packing`].
+        /// The packet's payload: whole messages or message fragments, in the format described in [`crate::packing`].
         payload: Bytes,
     },
     /// A transitional or regular configuration change.
@@ -75,9 +75,9 @@ pub struct Configuration {
     pub kind: ConfigurationKind,
     /// The id of the new ring, in both the transitional and the regular configuration.
     pub ring: RingId,
-    /// The ring before; together with `ring` it names the transitional configuration.
+    /// The id of the previous ring. Together with `ring`, it identifies the transitional configuration.
     pub old_ring: RingId,
-    /// Members, ascending.
+    /// The nodes in this configuration, by ascending id.
     pub members: Vec<NodeId>,
     /// Nodes of the old ring that are not in the new one; set only in the transitional configuration.
     pub left: Vec<NodeId>,
@@ -153,9 +153,9 @@ impl fmt::Display for Trouble {
 /// The values that a node needs at startup: its persisted ring sequence number and a new incarnation.
 #[derive(Debug, Clone, Copy)]
 pub struct Boot {
-    /// The sequence persisted last; 0 when there is none.
+    /// The last persisted ring sequence number; 0 if there is none.
     pub ring_sequence: u64,
-    /// A fresh random number.
+    /// A random number, newly drawn for this start of the node.
     pub incarnation: Incarnation,
 }
 
@@ -170,7 +170,7 @@ pub enum PhaseName {
     Left,
 }
 
-/// Ordering state of an operational node, for observers.
+/// A snapshot of a node's message sequence numbers on its current ring, for checking protocol invariants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct OrderingState {

@@ -5,12 +5,12 @@ const AHEAD: u64 = 1024;
 /// Widest gap between the numbers of two starts.
 const GAP: u64 = 4096;
 
-/// Decides which ring sequence number the driver persists, so that a node never reuses one.
+/// Reserves ring sequence numbers on disk in advance, so that a node never reuses one.
 ///
-/// The disk holds an upper limit for the numbers that the node may have used. After a restart or crash the node starts
-/// above that limit, and it raises the limit long before reaching it. The ring may still pass the limit, because other
-/// nodes start above their own limits or the disk fails; it then keeps running. If the node crashes before the new
-/// limit is durable, a random gap separates its next numbers from those already used.
+/// The disk holds an upper limit on the numbers that the node may have used. After a restart or crash the node starts
+/// above that limit, and it persists a higher limit long before reaching the current one. The ring's number can still
+/// exceed the limit, if another node starts with a higher number or the disk fails; the ring then keeps running. If the
+/// node crashes before the new limit is durable, a random gap separates its next numbers from those already used.
 ///
 /// ```
 /// let mut numbers = cpg::Reservation::above(5000, 7);
@@ -32,7 +32,7 @@ impl Reservation {
         Reservation { first, limit: first.saturating_add(AHEAD) }
     }
 
-    /// The ring sequence to [boot](crate::protocol::Boot) with.
+    /// The ring sequence number with which to [start](crate::protocol::Boot) the node.
     pub fn first(&self) -> u64 {
         self.first
     }

@@ -35,20 +35,20 @@ pub struct RingStatistics {
     pub continuous_gather: u64,
     /// 1 while repeated attempts to form a ring are failing, otherwise 0.
     pub firewall_enabled_or_nic_failure: u64,
-    /// Packets of another ring, duplicates, and packets that did not decode.
+    /// The number of packets dropped because they belong to another ring, are duplicates or could not be decoded.
     pub rx_msg_dropped: u64,
     pub rx_undecodable: u64,
     /// Old-ring packets discarded in recovery because they may depend on a lost one.
     pub recovery_discarded: u64,
-    /// Packets this node re-originated in recovery.
+    /// The number of old-ring packets that this node resent during recovery.
     pub recovery_originated: u64,
-    /// Joins or probes refused because the configurations differ.
+    /// The number of join messages and ring announcements rejected because the sender's configuration differs.
     pub configuration_mismatch: u64,
     /// The number of process pauses detected.
     pub pauses: u64,
     /// Smoothed time between two visits of the token.
     pub mtt_rx_token: Duration,
-    /// Smoothed packets waiting at this node on token arrival.
+    /// The moving average of the number of packets waiting to be sent when the token arrives.
     pub avg_backlog_calc: u64,
 }
 

@@ -1,5 +1,5 @@
-//! Monotonic time as the core sees it: a number of nanoseconds since an origin that the caller
-//! chooses. The core never reads a clock; every call carries the present moment.
+//! Monotonic time for the protocol state machines, in nanoseconds since an origin that the caller chooses. The state
+//! machines never read a clock; the current time is passed with every call.
 
 use std::fmt;
 use std::ops::{Add, Sub};

@@ -90,7 +90,7 @@ impl Fitting {
 }
 
 impl EndpointConfiguration {
-    /// Checks the ranges of ring and links, and that both are configured for the same node.
+    /// Checks that all ring and link settings are in range, and that both name the same local node.
     pub fn check(&self) -> Result<(), UnusableValue> {
         if self.links.node != self.ring.node {
             return Err(UnusableValue {

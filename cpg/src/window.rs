@@ -1,4 +1,4 @@
-//! The packets of one ring that some member may still lack, by sequence number.
+//! The retransmission buffer: packets of one ring that some member may not have received yet, by sequence number.
 
 use crate::wire::{Data, SeqRange};
 use std::collections::VecDeque;

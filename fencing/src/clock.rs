@@ -1,15 +1,15 @@
-//! Time as an input: readings of the clock, whole seconds, and a table of timers.
+//! Time types for the fencer state machine: clock readings, whole-second timeouts and a set of timers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
-/// One reading of the clock, handed to the state machine with every input.
+/// The current monotonic and wall-clock time, passed to the fencer state machine with every input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct Moment {
     /// Monotonic time since any fixed instant; all timers run on it.
     pub elapsed: Duration,
-    /// Wall-clock time since the Unix epoch; it dates history records and is never waited on.
+    /// Wall-clock time since the Unix epoch. Used for timestamps in the fencing history, never for timers.
     pub wall: Duration,
 }
 
@@ -56,7 +56,7 @@ impl fmt::Display for Seconds {
     }
 }
 
-/// Timers that are armed, each under a key that says what it is for.
+/// A set of pending timers, each identified by a key of type `K`.
 #[derive(Debug, Clone)]
 pub struct Timers<K> {
     due: BTreeMap<K, Duration>,
@@ -70,7 +70,7 @@ impl<K: Ord + Clone> Default for Timers<K> {
 }
 
 impl<K: Ord + Clone> Timers<K> {
-    /// Arms the timer `key` for `at`, in place of an earlier setting.
+    /// Sets the timer `key` to expire at `at`, replacing any earlier deadline for that key.
     pub fn arm(&mut self, key: K, at: Duration) {
         self.cancel(&key);
         self.due.insert(key.clone(), at);

@@ -1,4 +1,4 @@
-//! The driver: a [`Fencer`] on real time, with real agents, inside a program's own `mio` loop.
+//! Runs a [`Fencer`] with a real clock and real fence agent processes inside an application's `mio` event loop.
 
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
@@ -16,7 +16,8 @@ use crate::process::{Finished, ProcessDriver};
 
 /// The callbacks that the application provides to the driver.
 pub trait Host {
-    /// Sends a message to one fencer or, in total order, to all including this one.
+    /// Sends a message to the fencer on node `to`. If `to` is `None`, broadcasts it in total order to all fencers,
+    /// including this one.
     fn send(&mut self, to: Option<&NodeName>, message: Vec<u8>);
 
     /// Sends the answer to a client's request.
@@ -29,11 +30,10 @@ pub trait Host {
     fn self_fence(&mut self, action: Action);
 }
 
-/// A fencer with its agents.
+/// Runs a [`Fencer`] and its fence agent processes in the caller's `mio` event loop.
 ///
-/// Hand it every `mio` event whose token is at or above the first one given to
-/// [`ProcessDriver::new`], call [`Driver::tick`] after each wait, and wait no longer than
-/// [`Driver::poll_timeout`].
+/// Pass it every `mio` event whose token is at or above the `first_token` given to [`ProcessDriver::new`], call
+/// [`Driver::tick`] after each wait, and wait no longer than [`Driver::poll_timeout`].
 pub struct Driver {
     fencer: Fencer,
     processes: ProcessDriver,
@@ -134,8 +134,8 @@ impl Driver {
     }
 }
 
-/// A [`Driver`] behind one descriptor, for any event loop. Wait for the descriptor, at most for
-/// [`Embedded::timeout`], then call [`Embedded::turn`] with a time of zero.
+/// Wraps a [`Driver`] in a single file descriptor, for use with any event loop. Wait until the descriptor is readable
+/// or [`Embedded::timeout`] has passed, then call [`Embedded::turn`] with a zero timeout.
 pub struct Embedded<H> {
     driver: Driver,
     poll: Poll,
@@ -144,7 +144,8 @@ pub struct Embedded<H> {
 }
 
 impl<H: Host> Embedded<H> {
-    /// A fencer whose messages and answers go to `host`. `processes` may use any tokens.
+    /// Creates an embedded fencer that sends its messages and replies through `host`. `processes` may use any `mio`
+    /// tokens.
     pub fn new(fencer: Fencer, processes: ProcessDriver, host: H) -> io::Result<Self> {
         let (poll, events) = (Poll::new()?, Events::with_capacity(256));
         Ok(Self { driver: Driver::new(fencer, processes), poll, events, host })
@@ -167,7 +168,7 @@ impl<H: Host> Embedded<H> {
         if was_full { Some(Duration::ZERO) } else { self.driver.poll_timeout() }
     }
 
-    /// Waits until something happens or `longest` has passed, and handles it.
+    /// Waits at most `longest` for agent events or timers, and processes them.
     pub fn turn(&mut self, longest: Option<Duration>) -> io::Result<()> {
         let wait = self.timeout().into_iter().chain(longest).min();
         match self.poll.poll(&mut self.events, wait) {
@@ -204,7 +205,7 @@ impl<H> AsRawFd for Embedded<H> {
     }
 }
 
-/// A fencer that stands alone: no peers, its own loop. For tools, tests and demonstrations.
+/// A single-node fencer with its own event loop, for CLI tools, tests and demonstrations.
 pub struct Standalone(Embedded<Alone>);
 
 /// Takes what a lone fencer says: messages go back to it, answers are kept.
@@ -252,7 +253,7 @@ impl AsFd for Standalone {
 }
 
 impl Standalone {
-    /// A lone fencer; `processes` must use tokens from [`Standalone::FIRST_TOKEN`].
+    /// Creates a fencer without peers. `processes` must use `mio` tokens from [`Standalone::FIRST_TOKEN`] upwards.
     pub fn new(fencer: Fencer, processes: ProcessDriver) -> io::Result<Self> {
         Embedded::new(fencer, processes, Alone::default()).map(Self)
     }

@@ -7,9 +7,9 @@
 pub enum Fault {
     /// A fence request that nobody answered in time counts as success.
     TimeoutsAreSuccess,
-    /// One device of a level is enough.
+    /// A topology level counts as successful as soon as one of its devices succeeds.
     OneDeviceIsEnough,
-    /// A reply counts whichever request it answers.
+    /// Any reply is accepted as the result of the current fence request, even a reply to an earlier request.
     AnyReplyCounts,
     /// Operations left pending by an earlier fencer process count as successful.
     LeftoversAreDone,
@@ -17,7 +17,8 @@ pub enum Fault {
     WatchdogHalfTime,
     /// A duplicate request runs the agent again.
     DoubledRequestsRun,
-    /// For a self-fencing owner, the executing node broadcasts every successful action as the operation's result.
+    /// When a node coordinates its own fencing, the executing node broadcasts every successful device action as the
+    /// final result, even if more devices must still run.
     AnySuccessCompletes,
 }
 

@@ -1,4 +1,4 @@
-//! Interval texts of configuration options: `20`, `1000ms`, `2min`, `PT1M`.
+//! Parses time intervals in configuration options, such as `20`, `1000ms`, `2min` and `PT1M`.
 
 /// Why a text is not an interval.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -16,7 +16,7 @@ pub enum IntervalError {
     Unit {
         /// The text as it was given.
         text: String,
-        /// The part taken for the unit.
+        /// The unrecognised unit suffix.
         unit: String,
     },
     /// The interval is negative.

@@ -22,23 +22,23 @@ pub enum NameError {
     TooLong {
         /// The kind of name, for the error message.
         kind: &'static str,
-        /// Its length in bytes.
+        /// The length of the rejected name, in bytes.
         length: usize,
     },
-    /// A name goes to agents as one line of text, so it must not hold control characters.
+    /// The name contains a control character. Names are passed to fence agents as one line of text.
     #[error("a {kind} contains a control character at byte {at}; expected printable text")]
     Control {
         /// The kind of name, for the error message.
         kind: &'static str,
-        /// Byte offset of the character.
+        /// The byte offset of the control character in the name.
         at: usize,
     },
-    /// Agents are looked up in one directory, so their names hold no path.
+    /// The fence agent name contains `/` but is not a Linux-HA plugin name. Agents cannot be given by path.
     #[error(
         "a fence agent name has `/` at byte {at}; expected a file name, or a Linux-HA plugin such as external/ipmi"
     )]
     Path {
-        /// Byte offset of the separator.
+        /// The byte offset of the `/` in the name.
         at: usize,
     },
 }
@@ -63,7 +63,7 @@ fn check(kind: &'static str, text: &str) -> Result<(), NameError> {
 pub struct NodeName(Arc<str>);
 
 impl NodeName {
-    /// Checks and takes a node name.
+    /// Validates `text` and creates a node name from it.
     pub fn new(text: &str) -> Result<Self, NameError> {
         check("node name", text)?;
         Ok(Self(text.into()))
@@ -116,12 +116,12 @@ impl fmt::Display for NodeName {
     }
 }
 
-/// Id of a configured fence device; compares exactly.
+/// The id of a configured fence device. Comparison is case-sensitive.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DeviceId(Arc<str>);
 
 impl DeviceId {
-    /// Checks and takes a device id.
+    /// Validates `text` and creates a device id from it.
     pub fn new(text: &str) -> Result<Self, NameError> {
         check("device id", text)?;
         Ok(Self(text.into()))
@@ -197,8 +197,8 @@ pub(crate) fn is_shell_word(text: &str) -> bool {
 pub struct AgentName(Arc<str>);
 
 impl AgentName {
-    /// Checks and takes an agent name. A path is refused, so that no configuration can run a file
-    /// outside the directories of agents and plugins.
+    /// Validates `text` and creates an agent name from it. Paths are rejected, so that a configuration cannot run a
+    /// file outside the agent and plugin directories.
     pub fn new(text: &str) -> Result<Self, NameError> {
         check("fence agent name", text)?;
         match text.find('/') {
@@ -222,7 +222,8 @@ impl AgentName {
         Self("#watchdog".into())
     }
 
-    /// Whether this is one of the two watchdog agents.
+    /// Whether this is the [configured](AgentName::watchdog) or the [implicit](AgentName::watchdog_internal) watchdog
+    /// agent.
     pub fn is_watchdog(&self) -> bool {
         matches!(&*self.0, "fence_watchdog" | "#watchdog")
     }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// Longest reason kept, in bytes.
+/// The maximum length of a result's exit reason, in bytes.
 pub const MAX_REASON: usize = 512;
 
 /// Longest agent output kept in a result, in bytes; the target list of a large device fits.
@@ -10,13 +10,13 @@ pub const MAX_OUTPUT: usize = 64 * 1024;
 
 /// Exit statuses with a meaning to the fencer; any other value may come from an agent.
 pub mod exit {
-    /// The agent has done what it was asked for.
+    /// The action succeeded.
     pub const OK: i32 = 0;
-    /// A failure without a status of its own.
+    /// A generic failure that has no more specific exit status.
     pub const ERROR: i32 = 1;
     /// A parameter is wrong.
     pub const INVALID_PARAMETER: i32 = 2;
-    /// The caller may not do this.
+    /// The caller lacks permission for the requested action.
     pub const INSUFFICIENT_PRIVILEGES: i32 = 4;
     /// The agent is not installed.
     pub const NOT_INSTALLED: i32 = 5;
@@ -116,10 +116,10 @@ impl fmt::Display for ExecutionStatus {
     }
 }
 
-/// Result of an agent run or of an operation.
+/// The result of a fence agent run or of a fencing operation.
 ///
-/// Only [`Outcome::is_ok`] is success. Whatever is ambiguous (a timeout, a lost connection, an
-/// agent killed by a signal) is some other value, so it counts as a failure.
+/// Only a result for which [`Outcome::is_ok`] is true counts as success. Ambiguous results (a timeout, a lost
+/// connection, an agent killed by a signal) count as failures.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outcome {
     /// Exit status of the agent, or one of [`exit`].
@@ -164,12 +164,13 @@ impl Outcome {
         Self::failed(ExecutionStatus::Invalid, exit, reason)
     }
 
-    /// Whether this is success: it ran, and the exit status is 0.
+    /// Whether the action ran to completion and exited with status 0.
     pub fn is_ok(&self) -> bool {
         self.status == ExecutionStatus::Done && self.exit == exit::OK
     }
 
-    /// The error that tools report; `stderr` is what the agent printed, where it is known.
+    /// The error that CLI tools report for this result; `None` on success. `stderr` is the agent's standard error, if
+    /// available.
     pub fn error(&self, stderr: Option<&str>) -> Option<FencingError> {
         if self.is_ok() {
             return None;
@@ -195,7 +196,8 @@ impl Outcome {
         })
     }
 
-    /// `EXITTEXT (STATUS[: REASON])`, as final log lines show it.
+    /// Formats the result for the log as `exit status text (execution status: reason)`. The reason is omitted if there
+    /// is none.
     pub fn summary(&self) -> String {
         match &self.reason {
             Some(reason) => format!("{} ({}: {reason})", exit_text(self.exit), self.status),
@@ -237,10 +239,10 @@ pub fn exit_text(exit: i32) -> &'static str {
 /// A fencing error as the CLI tools report it. Each has its own message and exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FencingError {
-    /// Not finished yet.
+    /// The operation has not completed yet.
     #[error("Operation now in progress")]
     InProgress,
-    /// The request was withdrawn before its end.
+    /// The operation was cancelled before it completed.
     #[error("Operation canceled")]
     Cancelled,
     /// The operation timed out.
@@ -258,7 +260,7 @@ pub enum FencingError {
     /// No fence device can perform the action.
     #[error("No such device")]
     NoSuchDevice,
-    /// Not allowed, or the secrets could not be read.
+    /// Permission was denied, or the device's secret parameters could not be read.
     #[error("Permission denied")]
     PermissionDenied,
     /// A parameter is wrong.
@@ -270,7 +272,7 @@ pub enum FencingError {
     /// The operation was left pending by a fencer that has exited.
     #[error("No route to host")]
     HostUnreachable,
-    /// The agent failed, and why is not known here.
+    /// The fence agent failed, and no cause is available.
     #[error("No data available")]
     NoData,
     /// The agent failed for another reason.

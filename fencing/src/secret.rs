@@ -24,7 +24,7 @@ impl Secret {
         Self(text.into())
     }
 
-    /// The text itself; the caller keeps it out of logs and messages.
+    /// Returns the secret in clear text. The caller must not put it in logs or messages.
     pub fn expose(&self) -> &str {
         &self.0
     }
@@ -63,7 +63,7 @@ impl Parameters {
         self
     }
 
-    /// The value of a parameter; the caller keeps it out of logs and messages.
+    /// Returns a parameter's value in clear text. The caller must not put it in logs or messages.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.0.get(name).map(Secret::expose)
     }

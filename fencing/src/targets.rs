@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::interval;
 use crate::name::NodeName;
 
-/// Most targets kept from one list.
+/// The maximum number of entries kept from a fence device's target list.
 pub const MAX_TARGETS: usize = 16_384;
 
 /// Parses a target list, from `pcmk_host_list` or from the output of an agent's `list`. Invalid entries are skipped and
@@ -63,7 +63,7 @@ pub struct HostMap {
 }
 
 impl HostMap {
-    /// Reads a map; mappings that are malformed are left out and returned as the second value.
+    /// Parses a `pcmk_host_map` value. Malformed mappings are skipped and returned as the second value.
     ///
     /// As in Pacemaker 2.1, a backslash makes a separator part of the port: `n1:my\ vm`.
     pub fn parse(text: &str) -> (Self, Vec<String>) {
@@ -100,8 +100,8 @@ impl HostMap {
     }
 }
 
-/// `pcmk_delay_base` for one target, in milliseconds: a single interval, or a map of intervals by
-/// node. Mappings with an empty side are returned as the second value.
+/// Evaluates a `pcmk_delay_base` value for `target`, in milliseconds. The value is a single interval or a list of
+/// `node:interval` mappings. Mappings that lack the node or the interval are returned as the second value.
 pub fn delay_base_millis(text: &str, target: Option<&NodeName>) -> (u64, Vec<String>) {
     let (text, mut malformed) = (text.trim(), Vec::new());
     if let (true, Some(target)) = (text.contains(':'), target) {

@@ -33,7 +33,7 @@ pub enum LevelTarget {
 }
 
 impl LevelTarget {
-    /// The key under which levels of the same target are collected.
+    /// A string that identifies this target, used to group the topology levels that share it.
     pub fn key(&self) -> String {
         match self {
             Self::Name(name) => name.as_str().to_owned(),
@@ -43,16 +43,16 @@ impl LevelTarget {
     }
 }
 
-/// One level as it is configured or registered.
+/// One fencing topology level, from the configuration or from a client request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LevelDefinition {
-    /// Id of its element in the configuration.
+    /// The id of the `fencing-level` element in the CIB.
     pub id: String,
-    /// The nodes that it is for; a level without any is refused.
+    /// The nodes to which the level applies. A level without a target is rejected.
     pub target: Option<LevelTarget>,
-    /// Its index, 1 to 9.
+    /// The level's index, 1 to 9. Lower levels are tried first.
     pub index: u32,
-    /// Its devices, in the order in which they must succeed.
+    /// The level's fence devices, in execution order. All must succeed.
     pub devices: Vec<DeviceId>,
 }
 
@@ -91,17 +91,18 @@ impl Entry {
     }
 }
 
-/// The levels of one target in ascending order; empty slots are left out.
+/// The fencing topology of one target: each configured level's index and devices, by ascending index.
 pub type Levels = Vec<(u8, Vec<DeviceId>)>;
 
-/// The topology table of one fencer, in order of first appearance.
+/// The fencing topology known to one fencer: the levels of each target, with targets in order of first registration.
 #[derive(Debug, Clone, Default)]
 pub struct Topology {
     entries: Vec<Entry>,
 }
 
 impl Topology {
-    /// Adds the devices of a level to its slot. On error nothing changes.
+    /// Adds the devices in `level` to the topology level with the same target and index. On error the topology is
+    /// unchanged.
     pub fn register(&mut self, level: &LevelDefinition) -> Result<(), Outcome> {
         let invalid = |reason: String| Outcome::invalid(exit::INVALID_PARAMETER, reason);
         if level.id.is_empty() {
@@ -127,8 +128,8 @@ impl Topology {
         Ok(())
     }
 
-    /// Reads the whole topology from the configuration, in place of what was there. A level that
-    /// appears twice replaces its first appearance. Levels that are refused are returned.
+    /// Replaces the whole topology with `levels`. If two levels have the same target and index, the later one wins.
+    /// Returns an error result for each rejected level.
     pub fn replace(&mut self, levels: &[LevelDefinition]) -> Vec<Outcome> {
         self.entries.clear();
         let mut refused = Vec::new();
@@ -143,7 +144,8 @@ impl Topology {
         refused
     }
 
-    /// Empties a slot, or removes the whole entry at index 0; unknown ones are a success.
+    /// Removes one topology level of `target`, or all of its levels if `index` is 0. Removing a level that does not
+    /// exist succeeds.
     pub fn unregister(&mut self, target: &LevelTarget, index: u32) -> Result<(), Outcome> {
         let Some(at) = self.position(target) else {
             return Ok(());
@@ -186,12 +188,12 @@ impl Topology {
         (!levels.is_empty()).then_some(levels)
     }
 
-    /// How many targets have an entry.
+    /// The number of targets for which topology levels are registered.
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// Whether there is no entry.
+    /// Whether no topology levels are registered.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }

@@ -1,7 +1,7 @@
-//! Results as the CIB's history records them, `lrm_rsc_op`.
+//! Converts operation results into resource history entries (`lrm_rsc_op`) for the CIB status section.
 //!
-//! This module translates typed results into the status section: what is recorded, under which id,
-//! with which attributes in which order, and with which digests.
+//! This module decides which results are recorded, and builds each entry's id, ordered attributes and parameter
+//! digests.
 
 use std::fmt;
 
@@ -20,7 +20,7 @@ const NO_UUID: &str = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
 /// The context needed to write a resource history entry: node, origin, feature set and agent metadata.
 #[derive(Debug, Clone, Copy)]
 pub struct HistoryContext<'a> {
-    /// The name of the node that writes.
+    /// The name of the node that records the history entry.
     pub node: &'a str,
     /// The value for `crm-debug-origin`.
     pub origin: &'a str,
@@ -130,7 +130,8 @@ pub fn expected_exit(transition_key: &str) -> i32 {
     }
 }
 
-/// The entries that record a result: one, or for a failed single run two that differ in their id.
+/// Builds the CIB history entries for an operation result. There is normally one; a failed non-recurring operation gets
+/// a second entry with a different id.
 #[must_use]
 pub fn entries(result: &OperationResult, context: &HistoryContext<'_>) -> Vec<HistoryEntry> {
     let outcome = for_controller(result.outcome.clone());

@@ -111,8 +111,8 @@ pub fn log_environment(
         .collect()
 }
 
-/// The variables that Pacemaker 2.1's daemon of this name passes to all agents, besides those of
-/// [`log_environment`]. An inherited `debug` option is left as it is.
+/// The environment variables that the named Pacemaker 2.1 daemon passes to all agents, in addition to those from
+/// [`log_environment`]. An inherited `debug` option is not overridden.
 #[doc(hidden)]
 #[must_use]
 pub fn daemon_environment(

@@ -40,10 +40,10 @@ fn checked(what: &'static str, text: &str) -> Result<Arc<str>, RequestError> {
 pub struct ResourceId(Arc<str>);
 
 impl ResourceId {
-    /// Checks an id.
+    /// Validates `text` and creates a resource id from it.
     ///
     /// # Errors
-    /// When it is empty or contains a NUL byte.
+    /// Fails if the text is empty or contains a NUL byte.
     pub fn new(text: &str) -> Result<Self, RequestError> {
         checked("resource id", text).map(Self)
     }
@@ -67,10 +67,10 @@ impl fmt::Display for ResourceId {
 pub struct Action(Arc<str>);
 
 impl Action {
-    /// Checks a name.
+    /// Validates `text` and creates an action name from it.
     ///
     /// # Errors
-    /// When it is empty or contains a NUL byte.
+    /// Fails if the text is empty or contains a NUL byte.
     pub fn new(text: &str) -> Result<Self, RequestError> {
         checked("action", text).map(Self)
     }
@@ -81,7 +81,7 @@ impl Action {
         &self.0
     }
 
-    /// Same action, without regard to case.
+    /// Whether this action has the given name, ignoring case.
     #[must_use]
     pub fn is(&self, name: &str) -> bool {
         self.0.eq_ignore_ascii_case(name)
@@ -121,14 +121,14 @@ macro_rules! as_text {
 
 as_text!(ResourceId, Action);
 
-/// How often an operation repeats, in milliseconds; [`Interval::ONCE`] does not.
+/// The recurrence interval of an operation, in milliseconds; [`Interval::ONCE`] for a non-recurring operation.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 pub struct Interval(u32);
 
 impl Interval {
-    /// For an operation that runs once.
+    /// The zero interval, which marks an operation as non-recurring.
     pub const ONCE: Self = Self(0);
 
     /// An interval in milliseconds, counted from the end of a run.
@@ -137,7 +137,7 @@ impl Interval {
         Self(ms)
     }
 
-    /// Milliseconds, 0 for once.
+    /// The interval in milliseconds; 0 for a non-recurring operation.
     #[must_use]
     pub fn as_millis(self) -> u32 {
         self.0
@@ -161,7 +161,7 @@ impl Interval {
 pub struct OpKey {
     /// The resource that the operation acts on.
     pub resource: ResourceId,
-    /// The action that it runs.
+    /// The operation's action, such as `start` or `monitor`.
     pub action: Action,
     /// The time between two runs; zero for a single run.
     pub interval: Interval,
@@ -301,12 +301,12 @@ pub struct Request {
     pub user_data: Arc<str>,
     /// Report only results that differ from the last one reported.
     pub changes_only: bool,
-    /// Report to the asking client alone.
+    /// Whether results are sent only to the client that requested the operation, instead of to all clients.
     pub originator_only: bool,
 }
 
 impl Request {
-    /// A single run without parameters, delay or options.
+    /// Creates a request for a non-recurring operation without parameters, start delay or options.
     #[must_use]
     pub fn once(resource: ResourceId, action: Action, timeout: Duration) -> Self {
         Self {
@@ -329,7 +329,7 @@ impl Request {
         self
     }
 
-    /// The same, with parameters.
+    /// Returns this request with the given agent parameters.
     #[must_use]
     pub fn with(mut self, parameters: Parameters) -> Self {
         self.parameters = Arc::new(parameters);

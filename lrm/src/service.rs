@@ -83,8 +83,9 @@ impl Service {
         self.clients.insert(client, Client { standing, name: None });
     }
 
-    /// A client has disconnected. The recurring operations of a local client are cancelled. Those of cluster nodes go on
-    /// until the last one disconnects, because a node that takes a connection over does not request them again.
+    /// Reports that a client disconnected. A local client's recurring operations are cancelled. Recurring operations
+    /// requested by cluster nodes continue until the last cluster node disconnects, because a node that takes over the
+    /// remote connection does not request them again.
     pub fn closed(&mut self, executor: &mut Executor, now: Now, client: ClientId) {
         let Some(gone) = self.clients.remove(&client) else { return };
         let is_remote = |client: &Client| client.standing == Standing::Remote;

@@ -1,5 +1,5 @@
-//! What comes of the loss of nodes: `simulate CIB NODE...`, for instance
-//! `cargo run -p policy-engine --example simulate -- policy-engine/tests/cibs/shop.xml north`.
+//! Simulates the failure of the named nodes and prints the result: `simulate CIB NODE...`, for instance `cargo run -p
+//! policy-engine --example simulate -- policy-engine/tests/cibs/shop.xml north`.
 
 #![expect(clippy::disallowed_methods, reason = "the caller reads files and the clock")]
 

@@ -1,4 +1,4 @@
-//! What would be lost with every node and every pair of nodes: `survey CIB [ATTRIBUTE]`, for instance
+//! Prints the resources that would be lost if any node or pair of nodes failed: `survey CIB [ATTRIBUTE]`, for instance
 //! `cargo run -p policy-engine --example survey -- policy-engine/tests/cibs/shop.xml rack`.
 
 #![expect(clippy::disallowed_methods, reason = "the caller reads files and the clock")]

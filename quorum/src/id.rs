@@ -10,12 +10,12 @@ pub struct NodeId(NonZeroU32);
 
 cluster_types::node_id_conversions!(NodeId, cluster_types::NodeId);
 
-/// Identity of one ring: who formed it and its sequence number, which grows with every ring any of
-/// its members has been in. Later rings compare greater.
+/// The id of a Totem ring (one cluster membership): the node that formed it and a sequence number. The number exceeds
+/// that of every earlier ring of its members, so later rings compare greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct RingId {
-    /// A number that grows with every ring.
+    /// The ring sequence number, which increases with every new membership.
     pub sequence: u64,
     /// The member that formed the ring (its lowest id).
     pub representative: NodeId,

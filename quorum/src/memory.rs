@@ -5,7 +5,7 @@ use crate::id::{NodeId, RingId};
 /// The maximum number of unconfirmed quorate memberships that a node remembers.
 pub const MAX_ATTEMPTS: usize = 16;
 
-/// The last view that had quorum by votes, as far as a node knows.
+/// A past membership that had enough votes for quorum without a tie-breaker.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LastQuorate {
     /// The ring id; `None` for a single node before its first ring.
@@ -23,7 +23,7 @@ pub struct LastQuorate {
 #[doc(alias = "quorum history")]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Memory {
-    /// The last view known to have had quorum.
+    /// The last membership that is known to have been quorate.
     pub confirmed: Option<LastQuorate>,
     /// Later memberships that may have been quorate, by ascending ring id.
     pub attempts: Vec<LastQuorate>,
@@ -35,13 +35,14 @@ impl Memory {
         self.confirmed.iter().chain(&self.attempts)
     }
 
-    /// The view that was remembered last, confirmed or not; `None` if there is none.
+    /// The most recently recorded membership, whether or not its quorum was confirmed; `None` if none is recorded.
     #[must_use]
     pub fn latest(&self) -> Option<&LastQuorate> {
         self.attempts.last().or(self.confirmed.as_ref())
     }
 
-    /// Whether attempts may be missing, so that no view can be trusted.
+    /// Whether [`MAX_ATTEMPTS`] unconfirmed memberships are recorded. Others may then have been dropped, so the history
+    /// is unreliable.
     #[must_use]
     pub fn overflows(&self) -> bool {
         self.attempts.len() >= MAX_ATTEMPTS

@@ -4,7 +4,7 @@
 /// A deliberate bug for mutation testing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutation {
-    /// The lowest member's votes are counted twice.
+    /// The votes of the member with the lowest node id are counted twice.
     CountAVoteTwice,
     /// Quorum requires at least half of the votes instead of more than half.
     HalfIsEnough,
@@ -16,16 +16,17 @@ pub enum Mutation {
     StopWaitingAtMajority,
     /// The new ring's quorum state is announced before all members have reported.
     ActivateEarly,
-    /// An answer of the device about another ring counts.
+    /// A quorum device vote that was given for a different ring is accepted.
     AcceptStaleDeviceAnswer,
     /// `last_man_standing` lowers the expected votes when the local timer fires, instead of when the ordered message is
     /// delivered.
     RebaseOutOfOrder,
     /// A request is applied before it is validated.
     ApplyBeforeCheck,
-    /// The arbiter gives the votes to the winner before the loser has confirmed.
+    /// The arbiter grants the quorum device's votes to one partition before the other has confirmed giving them up.
     GrantUnconfirmed,
-    /// The lease is counted from the arrival of the arbiter's reply, instead of from the request.
+    /// The validity period of the arbiter's vote is counted from the arrival of its heartbeat reply, instead of from
+    /// when the heartbeat was sent.
     LateAnswerExtendsLease,
     /// Half of the voters suffice to win an election.
     WinWithHalf,

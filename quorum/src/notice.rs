@@ -8,7 +8,7 @@ use crate::options::ConfigurationError;
 /// The log level of a notice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
-    /// The configuration asks for something impossible.
+    /// A critical error: the quorum configuration is invalid.
     Critical,
     /// An abnormal condition.
     Warning,
@@ -23,9 +23,9 @@ pub enum Severity {
 pub enum Notice {
     /// The `quorum` section has an unknown key, which is ignored.
     UnknownKey {
-        /// The key as it is written.
+        /// The unknown key, as written in corosync.conf.
         key: String,
-        /// Its line in the file, from 1.
+        /// The line number of the key in corosync.conf, from 1.
         line: u32,
     },
     /// A reload found an invalid combination of options.
@@ -50,9 +50,9 @@ pub enum Notice {
     LastManNeedsSingleVotes,
     /// `wait_for_all` withholds quorum until all nodes are present.
     WaitingForAll {
-        /// The votes that are present.
+        /// The total votes of the current members.
         votes: u32,
-        /// The votes of the complete cluster.
+        /// The expected votes: the total when all nodes are present.
         expected: u32,
     },
     /// An administrator cancelled `wait_for_all`.
@@ -66,9 +66,9 @@ pub enum Notice {
     NonPrimary,
     /// The members at the time the quorum state is announced.
     Members(Vec<NodeId>),
-    /// Members at the start of a synchronisation.
+    /// The members of the new ring, logged when quorum synchronisation starts.
     SyncMembers(Vec<NodeId>),
-    /// The nodes that joined, at the start of a synchronisation.
+    /// The nodes that joined the new ring, logged when quorum synchronisation starts.
     SyncJoined(Vec<NodeId>),
     /// Members of the previous ring that are gone, or restarted since.
     SyncLeft(Vec<NodeId>),
@@ -77,11 +77,11 @@ pub enum Notice {
         /// Name of the device.
         name: String,
     },
-    /// The synchronisation waits for the device.
+    /// Quorum calculation for a new ring is waiting for the quorum device to report its vote.
     WaitingForDevice {
         /// Name of the device.
         name: String,
-        /// Longest wait in milliseconds.
+        /// The maximum time to wait for the quorum device, in milliseconds.
         millis: u128,
     },
     /// A member runs with different quorum settings, so the nodes may disagree on quorum.
@@ -89,12 +89,12 @@ pub enum Notice {
         /// The member whose settings differ from the local ones.
         node: NodeId,
     },
-    /// More messages arrived during one synchronisation than are kept; the rest is dropped, on all
-    /// members alike.
+    /// Too many messages arrived while quorum was being synchronised for a new ring. All members drop the same excess
+    /// messages.
     SynchronisationOverrun,
     /// A message was dropped because it is malformed or of another protocol version.
     Unreadable {
-        /// The member that sent it.
+        /// The node that sent the unreadable message.
         from: NodeId,
         /// The decoding error.
         reason: crate::wire::WireError,

@@ -16,13 +16,13 @@ pub struct Status {
     pub ring: Option<RingId>,
     /// The partition has quorum, so this node may run resources.
     pub quorate: bool,
-    /// Votes of the complete cluster.
+    /// The expected votes: the total when all nodes are present.
     pub expected: u32,
     /// Votes of this partition, including those of the device.
     pub total: u32,
     /// Votes needed for quorum.
     pub quorum: u32,
-    /// Options in use, and states.
+    /// The status flags: which quorum options are in use, and whether the partition is quorate.
     pub flags: StatusFlags,
     /// All nodes that have been members since this one started, by id.
     pub nodes: Vec<NodeStatus>,
@@ -36,13 +36,13 @@ pub struct Status {
 pub struct NodeStatus {
     /// The id of the node.
     pub id: NodeId,
-    /// Whether it is a member.
+    /// Whether the node is a member, dead or leaving.
     pub state: NodeState,
     /// The node's votes; 0 for an observer.
     pub votes: u32,
-    /// State of its quorum device.
+    /// The state of the node's quorum device.
     pub device: DeviceFlags,
-    /// Information that its device's daemon has published.
+    /// The extra information published by the node's quorum device daemon.
     pub extra_info: Vec<u8>,
 }
 
@@ -50,15 +50,15 @@ pub struct NodeStatus {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct DeviceStatus {
-    /// Name under which it is registered.
+    /// The name under which the quorum device is registered.
     pub name: String,
-    /// Votes that it adds to its partition.
+    /// The number of votes that the quorum device adds to the partition that it chooses.
     pub votes: u32,
-    /// This node's partition has its votes.
+    /// Whether the quorum device currently votes for this node's partition.
     pub casts: bool,
 }
 
-/// Flags, in the order in which they are printed.
+/// The flags of the quorum status, in the order in which `corosync-quorumtool` prints them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct StatusFlags {
@@ -94,7 +94,7 @@ impl StatusFlags {
     }
 }
 
-/// Value of a key in the runtime map.
+/// The value of a `runtime.votequorum.*` key in corosync's configuration map (cmap).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MapValue {
     /// An unsigned number of 8 bits.
@@ -104,7 +104,7 @@ pub enum MapValue {
 }
 
 impl Votes {
-    /// The state as tools print it, computed at each call.
+    /// Computes the current quorum status, as `corosync-quorumtool` shows it.
     #[must_use]
     pub fn status(&self) -> Status {
         let (settings, verdict) = (self.settings(), self.verdict());
@@ -185,7 +185,7 @@ impl Status {
     }
 }
 
-/// The state as text, as `corosync-quorumtool` prints it.
+/// Formats a quorum [`Status`] as `corosync-quorumtool` prints it.
 pub struct Report<'a> {
     /// The state to be printed.
     pub status: &'a Status,

@@ -1,9 +1,8 @@
-//! The state that survives a restart. A crash at any moment leaves either the old or the new value.
+//! Persists quorum state across restarts. A crash at any moment leaves either the old or the new value.
 //!
-//! This is only the highest number of expected votes so far, and only with
-//! `expected_votes_tracking`. The file `ev_tracking` has 16 bytes: `uquorum1`, the value, and a
-//! CRC-32 of both, little endian. Files of four bytes, as corosync writes them, can be read as
-//! well.
+//! The only persisted value is the highest expected votes seen so far, used with `expected_votes_tracking`. The file
+//! `ev_tracking` has 16 bytes: `uquorum1`, the value, and a CRC-32 of both, little endian. The four-byte files that
+//! corosync writes can also be read.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
@@ -16,21 +15,21 @@ pub struct Persistent {
     pub tracking: u32,
 }
 
-/// The stored bytes cannot be used.
+/// Why the content of the `ev_tracking` file is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FormatError {
-    /// The file has neither of the two sizes that are in use.
+    /// The file is neither 16 bytes long nor 4 bytes (corosync's format).
     #[error("wrong file size: {0} bytes instead of 16 (or 4)")]
     Size(usize),
-    /// The file begins with something else than the eight bytes of this format.
+    /// The file does not start with the magic bytes `uquorum1`.
     #[error("the file does not begin with 'uquorum1'")]
     Magic,
-    /// The bytes are damaged.
+    /// The file's checksum does not match its content.
     #[error("checksum does not match")]
     Checksum,
 }
 
-/// Loading or storing has failed.
+/// An error in loading or saving the persistent quorum state.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// A system call failed.
@@ -58,7 +57,7 @@ const NAME: &str = "ev_tracking";
 const TEMPORARY: &str = "ev_tracking.new";
 
 impl Persistent {
-    /// The bytes of the file.
+    /// Encodes this state as the content of the `ev_tracking` file.
     #[must_use]
     pub fn encode(&self) -> [u8; 16] {
         let mut bytes = [0; 16];
@@ -69,10 +68,10 @@ impl Persistent {
         bytes
     }
 
-    /// Reads the bytes of the file.
+    /// Parses the content of the `ev_tracking` file.
     ///
     /// # Errors
-    /// They are not such a file, or damaged.
+    /// Fails if the size, magic bytes or checksum are wrong.
     pub fn parse(bytes: &[u8]) -> Result<Persistent, FormatError> {
         if let Ok(native) = <[u8; 4]>::try_from(bytes) {
             return Ok(Persistent { tracking: u32::from_ne_bytes(native) });
@@ -162,8 +161,8 @@ impl Directory for FileDirectory {
     }
 }
 
-/// The store of one node. The file always has the last stored value, or the one that is being
-/// stored.
+/// Stores a node's persistent quorum state in the file `ev_tracking`. After a crash, the file holds either the previous
+/// value or the one that was being saved.
 #[derive(Clone, Debug)]
 pub struct Store<D> {
     directory: D,
@@ -179,13 +178,13 @@ impl Store<FileDirectory> {
 }
 
 impl<D: Directory> Store<D> {
-    /// A store on any directory.
+    /// Creates a store that uses the given [`Directory`] implementation.
     #[must_use]
     pub fn on(directory: D) -> Self {
         Self { directory, path: PathBuf::from(NAME) }
     }
 
-    /// The directory that holds the file.
+    /// The directory that contains the `ev_tracking` file.
     #[must_use]
     pub fn directory(&self) -> &D {
         &self.directory
@@ -206,10 +205,10 @@ impl<D: Directory> Store<D> {
             .map_err(|source| StoreError::Format { path: self.path.clone(), source })
     }
 
-    /// Stores a value. Returns when it is durable.
+    /// Saves the quorum state, and returns once it is durable on disk.
     ///
     /// # Errors
-    /// A step failed; the earlier value is still there.
+    /// Fails on an I/O error; the previously saved value is then kept.
     pub fn save(&mut self, value: &Persistent) -> Result<(), StoreError> {
         let steps = |directory: &mut D| {
             directory.write(TEMPORARY, &value.encode())?;

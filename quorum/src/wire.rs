@@ -7,7 +7,7 @@
 use crate::id::{NodeId, RingId};
 use crate::memory::{LastQuorate, MAX_ATTEMPTS, Memory};
 
-/// Most members of a view.
+/// The maximum number of nodes in one membership.
 pub const MAX_MEMBERS: usize = 1024;
 /// Longest device name, in bytes.
 pub const MAX_NAME: usize = 254;
@@ -61,7 +61,7 @@ pub struct Report {
     pub votes: u32,
     /// The votes of the complete cluster, as the member counts them.
     pub expected: u32,
-    /// Expected votes below which nothing is downscaled.
+    /// The lower limit to which `allow_downscale` may reduce the expected votes.
     pub barrier: u32,
     /// Highest expected votes ever seen (0 without tracking).
     pub tracking: u32,
@@ -71,29 +71,30 @@ pub struct Report {
     pub leaving: bool,
     /// The state of the member's quorum device.
     pub device: DeviceFlags,
-    /// Fingerprint of its settings.
+    /// A digest of the member's quorum settings, used to detect nodes with different settings.
     pub digest: u32,
-    /// Name of the device known to it, empty if none.
+    /// The name of the quorum device as known to the member; empty if there is none.
     pub device_name: String,
     /// The member's history of quorate memberships.
     pub memory: Memory,
 }
 
-/// One message. `ticket` lets the sender recognise its own request when it is delivered back.
+/// A message between the quorum services of the members. In requests, the `ticket` field lets the sender recognise its
+/// own request on delivery.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Message {
-    /// A member's state, once per synchronisation.
+    /// A member's quorum state, sent once for each new ring.
     Report(Box<Report>),
     /// The sender is ready to activate the quorum state of this ring.
     Ready {
         /// The ring that is being formed.
         ring: RingId,
     },
-    /// Set the votes of the complete cluster.
+    /// Set the cluster's expected votes.
     SetExpected {
         /// An id by which the sender recognises its own request.
         ticket: u64,
-        /// The new votes of the complete cluster.
+        /// The new value of expected votes.
         expected: u32,
         /// The value comes from the configuration file, and is never rejected.
         forced: bool,
@@ -104,7 +105,7 @@ pub enum Message {
         ticket: u64,
         /// The node whose votes change.
         node: NodeId,
-        /// The votes that it has from now on.
+        /// The node's new number of votes.
         votes: u32,
         /// The value comes from the configuration file, and is never rejected.
         forced: bool,
@@ -138,9 +139,9 @@ pub enum Message {
     RenameDevice {
         /// An id by which the sender recognises its own request.
         ticket: u64,
-        /// The name under which it is registered.
+        /// The current name of the quorum device.
         old: String,
-        /// The name it gets, 1 to 254 bytes.
+        /// The new name of the quorum device, 1 to 254 bytes.
         new: String,
     },
 }
@@ -148,7 +149,7 @@ pub enum Message {
 /// Why a quorum message could not be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum WireError {
-    /// The bytes end inside a field.
+    /// The message is truncated in the middle of a field.
     #[error("message truncated at byte {0}")]
     Truncated(usize),
     /// Bytes follow the last field.
@@ -157,7 +158,7 @@ pub enum WireError {
     /// The first byte is not the magic byte of quorum messages.
     #[error("not a quorum message: first byte is {0:#04x} instead of 'q'")]
     Magic(u8),
-    /// Sent by another version.
+    /// The message uses an unsupported protocol version.
     #[error("unsupported quorum protocol version {0} (this node supports 1)")]
     Version(u8),
     /// The message is of a kind that does not exist.
@@ -166,9 +167,9 @@ pub enum WireError {
     /// A field out of its range.
     #[error("bad {what} before byte {at}")]
     Field {
-        /// The field, with its bound if it has one.
+        /// The name of the invalid field, with its limit if it has one.
         what: &'static str,
-        /// The offset of the byte behind the field.
+        /// The byte offset just after the invalid field.
         at: usize,
     },
 }
@@ -226,10 +227,10 @@ impl Message {
         }
     }
 
-    /// Reads one message.
+    /// Decodes one quorum message.
     ///
     /// # Errors
-    /// The bytes are not exactly one message; where and why.
+    /// Fails unless `bytes` is exactly one valid message.
     pub fn parse(bytes: &[u8]) -> Result<Message, WireError> {
         let mut r = Reader { bytes, at: 0 };
         match r.u8()? {

@@ -1,4 +1,4 @@
-//! Applies updates when their broadcast is delivered.
+//! Applies node attribute updates to the local attribute table when the process group delivers them.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Requests of clients, some of which wait until an update is applied.
+//! Handles client requests to the attribute manager, including those that wait for an update to reach a sync point.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,7 +18,7 @@ pub struct Token(pub u64);
 pub enum Answer {
     /// The request was applied locally or sent to the other nodes.
     Accepted,
-    /// The sync point was not reached in time.
+    /// The update was not applied on the nodes that the client waited for (its sync point) before the timeout.
     TimedOut,
     /// The values that a query asked for.
     Values(QueryAnswer),

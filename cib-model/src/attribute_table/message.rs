@@ -106,13 +106,13 @@ pub struct Message {
     pub call_id: Option<i64>,
     /// The sync point to reach before the client is answered.
     pub sync_point: Option<SyncPoint>,
-    /// The update. Its fields are also the defaults for `parts`.
+    /// The attribute update that the message carries. Its fields are also the defaults for each update in `parts`.
     pub update: Update,
-    /// Several updates in one message, or the values of a whole table.
+    /// Several attribute updates batched in one message, or the sender's whole attribute table.
     pub parts: Vec<Update>,
     /// Which failures to clear.
     pub clear: ClearFailure,
-    /// Also purge the departed node from the node caches, in addition to removing its values.
+    /// When removing a node, whether to purge it from the node caches in addition to deleting its attribute values.
     pub reap: bool,
 }
 

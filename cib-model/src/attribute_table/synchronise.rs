@@ -1,4 +1,4 @@
-//! Exchanges whole tables when nodes join.
+//! Synchronises node attributes with joining nodes by exchanging complete attribute tables.
 
 use super::manager::{AttributeManager, ElectionState};
 use super::message::{Message, Task, Update};

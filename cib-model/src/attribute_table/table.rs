@@ -1,4 +1,4 @@
-//! The attributes and their values.
+//! The attribute manager's table of node attributes and their per-node values.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

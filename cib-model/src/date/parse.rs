@@ -4,11 +4,10 @@ use super::calendar;
 use super::{DAY, DateError, DateTime};
 
 impl DateTime {
-    /// Reads a date and time: `Y-M-D`, `YYYYMMDD`, `Y-D` (ordinal), `Y-Wn-D`, `epoch`, or only a
-    /// time of day. The time is `H`, `H:M`, `H:M:S` or without colons, then `Z` or an offset.
+    /// Parses a date and time: `Y-M-D`, `YYYYMMDD`, `Y-D` (ordinal), `Y-Wn-D`, `epoch`, or only a time of day. The time
+    /// is `H`, `H:M` or `H:M:S`, with or without colons, optionally followed by `Z` or a UTC offset.
     ///
-    /// A date alone is midnight UTC. A time without date is today's, and a time without offset has that
-    /// of `now`.
+    /// A date without a time means midnight UTC. A missing date or UTC offset is taken from `now`.
     pub fn parse(text: &str, now: DateTime) -> Result<DateTime, DateError> {
         read(text, now).ok_or_else(|| DateError::NotADate(text.to_owned()))
     }

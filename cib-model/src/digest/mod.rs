@@ -1,6 +1,6 @@
-//! MD5 digests of documents and of operation parameters.
+//! MD5 digests of XML documents and of operation parameters.
 //!
-//! They show differences. They do not protect against forgery.
+//! The digests detect differences. They do not protect against tampering.
 //!
 //! ```
 //! use cib_model::digest::{md5_hex, on_disk, on_wire};

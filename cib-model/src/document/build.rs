@@ -1,4 +1,4 @@
-//! Builds the arena from parser events, in document order.
+//! Builds the in-memory XML document from parser events, in document order.
 
 use super::names::{Name, Names};
 use super::{AttributeData, Document, NONE, NodeData, NodeKind};

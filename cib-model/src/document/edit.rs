@@ -76,7 +76,7 @@ impl Document {
         self.nodes[element.index()].len = 0;
     }
 
-    /// Gives an element another name.
+    /// Changes an element's tag name.
     pub fn rename(&mut self, element: ElementId, name: &str) {
         let name = self.names.intern(name);
         self.nodes[element.index()].name = name;

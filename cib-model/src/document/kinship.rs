@@ -1,4 +1,5 @@
-//! Finds the parts that a modified copy still shares with its original, without comparing their content.
+//! Finds the subtrees that a modified copy of an XML document still shares with the original, without comparing their
+//! content.
 
 use super::{Document, NONE, Node, NodeKind};
 

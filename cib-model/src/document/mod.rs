@@ -61,7 +61,7 @@ pub struct NodeId(u32);
 pub type ElementId = NodeId;
 
 impl NodeId {
-    /// The number as an index, for dense side tables (see [`Document::id_bound`]).
+    /// The node id as an index into a vector with one entry per node (see [`Document::id_bound`]).
     pub fn index(self) -> usize {
         self.0 as usize
     }
@@ -188,7 +188,7 @@ impl Document {
         present.map(|(_, id)| Element(Node { document: self, id }))
     }
 
-    /// One more than the largest [`NodeId::index`] in use: the length of a dense side table.
+    /// One more than the largest [`NodeId::index`] in use: the length needed for a vector with one entry per node.
     pub fn id_bound(&self) -> usize {
         self.nodes.len()
     }

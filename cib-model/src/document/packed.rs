@@ -1,7 +1,8 @@
-//! Children of an element that are kept compressed, and shared between copies.
+//! Stores an element's children in compressed (packed) form, shared between copies of the document.
 //!
-//! Views do not see packed children. They are written, compared, copied and removed with their parent, so only code
-//! that searches among them has to unpack them first. Only elements without grandchildren can be packed.
+//! Packed children are not visible through element accessors. They are serialized, compared, copied and removed with
+//! their parent, so only code that searches them must unpack them first. Only elements without grandchildren can be
+//! packed.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Writes a document as text, in exactly Pacemaker's form, because digests are taken of it.
+//! Serializes a document in exactly Pacemaker's format, because digests are computed over the text.
 
 use std::fmt::{self, Write};
 

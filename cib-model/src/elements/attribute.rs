@@ -1,4 +1,4 @@
-//! An attribute with the type of its value, and the macro that declares those of an element.
+//! Typed XML attributes, and the macro that declares the attributes of a CIB element.
 
 use std::marker::PhantomData;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The root, and the small sections of the configuration.
+//! Typed views of the `cib` root element, nodes, fencing levels, tags, ACLs and alerts.
 
 use super::attribute::elements;
 use super::keywords::{Access, NodeKind};

@@ -1,4 +1,4 @@
-//! The transition to which the result of an operation belongs.
+//! Transition keys, which link an operation's result to the transition and action that requested it.
 
 use std::fmt;
 

@@ -1,6 +1,6 @@
-//! Decides when a change is acknowledged. All members must have received it. For a client that waits for the disk, it
-//! must also be durable and safe from being overwritten by a join. The disk write overlaps with delivery to the other
-//! nodes.
+//! Decides when a CIB change is acknowledged to the client. All members must have received the change. If the client
+//! requires durability, the change must also be on disk, and no node join may be able to overwrite it. The disk write
+//! runs in parallel with delivery to the other nodes.
 
 use std::time::Duration;
 

@@ -130,7 +130,7 @@ pub enum Input<C> {
     /// The process group delivered a [`CibPeer::Apply`] that a local client broadcast directly, with its request token
     /// as `number`. This saves a hop, but the [`Host`] cannot reject the change.
     DeliveredFromClient(C, CibPeer),
-    /// This many more of the local node's delivered messages are now known to have reached every member.
+    /// The given number of additional messages from the local node are now known to have reached every member.
     Stable(u64),
     /// The membership of the CIB managers' process group changed. Pass it in delivery order with the messages.
     Group {
@@ -174,7 +174,8 @@ pub enum Output<C> {
         /// The last quorate version of this replica.
         certificate: Certificate,
     },
-    /// A reply may be waiting for the saves so far. Pass [`Input::Disk`] as soon as they are durable.
+    /// A client's reply may be waiting for earlier [`Output::Save`] requests. Pass [`Input::Disk`] as soon as they are
+    /// durable.
     Flush,
     /// Whether the disk is suspect. While `true`, local clients should send changes through the manager instead of
     /// broadcasting them directly, so that the manager can reject them.

@@ -1,8 +1,9 @@
-//! Protects configuration changes that this node acknowledged without a majority of the nodes.
+//! Protects configuration changes that this node acknowledged while it was not in a majority partition.
 //!
-//! A join may overwrite the replica that holds them. If the cluster's configuration has not changed in the meantime,
-//! they are reapplied; otherwise they are handed to the caller to be saved. They are reapplied as an ordinary change,
-//! so the choice of CIB during a join and the status section are unaffected, and other nodes need no support for this.
+//! Rejoining the cluster may overwrite this node's CIB replica. If the cluster's configuration has not changed in the
+//! meantime, the local changes are reapplied; otherwise they are passed to the caller to be saved. They are reapplied
+//! as an ordinary CIB change, so the status section and the choice of CIB during a join are unaffected, and other nodes
+//! need no support for this feature.
 
 use std::collections::VecDeque;
 
@@ -20,15 +21,17 @@ use crate::Document;
 /// The client name under which local changes are applied again.
 const CLIENT: &str = "local-changes";
 
-/// A store operation for changes that were acknowledged without a majority; see [`Manager::protect_local_changes`].
+/// A disk operation that the caller must perform to protect CIB changes acknowledged without a majority of the nodes;
+/// see [`Manager::protect_local_changes`].
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub enum LocalChanges {
-    /// Persist this record in place of the previous one.
+    /// Persist this record of the CIB changes made without a majority, replacing any previous record.
     Record(SharedDocument),
-    /// The cluster's CIB now includes the changes: remove the record.
+    /// The cluster's CIB now includes the changes made without a majority, so their persisted record can be removed.
     Confirmed,
-    /// The cluster's configuration has changed too. Save this CIB for the administrator, then remove the record.
+    /// The changes made without a majority cannot be reapplied, because the cluster's configuration has also changed.
+    /// Save this CIB for the administrator, then remove the persisted record of the changes.
     Superseded(SharedDocument),
 }
 
@@ -82,7 +85,8 @@ impl<H: Host> Manager<H> {
             Some(if is_in_replica { Pending::InReplica } else { Pending::Displaced(local) });
     }
 
-    /// The next store operation. It must be durable no later than the [`Output::Save`] that follows it.
+    /// The next disk operation needed to protect changes made without a majority. It must be durable no later than the
+    /// [`Output::Save`] that follows it.
     pub fn poll_local_changes(&mut self) -> Option<LocalChanges> {
         self.local.operations.pop_front()
     }

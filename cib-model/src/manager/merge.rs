@@ -1,7 +1,7 @@
-//! Decides whether a configuration that was changed without quorum can replace the cluster's.
+//! Decides whether a configuration that was changed without quorum can replace the cluster's configuration.
 //!
-//! Versions cannot decide that, because DCs on both sides raise the epoch with their own bookkeeping. So the contents
-//! are compared, and the bookkeeping is merged.
+//! CIB versions cannot decide this, because the DC of each partition raises `epoch` with its own automatic updates. The
+//! contents are therefore compared, and the automatic updates are merged.
 
 use super::message::{CibUpdate, Scope};
 use crate::model::CibVersion;

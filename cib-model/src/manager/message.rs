@@ -124,7 +124,7 @@ pub enum CibUpdate {
     Delete {
         /// The part of the CIB that the change applies to.
         scope: Scope,
-        /// Name, id and attributes to match.
+        /// An element with the tag name, id and attributes that the element to delete must have.
         content: Option<SharedDocument>,
     },
     /// Empties configuration and status.

@@ -158,7 +158,7 @@ impl<H: Host> Manager<H> {
         self.applied
     }
 
-    /// The host that was given to [`Manager::new`].
+    /// Mutable access to the [`Host`] callbacks that were passed to [`Manager::new`].
     pub fn host_mut(&mut self) -> &mut H {
         &mut self.host
     }

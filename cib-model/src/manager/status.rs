@@ -1,6 +1,7 @@
-//! Fast path for operation results and node attributes, which are most of a cluster's changes.
+//! Fast path for recording operation results and node attributes, which are most of a cluster's CIB changes.
 //!
-//! They are merged into an existing `node_state`, which cannot fail, so no copy of the CIB is needed for rollback.
+//! These updates are merged into an existing `node_state` element. The merge cannot fail, so no copy of the CIB is
+//! needed for rollback.
 
 use super::history;
 use super::message::{CibUpdate, Scope};
@@ -15,7 +16,8 @@ pub(super) struct StatusMerges<'u> {
 }
 
 impl<'u> StatusMerges<'u> {
-    /// None unless all updates are of this kind.
+    /// Prepares `updates` for the fast path. Returns `None` unless every update is a merge into an existing
+    /// `node_state` element.
     pub fn of(
         cib: &Document,
         updates: &'u [CibUpdate],
@@ -41,14 +43,16 @@ impl<'u> StatusMerges<'u> {
         Some(StatusMerges { merges, packs: history::has_more_nodes(cib, pack_above) })
     }
 
-    /// Makes them and raises the version. None if they change nothing.
+    /// Applies the `node_state` updates to `cib`, increments its version and returns the patch; `None` if nothing
+    /// changed.
     pub fn make(self, cib: &mut Document) -> Option<Patch> {
         let patch = self.merge(cib).record(cib);
         self.pack(cib);
         patch
     }
 
-    /// The same without the patch, which costs more than the change. False if they change nothing.
+    /// Applies the `node_state` updates to `cib` without creating a patch, which would cost more than the change
+    /// itself. Returns `false` if nothing changed.
     pub fn make_unrecorded(self, cib: &mut Document) -> bool {
         let has_changed = self.merge(cib).has_changed(cib);
         if has_changed {

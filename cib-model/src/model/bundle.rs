@@ -72,7 +72,7 @@ pub struct Network<'d> {
     pub ip_range_start: Option<&'d str>,
     /// The TCP port of Pacemaker Remote inside the container.
     pub control_port: Option<u16>,
-    /// The interface of the host that gets the addresses.
+    /// The host network interface on which the containers' IP addresses are configured.
     pub host_interface: Option<&'d str>,
     /// The prefix length of the containers' IP addresses.
     pub host_netmask: Option<u8>,
@@ -114,7 +114,7 @@ pub struct StorageMapping<'d> {
     pub element: Element<'d>,
     /// The `id` attribute; empty if the element has none.
     pub id: &'d str,
-    /// The directory on the host, or the one that holds a directory for each container.
+    /// The host directory to mount. If `per_container` is set, this is the parent of one directory per container.
     pub source_dir: &'d str,
     /// Whether the source holds a directory for each container (`source-dir-root`).
     pub per_container: bool,

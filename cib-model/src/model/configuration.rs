@@ -1,4 +1,4 @@
-//! The root, and the sections of the configuration that are small.
+//! The typed model of the `cib` root element, the `configuration` section, nodes, fencing levels and tags.
 
 use super::access::AccessControl;
 use super::alerts::Alert;
@@ -142,7 +142,7 @@ pub enum FencingTarget<'d> {
 pub struct Tag<'d> {
     /// The source XML element.
     pub element: Element<'d>,
-    /// `id`, by which constraints refer to all of the objects.
+    /// The tag's `id`, which a constraint can use to refer to all tagged objects.
     pub id: &'d str,
     /// The ids of the tagged objects.
     pub objects: Vec<&'d str>,

@@ -76,7 +76,7 @@ pub struct Colocation<'d> {
     pub score: Option<Score>,
     /// The unparsed `influence` attribute: whether the dependent resource affects the primary's placement.
     pub influence: Option<&'d str>,
-    /// The node attribute that must have the same value, instead of the same node.
+    /// If set, nodes with the same value of this node attribute count as the same location for the colocation.
     pub node_attribute: Option<&'d str>,
     /// The dependent resource and the one it depends on.
     pub pair: Pair<'d, Role>,
@@ -107,7 +107,7 @@ pub struct Order<'d> {
     pub id: &'d str,
     /// Whether the ordering is mandatory, as given by `kind` or `score`.
     pub strength: OrderStrength,
-    /// Whether the opposite actions are ordered the other way round.
+    /// Whether the reverse ordering applies to the opposite actions, such as stop for start.
     pub symmetrical: Option<bool>,
     /// Whether the later resource waits for all instances of the first one.
     pub require_all: Option<bool>,
@@ -168,7 +168,7 @@ pub struct ResourceSetBody<'d> {
     pub id: &'d str,
     /// Whether each member depends on the one before it.
     pub sequential: Option<bool>,
-    /// Whether all of its members are needed by the next set.
+    /// Whether the next resource set waits for all members of this set, rather than any one.
     pub require_all: Option<bool>,
     /// The direction in which the members of a colocation set depend on each other.
     pub ordering: Option<SetOrdering>,
@@ -176,7 +176,7 @@ pub struct ResourceSetBody<'d> {
     pub action: Option<Action>,
     /// The members' role that the constraint applies to.
     pub role: Option<Role>,
-    /// Whether the order of its members is mandatory.
+    /// Whether the ordering between the set's members is mandatory.
     pub strength: OrderStrength,
     /// The ids of the resources in the set.
     pub members: Vec<&'d str>,

@@ -12,9 +12,9 @@ pub struct ModelError {
     pub line: u32,
     /// Name of the element.
     pub element: String,
-    /// Its `id` attribute, if it has one.
+    /// The invalid element's `id` attribute, if it has one.
     pub id: Option<String>,
-    /// The problem, with the accepted alternatives.
+    /// A description of the error, including the values or elements that would be valid.
     pub problem: ModelProblem,
 }
 

@@ -127,7 +127,8 @@ pub struct Operation<'d> {
     pub on_fail: Option<OnFail>,
     /// Parameters of the agent for this operation.
     pub parameters: Vec<ValueSet<'d>>,
-    /// Further options as meta-attributes.
+    /// The operation's meta-attributes: options for the cluster that are not given as XML attributes of the `op`
+    /// element.
     pub meta: Vec<ValueSet<'d>>,
 }
 

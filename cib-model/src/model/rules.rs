@@ -1,4 +1,4 @@
-//! Rules as they are written. For evaluating them see [`crate::rule`].
+//! Typed, unevaluated `rule` elements. To evaluate rules, see [`crate::rule`].
 
 use super::reader::Reader;
 use crate::document::Element;

@@ -36,13 +36,13 @@ pub struct NodeState<'d> {
     pub origin: Option<&'d str>,
     /// Whether the node is a Pacemaker Remote node.
     pub remote: Option<bool>,
-    /// The unparsed flag that a remote node has been fenced since it was last connected.
+    /// The unparsed `node_fenced` attribute: whether the remote node has been fenced since it was last connected.
     pub fenced: Option<&'d str>,
-    /// The unparsed flag that a remote node is in maintenance mode.
+    /// The unparsed attribute that records whether the remote node is in maintenance mode.
     pub in_maintenance: Option<&'d str>,
-    /// Legacy, not used.
+    /// The legacy `ha` attribute of `node_state`, which is no longer used.
     pub ha: Option<&'d str>,
-    /// Legacy, not used.
+    /// The legacy `shutdown` attribute of `node_state`, which is no longer used.
     pub shutdown: Option<&'d str>,
     /// Attributes that last until the node leaves the cluster (`transient_attributes`).
     pub attributes: Vec<ValueSet<'d>>,

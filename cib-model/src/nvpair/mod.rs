@@ -66,8 +66,8 @@ struct Block<'d> {
 pub const BOOTSTRAP_OPTIONS: &str = "cib-bootstrap-options";
 
 impl<'d> Blocks<'d> {
-    /// Reads the children of `parent` named `block_name`. Precedence: the block with id `first`, then
-    /// by score, highest first; among equals the *last* in the document.
+    /// Reads the children of `parent` named `block_name` and sorts them by precedence: the block whose id is `first`,
+    /// then by descending score. Among blocks with equal scores, the *last* in the document takes precedence.
     pub fn read(
         parent: Element<'d>,
         block_name: &str,
@@ -120,8 +120,8 @@ impl<'d> Blocks<'d> {
         self.blocks.push(Block { element, rule, pairs: start..self.pairs.len() });
     }
 
-    /// Adds the values of all blocks that apply, never replacing one that is already in the table.
-    /// Within a block the first pair of a name wins; the value `#default` removes the name.
+    /// Adds the name/value pairs of all blocks whose rules pass to the given map, without replacing existing values.
+    /// Within a block, the first pair with a given name wins; the value `#default` removes the name.
     pub fn fill(
         &self,
         input: &RuleInput<'_>,
@@ -139,8 +139,8 @@ impl<'d> Blocks<'d> {
         }
     }
 
-    /// Applies all matching blocks in reverse order of precedence, overwriting existing values. Use it to build a table
-    /// from the lowest-priority source upwards.
+    /// Adds the name/value pairs of all blocks whose rules pass to the given map, in reverse order of precedence and
+    /// overwriting existing values. Use it to build a map starting from the lowest-priority source.
     pub fn overwrite(
         &self,
         input: &RuleInput<'_>,
@@ -190,7 +190,8 @@ fn is_default(value: &str) -> bool {
     value.eq_ignore_ascii_case("#default")
 }
 
-/// Reads the blocks under one parent element and fills a table in a single call (see [`Blocks::fill`]).
+/// Reads the name/value blocks under one parent element and evaluates them into a map in a single call (see
+/// [`Blocks::fill`]).
 pub fn collect<'d>(
     parent: Element<'d>,
     block_name: &str,

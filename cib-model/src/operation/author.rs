@@ -35,7 +35,8 @@ impl<'u> Rights<'u> {
         self.limits.is_none()
     }
 
-    /// What the user sees of a document: borrowed if no rules apply, none if all is hidden.
+    /// Filters a CIB by the user's ACLs. Returns the document itself if no ACLs apply, and `None` if the user may read
+    /// nothing.
     pub fn visible<'d>(&self, document: &'d Document) -> Option<Cow<'d, Document>> {
         match &self.limits {
             None => Some(Cow::Borrowed(document)),
@@ -43,7 +44,7 @@ impl<'u> Rights<'u> {
         }
     }
 
-    /// Whether the user may turn one document into the other. A refusal is logged.
+    /// Whether the user's ACLs allow changing the CIB from `old` to `new`. A denial is logged.
     pub fn permit(&self, old: &Document, new: &Document) -> bool {
         let Some(limits) = &self.limits else { return true };
         limits
@@ -64,7 +65,8 @@ pub(crate) struct Signature<'s> {
 }
 
 impl Signature<'_> {
-    /// Writes as much into the root of a CIB as its schema allows.
+    /// Records the time, node, client and user of a change in the CIB's root element, omitting attributes that its
+    /// schema does not allow.
     pub fn write(&self, document: &mut Document) {
         let root = document.root_id();
         document.set_attribute(root, "cib-last-written", self.time);

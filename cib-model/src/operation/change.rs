@@ -1,4 +1,4 @@
-//! One change of a document, without access control, versions and validation.
+//! Applies a single modification to a CIB, without ACL checks, version updates or validation.
 
 use super::create::create;
 use super::delete::{delete, erase, raise};
@@ -77,7 +77,8 @@ pub enum Change<'a> {
     Delete {
         /// The section that contains the object, or an XPath expression that selects it.
         place: Place<'a>,
-        /// Name, id and attributes to match; unused with an expression.
+        /// An element with the tag name, id and attributes that the element to delete must have. Ignored if `place` is
+        /// an XPath expression.
         data: Option<&'a Document>,
     },
     /// Removes everything but the attributes of the root, and raises `admin_epoch`.

@@ -8,7 +8,7 @@ use crate::patch::{PatchError, PatchFailure};
 /// A failure, with what goes back with the reply.
 pub(super) struct Failure {
     pub error: OperationError,
-    /// The object or the detail it is about, if more is known than the request says.
+    /// The object or other detail that the error refers to, if the request does not already identify it.
     pub about: Option<String>,
     pub output: Option<Box<Document>>,
 }

@@ -10,7 +10,7 @@ use crate::scalar::Score;
 
 /// How data are merged.
 pub(crate) struct Merge {
-    /// Add an object that is not there.
+    /// Whether to create the object if it does not exist.
     pub create: bool,
     /// Compute values given as `name++` and `name+=score`.
     pub compute: bool,

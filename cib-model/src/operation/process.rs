@@ -27,7 +27,8 @@ pub struct Context<'c> {
     /// The current local time as it is recorded in `cib-last-written`, such as
     /// `Thu Jan  1 00:00:00 2020`.
     pub now_text: &'c str,
-    /// Feature set of this software. A CIB of a newer one is refused. None: all are accepted.
+    /// The CRM feature set of this software. A CIB with a newer feature set is rejected; `None` accepts any feature
+    /// set.
     pub feature_set: Option<&'c str>,
     /// Groups of the operating system to which the user belongs.
     pub groups: &'c [&'c str],

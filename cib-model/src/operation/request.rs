@@ -61,7 +61,7 @@ pub struct Request {
     pub is_sync: bool,
     /// The newest schema an upgrade may lead to.
     pub max_schema: Option<Schema>,
-    /// The user on whose behalf it is done.
+    /// The user whose ACLs apply to the request, if any.
     pub user: Option<String>,
     /// The name of the requesting node.
     pub origin: Option<String>,

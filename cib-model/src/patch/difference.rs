@@ -53,13 +53,13 @@ enum Fate {
 /// The nodes that differ between two documents.
 #[derive(Default)]
 pub(crate) struct Touched {
-    /// Gone, in the old document.
+    /// The deleted XML nodes, as ids in the old document.
     pub deleted: Vec<NodeId>,
-    /// With other attributes: in the old document, and what changed.
+    /// The elements whose attributes changed, as ids in the old document, each with its attribute changes.
     pub modified: Vec<(NodeId, Vec<AttributeChange>)>,
-    /// At another place among their siblings: in the old document.
+    /// The XML nodes that moved among their siblings, as ids in the old document.
     pub moved: Vec<NodeId>,
-    /// New, in the new document.
+    /// The created XML nodes, as ids in the new document.
     pub created: Vec<NodeId>,
 }
 

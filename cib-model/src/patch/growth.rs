@@ -1,4 +1,4 @@
-//! The patch of a change that is made in place, at a cost that does not grow with the document.
+//! Builds the patch for an in-place change of a CIB, at a cost independent of the CIB's size.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,13 +15,13 @@ pub(crate) struct Growth {
 }
 
 impl Growth {
-    /// To be called before an element is changed.
+    /// Saves an element's current state for the patch. Call it before modifying the element.
     pub fn note(&mut self, element: Element<'_>) {
         let copy = || (Document::without_children(element), element.child_nodes().count());
         self.before.entry(element.id()).or_insert_with(copy);
     }
 
-    /// Whether [`Growth::record`] would find a change.
+    /// Whether any tracked element has changed, so that [`Growth::record`] would return a patch.
     pub fn has_changed(&self, document: &Document) -> bool {
         self.before.iter().any(|(id, (old, children))| {
             let element = document.element(*id);
@@ -30,7 +30,8 @@ impl Growth {
         })
     }
 
-    /// As [`record`](super::record): the patch, with the document's version raised. None if there is no change.
+    /// Creates the patch for the tracked in-place changes and increments the CIB's version, like
+    /// [`record`](super::record). Returns `None` if nothing changed.
     pub fn record(self, document: &mut Document) -> Option<Patch> {
         let mut patch = Patch::default();
         let noted = self.before.keys().map(|id| document.element(*id));

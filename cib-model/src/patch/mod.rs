@@ -64,7 +64,7 @@ pub enum Change {
     Delete {
         /// Path of the node in the old document.
         path: String,
-        /// For a comment, its position among the old siblings that are left.
+        /// For a deleted comment, its position among its siblings after the patch's earlier deletions.
         position: Option<usize>,
     },
     /// Replaces the attributes of an element.

@@ -1,4 +1,4 @@
-//! Counting the entries of a list that are not marked to be skipped.
+//! Computes positions in a list of sibling nodes while ignoring entries that are marked as skipped.
 
 /// Marks on the entries of a list, with the number of unmarked ones before each, in logarithmic time
 /// (a Fenwick tree).

@@ -25,7 +25,8 @@ pub fn record(old: &Document, new: &mut Document) -> Option<Patch> {
     complete(Patch::between(old, new, AttributeOrder::Significant)?, old, new)
 }
 
-/// As [`record`], for a patch that is known except for changes of the root's attributes.
+/// Like [`record`], but starts from a `patch` that already contains all changes except those to the root element's
+/// attributes.
 pub fn complete(mut patch: Patch, old: &Document, new: &mut Document) -> Option<Patch> {
     bump(new, patch.touches_configuration());
     // The attributes of the root contain the version. Their change comes directly after the

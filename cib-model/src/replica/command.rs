@@ -7,7 +7,7 @@ use crate::scalar::is_true;
 /// A command, or the reply to one.
 #[derive(Clone, Debug)]
 pub struct Command {
-    /// Name of the operation, such as `cib_modify`.
+    /// The name of the CIB operation, such as `cib_modify`.
     pub operation: String,
     /// The operation of the request that caused this command.
     pub original_operation: Option<String>,
@@ -186,13 +186,13 @@ impl Command {
 /// Properties of an operation.
 #[derive(Copy, Clone, Debug)]
 pub(super) struct Traits {
-    /// It changes the CIB and is therefore sent to all replicas.
+    /// Whether the operation modifies the CIB, and must therefore be sent to all replicas.
     pub modifies: bool,
-    /// The client needs a channel that allows more than queries.
+    /// Whether the operation requires a read-write client connection.
     pub is_privileged: bool,
-    /// It is processed only on the node that received it.
+    /// Whether the operation is processed only on the node that received it.
     pub is_local: bool,
-    /// The CIB is stored afterwards, even if only the status changed.
+    /// Whether the CIB is written to disk after the operation, even if only the status section changed.
     pub stores: bool,
 }
 

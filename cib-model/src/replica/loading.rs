@@ -1,4 +1,4 @@
-//! Loads the stored CIB, stores changes, and announces the end of a replica.
+//! Loads the stored CIB, writes changes to disk, and notifies peers when the replica shuts down.
 
 use std::time::Duration;
 

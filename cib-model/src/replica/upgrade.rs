@@ -1,5 +1,5 @@
-//! Upgrades the configuration in two steps, so that all replicas reach the same schema: the primary
-//! finds the newest one possible, then all upgrade to it.
+//! Upgrades the CIB schema in two steps, so that all replicas reach the same version: the primary replica finds the
+//! newest schema possible, and then all replicas upgrade to that schema.
 
 use super::command::Command;
 use super::core::{Output, Replica};

@@ -50,7 +50,7 @@ pub struct RuleInput<'a> {
     pub resource: Option<ResourceInput<'a>>,
     /// The operation that an `op_expression` is compared with.
     pub operation: Option<OperationInput<'a>>,
-    /// The match of `rsc-pattern`.
+    /// The capture groups of the location constraint's `rsc-pattern` match, for `%0` to `%9`.
     pub submatches: Option<Submatches<'a>>,
 }
 
@@ -80,7 +80,7 @@ pub struct ResourceInput<'a> {
     pub agent: &'a str,
 }
 
-/// The name and interval of an operation, as an `op_expression` sees them.
+/// The name and interval of the operation that an `op_expression` is compared with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OperationInput<'a> {
     /// Name, such as `monitor`.
@@ -105,7 +105,8 @@ impl NextChange {
     }
 }
 
-/// Replaces `%0` to `%9` by the groups of a pattern match; without a match the text stays as it is.
+/// Replaces `%0` to `%9` in `text` with the capture groups of an `rsc-pattern` match. Returns `text` unchanged if
+/// `submatches` is `None`.
 pub fn expand_submatches<'t>(text: &'t str, submatches: Option<Submatches<'_>>) -> Cow<'t, str> {
     let Some(groups) = submatches.filter(|_| text.contains('%')) else {
         return Cow::Borrowed(text);

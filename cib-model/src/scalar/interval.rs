@@ -61,8 +61,8 @@ pub fn parse_timeout_ms(text: &str) -> Result<i64, IntervalError> {
     Ok(scan.value.saturating_mul(factor))
 }
 
-/// Milliseconds as seconds, for comparison with epoch times: 1 to 999 count as 1, otherwise rounded to
-/// the nearest second, a half upward.
+/// Converts milliseconds to seconds, for comparison with epoch times. Values from 1 to 999 give 1; all others are
+/// rounded to the nearest second, with halves rounded up.
 pub fn ms_to_seconds(ms: u64) -> u64 {
     match ms {
         0 => 0,

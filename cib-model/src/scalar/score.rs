@@ -1,4 +1,4 @@
-//! Scores: integers within ±1000000, whose ends mean "always" and "never".
+//! Scores: integers from −1000000 (−INFINITY, "never") to 1000000 (INFINITY, "always").
 
 use std::fmt;
 use std::iter::Sum;

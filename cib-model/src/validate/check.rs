@@ -10,9 +10,9 @@ use crate::schema_version::SchemaSet;
 pub(super) struct Checker<'d> {
     /// The schemas asked for.
     of_interest: SchemaSet,
-    /// Those of them the document violates.
+    /// The requested schemas that the document violates.
     pub violated: SchemaSet,
-    /// The findings, where they are wanted.
+    /// The validation errors found; `None` if the caller did not ask to collect them.
     pub findings: Option<Vec<Finding>>,
     pub identities: Identities<'d>,
 }

@@ -16,7 +16,7 @@ pub struct Finding {
     pub name: String,
     /// The element's `id` attribute, if it has one.
     pub xml_id: Option<String>,
-    /// The problem, with the accepted alternatives.
+    /// A description of the schema violation, including the values or elements that would be valid.
     pub problem: Problem,
     /// The requested schemas that the element violates.
     pub schemas: SchemaSet,

@@ -8,17 +8,18 @@ use crate::schema_version::{Schema, SchemaSet};
 
 /// What one kind of element may hold.
 pub(crate) struct ElementRule {
-    /// Attributes that stand on their own.
+    /// The element's allowed attributes, other than those that belong to one of its `choices`.
     pub attributes: &'static [AttributeRule],
-    /// Children that stand on their own.
+    /// The element's allowed children, other than those that belong to one of its `choices`.
     pub children: &'static [ChildRule],
-    /// Independent choices, each of which must be met by exactly one of its alternatives.
+    /// Independent groups of alternative attributes or children. The element must match exactly one alternative in each
+    /// group.
     pub choices: &'static [Choice],
-    /// Schemas in which children must come by ascending rank.
+    /// The schemas in which the element's children must appear in ascending order of their `rank`.
     pub ordered: SchemaSet,
-    /// Names (attribute `name`) that this element may not carry.
+    /// The values that this element's `name` attribute must not have.
     pub bans: &'static [Ban],
-    /// Anything goes inside.
+    /// Whether the element may have any content, which is not validated.
     pub open: bool,
 }
 
@@ -85,11 +86,12 @@ pub(crate) struct ChildRule {
     pub name: &'static str,
     pub rule: &'static ElementRule,
     pub allowed: SchemaSet,
-    /// Schemas in which at least one must be there.
+    /// The schemas in which this child element must occur at least once.
     pub needed: SchemaSet,
-    /// Schemas in which no second one may be there.
+    /// The schemas in which this child element may occur at most once.
     pub single: SchemaSet,
-    /// Place among its siblings where the parent is ordered.
+    /// This child element's required position relative to its siblings, in schemas that fix the order of the parent's
+    /// children.
     pub rank: u8,
 }
 
@@ -148,7 +150,7 @@ pub(crate) struct Alternative {
     pub when: When,
     pub attributes: &'static [AttributeRule],
     pub children: &'static [ChildRule],
-    /// At least one of the children must be present.
+    /// Whether at least one of this alternative's child elements must be present.
     pub some_child: bool,
 }
 
@@ -176,7 +178,7 @@ pub(crate) enum When {
 /// A value of the attribute `name` that is not allowed.
 pub(crate) struct Ban {
     pub name: &'static str,
-    /// The values of attribute `value` to which the ban is limited; none for all.
+    /// The values of the `value` attribute for which the name is forbidden; empty if it is forbidden with any value.
     pub values: &'static [&'static str],
     pub schemas: SchemaSet,
 }

@@ -1,4 +1,4 @@
-//! Walking the axes.
+//! Traverses XPath axes, such as `child` and `descendant`.
 
 use super::expression::{Axis, NodeTest};
 use super::value::XNode;

@@ -1,4 +1,4 @@
-//! The tree of an expression.
+//! The syntax tree of an XPath expression.
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Expression {
@@ -112,7 +112,7 @@ macro_rules! functions {
                 }
             }
 
-            /// The name, and the arguments it takes.
+            /// The XPath function's name and a description of its arguments, for error messages.
             pub(super) fn signature(self) -> (&'static str, &'static str) {
                 match self {
                     $(Function::$variant => ($name, $takes),)+

@@ -1,4 +1,5 @@
-//! Where in a document an expression may meet elements of certain names.
+//! Determines statically in which parts of a document an XPath expression's result may depend on elements with given
+//! tag names.
 
 use super::XPath;
 use super::expression::{Axis, Expression, Function, NodeTest, Path, Start, Step};

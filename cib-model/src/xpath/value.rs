@@ -1,4 +1,4 @@
-//! Values of expressions, and nodes.
+//! The value and node types used in XPath evaluation.
 
 use super::Match;
 use crate::document::{Element, Node, NodeKind};

@@ -10,7 +10,8 @@ use crate::escape::{Place, write_escaped};
 const EXCLUDED: [&str; 6] =
     ["id", "crm_feature_set", "op-digest", "on_node", "on_node_uuid", "pcmk_external_ip"];
 
-/// The time-out of an operation, in milliseconds. Digests of recurring operations cover it.
+/// The name of the parameter that holds an operation's timeout in milliseconds. It is included in the digests of
+/// recurring operations.
 pub const META_TIMEOUT: &str = "CRM_meta_timeout";
 
 /// The MD5 digest of a text or bytes, as 32 lowercase hexadecimal digits.
@@ -20,7 +21,7 @@ pub fn md5_hex(input: impl AsRef<[u8]>) -> String {
     digester.finish()
 }
 
-/// The MD5 digest of what a function writes, without the text in memory.
+/// The MD5 digest of the text that `write` produces, computed without buffering the text.
 pub fn md5_of_written(write: impl FnOnce(&mut Digester) -> fmt::Result) -> String {
     let mut digester = Digester(Md5::new());
     write(&mut digester).expect("a digester accepts every text");
@@ -32,8 +33,7 @@ pub fn is_digest_parameter(name: &str) -> bool {
     !name.starts_with("CRM_meta_") && !EXCLUDED.contains(&name)
 }
 
-/// The text of which [`parameter_digest`] is taken: `<parameters …/>` with a space before it and a
-/// newline after it.
+/// The text that [`parameter_digest`] hashes: `<parameters …/>` with a leading space and a trailing newline.
 pub fn parameters_text<'a>(sorted: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
     let mut text = String::new();
     write_parameters(sorted, &mut text).unwrap_or_default();

@@ -1,34 +1,35 @@
-//! Text as it stands in XML.
+//! Escapes text for XML output.
 
 use std::borrow::Cow;
 use std::fmt::{self, Write};
 
-/// Where a text is written. `<`, `>` and `&` are entities everywhere.
+/// The XML context in which text is written, which determines the characters to escape. `<`, `>` and `&` are escaped in
+/// every context.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Place {
-    /// An attribute of the CIB, of which digests are taken: also `"`, and ASCII control characters as
-    /// `&#x0A;`.
+    /// An attribute value in the CIB, over which digests are computed. Also escapes `"`, and writes ASCII control
+    /// characters in hexadecimal, such as `&#x0A;`.
     CibAttribute,
-    /// An attribute of a message or of a transition graph: also `"`, and tab, newline and carriage
-    /// return as `&#10;`. A space stands for control characters that XML cannot carry.
+    /// An attribute value in a message or transition graph. Also escapes `"`, and writes tab, newline and carriage
+    /// return in decimal, such as `&#10;`. Control characters that XML forbids are replaced by a space.
     Attribute,
-    /// Between tags or in quotes of either kind: also `"` and `'`.
+    /// Element content, or an attribute value in single or double quotes. Also escapes `"` and `'`.
     Anywhere,
-    /// Between tags.
+    /// Element content. Only `<`, `>` and `&` are escaped.
     Content,
 }
 
-/// The text with entities for what must not stand in that place.
+/// Escapes `text` for the XML context `place`.
 pub fn escape(text: &str, place: Place) -> String {
     let mut out = String::with_capacity(text.len());
     write_escaped(text, place, &mut out).unwrap_or_default();
     out
 }
 
-/// Writes what [`escape`] returns.
+/// Escapes `text` like [`escape`], and writes the result to `out`.
 ///
 /// # Errors
-/// Those of `out`.
+/// Fails if writing to `out` fails.
 #[inline]
 pub fn write_escaped(text: &str, place: Place, out: &mut impl Write) -> fmt::Result {
     let mut plain = 0;

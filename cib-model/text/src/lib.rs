@@ -1,8 +1,8 @@
-//! The text forms that every part of a cluster has to write alike: [escaped](escape) XML, and the
-//! [`digest`]s of operation parameters.
+//! Text formats that all cluster components must produce identically: [escaped](escape) XML, and the [`digest`]s of
+//! operation parameters.
 //!
-//! The executor records the digest of the parameters that an operation ran with, and the planner
-//! compares it with that of the configured ones. If they differ, the resource restarts.
+//! The executor records a digest of the parameters that an operation ran with, and the scheduler compares it with the
+//! digest of the configured parameters. If they differ, the resource restarts.
 //!
 //! ```
 //! use cib_text::digest::parameter_digest;

@@ -1,17 +1,17 @@
-//! The forms in which a node's address is written.
+//! Parses a node address as written in corosync.conf (`ringX_addr`).
 
 /// A `ringX_addr` value: a host name or a numeric address, the latter perhaps as `[fe80::1%eth0]`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct WrittenAddress<'a> {
-    /// Without brackets and zone.
+    /// The host name or numeric address, without brackets and IPv6 zone.
     pub host: &'a str,
     /// The interface of a link-local IPv6 address, by name or index.
     pub zone: Option<&'a str>,
 }
 
 impl<'a> WrittenAddress<'a> {
-    /// Splits the text; whether the host exists is the resolver's to say.
+    /// Splits an address into host and IPv6 zone. Does not check that the host resolves.
     pub fn parse(text: &'a str) -> WrittenAddress<'a> {
         if !text.contains(':') {
             return WrittenAddress { host: text, zone: None };
@@ -23,7 +23,7 @@ impl<'a> WrittenAddress<'a> {
         }
     }
 
-    /// The host name; `None` for a numeric address and for text that no resolver could know.
+    /// The host name; `None` if the address is numeric or is not a valid host name.
     pub fn name(&self) -> Option<&'a str> {
         let possible = self.host.chars().all(|c| c.is_alphanumeric() || "-._".contains(c));
         let numeric = self.host.chars().all(|c| c.is_ascii_digit() || c == '.');

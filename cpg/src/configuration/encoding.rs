@@ -1,4 +1,4 @@
-//! From the bytes of a file, as any editor saves it, to text with Unix line ends.
+//! Decodes the bytes of a configuration file (UTF-8 or UTF-16, any line endings) into text with Unix line endings.
 
 /// UTF-8 or UTF-16, with or without a byte-order mark. Bytes that are not UTF-8 count as Latin-1.
 pub(super) fn decode(content: &[u8]) -> String {

@@ -1,5 +1,5 @@
-//! Reads the lines of a configuration file into sections and keys. A line opens a section, closes
-//! one, gives a key its value, or is a comment as a whole.
+//! Parses corosync.conf into sections and keys. Each line opens a section, closes a section, sets a key or is a
+//! comment.
 
 use super::encoding::decode;
 use super::keys::{self, Value, ValueError};
@@ -14,7 +14,7 @@ const LONGEST_KEY: usize = 255;
 pub struct ParseError {
     /// Name of the file, as given to [`ConfigurationMap::parse`].
     pub file: String,
-    /// The line, from 1.
+    /// The line number of the syntax error, from 1.
     pub line: usize,
     /// The kind of syntax error.
     pub problem: Problem,

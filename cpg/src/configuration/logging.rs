@@ -3,7 +3,7 @@
 use super::ConfigurationMap;
 use std::collections::BTreeMap;
 
-/// A value of the logging section that is not accepted. The texts are corosync's.
+/// An invalid value in the `logging` section of corosync.conf. The error messages match corosync's.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum LoggingError {
@@ -81,7 +81,7 @@ impl Facility {
     }
 }
 
-/// Precision of the time in each line.
+/// The precision of the timestamp in each log line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Timestamp {
     /// Lines show no time.

@@ -9,11 +9,11 @@ use std::collections::BTreeMap;
 pub struct Entry {
     /// The value, in the type of its key.
     pub value: Value,
-    /// Line of the file, from 1; 0 when it was set while the node ran.
+    /// The line number in the configuration file, from 1; 0 if the value was set at run time.
     pub line: usize,
 }
 
-/// All keys, flat: `totem.token`, `nodelist.node.0.nodeid`, ...
+/// The parsed corosync.conf as a flat map of dotted keys, such as `totem.token` and `nodelist.node.0.nodeid`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ConfigurationMap {
     pub(super) file: String,
@@ -22,7 +22,8 @@ pub struct ConfigurationMap {
 }
 
 impl ConfigurationMap {
-    /// Keys to which a later line gives another value, with the line that has no effect.
+    /// Iterates over keys that are set again with a different value later in the file, each with the number of the
+    /// overridden line.
     pub fn overridden(&self) -> impl Iterator<Item = (&str, usize)> {
         self.overridden.iter().map(|(key, line)| (key.as_str(), *line))
     }
@@ -42,12 +43,12 @@ impl ConfigurationMap {
         self.entries.extend(keys.into_iter().map(flag));
     }
 
-    /// The file the map was read from, for messages.
+    /// The name of the file from which this configuration was read, for error messages.
     pub fn file(&self) -> &str {
         &self.file
     }
 
-    /// Keys in ascending order.
+    /// Iterates over all keys and their values, sorted by key.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &Value)> {
         self.entries.iter().map(|(key, entry)| (key.as_str(), &entry.value))
     }
@@ -57,7 +58,7 @@ impl ConfigurationMap {
         self.entries.get(key).map(|entry| &entry.value)
     }
 
-    /// The value of a key that holds text; `None` if it is not set or a number.
+    /// The value of a text key; `None` if the key is not set or holds a number.
     pub fn text(&self, key: &str) -> Option<&str> {
         match self.get(key)? {
             Value::Text(text) => Some(text),
@@ -65,7 +66,7 @@ impl ConfigurationMap {
         }
     }
 
-    /// The value of a key that holds a number; `None` if it is not set, negative or text.
+    /// The value of a numeric key; `None` if the key is not set, or holds a negative number or text.
     pub fn number(&self, key: &str) -> Option<u64> {
         self.get(key)?.number()
     }

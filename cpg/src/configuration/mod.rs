@@ -36,10 +36,11 @@ pub enum ConfigurationError {
     /// A syntax error, or a value of the wrong type (exit status 8).
     #[error(transparent)]
     Parse(#[from] ParseError),
-    /// A value rejected by the checks that precede the final validation (exit status 8).
+    /// A value failed one of the early checks, which run before the configuration is validated as a whole (exit status
+    /// 8).
     #[error("{0}")]
     Refused(String),
-    /// A value rejected by the final validation (exit status 8).
+    /// A value was rejected when the configuration was validated as a whole (exit status 8).
     #[error("parse error in config: {0}")]
     Invalid(String),
     /// The `logging` section is invalid (exit status 7).
@@ -48,9 +49,9 @@ pub enum ConfigurationError {
     /// Another configuration error, together with its location in the file.
     #[error("{source} ({place})")]
     Placed {
-        /// `file:line`.
+        /// The location of the error, as `file:line`.
         place: String,
-        /// The error at that location.
+        /// The underlying configuration error.
         source: Box<ConfigurationError>,
     },
 }

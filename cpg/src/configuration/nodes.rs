@@ -18,7 +18,7 @@ pub enum IpVersion {
 }
 
 impl IpVersion {
-    /// As `totem.ip_version` says, or the default of the transport.
+    /// Returns the IP version set by `totem.ip_version`, or else the default for the configured transport.
     pub fn of(map: &ConfigurationMap) -> IpVersion {
         match map.text("totem.ip_version") {
             Some("ipv4") => IpVersion::V4,
@@ -56,9 +56,9 @@ pub struct ConfiguredNode {
     pub id: NodeId,
     /// The node name, if configured.
     pub name: Option<String>,
-    /// Addresses as written, by link.
+    /// The node's `ringX_addr` values as written in the file, by link number.
     pub written: BTreeMap<u8, String>,
-    /// Addresses resolved, by link.
+    /// The node's resolved IP addresses, by link number.
     pub addresses: BTreeMap<u8, IpAddr>,
     /// The node's `quorum_votes`, if configured.
     pub quorum_votes: Option<u32>,

@@ -29,7 +29,7 @@ pub struct QuorumDevice {
     pub sync_timeout: Option<u32>,
     pub votes: Option<u32>,
     pub master_wins: Option<u8>,
-    /// Keys of the model's own subsection, `net.host` and the like.
+    /// The keys and values of the subsection for the device model, such as `net.host`.
     pub model_keys: Vec<(String, String)>,
 }
 

@@ -37,7 +37,7 @@ pub enum Crypto {
         cipher: Cipher,
         /// The path of the key file.
         key_file: PathBuf,
-        /// A key written into the configuration itself, used when the file is not named.
+        /// An encryption key given directly in corosync.conf, used when no key file is configured.
         inline_key: Option<String>,
     },
 }
@@ -68,12 +68,13 @@ pub struct ClusterConfiguration {
     /// Index of this node in `nodes`.
     pub local: usize,
     pub dscp: u8,
-    /// Explicit flow control limits in ring packets, where given.
+    /// The flow control limits in ring packets, if corosync.conf sets them explicitly.
     pub limits: Option<FlowLimits>,
     pub state_dir: Option<PathBuf>,
     pub quorum: QuorumSection,
     pub logging: Logging,
-    /// To be logged at warning: values that are not used as they are written. Keys without a field here are not listed.
+    /// Warnings to log about configured values that were adjusted or ignored. Only keys that this struct represents are
+    /// covered.
     pub warnings: Vec<String>,
 }
 

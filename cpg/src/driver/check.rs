@@ -1,12 +1,12 @@
-//! Checks a driver's configuration without opening anything.
+//! Validates a driver configuration without opening any socket or file.
 
 use super::DriverConfiguration;
 use crate::link::MAX_LINKS;
 use crate::usable::UnusableValue;
 
 impl DriverConfiguration {
-    /// Checks ranges, node ids and binds, as [`Driver::start`](super::Driver::start) does. The error names the first
-    /// value that cannot work.
+    /// Validates value ranges, node ids and listen addresses, as [`Driver::start`](super::Driver::start) does. The
+    /// error names the first invalid setting.
     pub fn check(&self) -> Result<(), UnusableValue> {
         self.check_addresses().and_then(|()| self.endpoint.check())
     }

@@ -1,8 +1,8 @@
-//! This host's addresses, and links whose local address comes and goes.
+//! Tracks the local host's IP addresses, and handles links whose local address appears or disappears at run time.
 //!
-//! A unicast socket is bound whether or not its address exists, and works whenever it does. So the port is never
-//! closed, which peers would take for the end of this process. Multicast and link-local sockets belong to an
-//! interface: they are opened when it appears, and again when it has been recreated.
+//! A unicast socket is bound even while its address is missing, and works whenever the address exists. Its port is
+//! therefore never closed, which peers would interpret as this process having exited. Multicast and link-local sockets
+//! are tied to a network interface: they are opened when the interface appears, and reopened if it is recreated.
 
 use super::socket::{LinkBind, LinkSocket};
 use crate::time::Time;

@@ -38,8 +38,9 @@ pub enum LoadError {
 pub struct SystemNames;
 
 impl SystemNames {
-    /// The addresses of a name in the family that `version` selects, in the resolver's order. Loopback addresses count
-    /// only if there are no others: installers put `127.0.1.1` and the host's name at the top of `/etc/hosts`.
+    /// Resolves `name` to all of its addresses in the family selected by `version`, in the resolver's order. Loopback
+    /// addresses are returned only if there are no others, because installers often map the host name to `127.0.1.1` in
+    /// `/etc/hosts`.
     pub fn all(&self, name: &str, version: IpVersion) -> Vec<IpAddr> {
         let found = (name, 0).to_socket_addrs().into_iter().flatten();
         preferred(found.map(|address| address.ip().to_canonical()).collect(), version)

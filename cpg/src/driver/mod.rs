@@ -83,7 +83,7 @@ pub struct DriverConfiguration {
     pub endpoint: EndpointConfiguration,
     /// Where to listen, one address per link.
     pub binds: Vec<LinkBind>,
-    /// Directory for the ring sequence; must exist.
+    /// The directory in which the ring sequence number is persisted. It must exist.
     pub state_directory: PathBuf,
     /// The socket buffer size to request from the kernel, in bytes.
     pub socket_buffer: usize,
@@ -216,9 +216,10 @@ impl Driver {
         Ok(result)
     }
 
-    /// Changes at run time what may change, see [`Endpoint::reconfigure`], and where this node listens. What
-    /// the sockets can take bounds the windows as at the start. Links that cannot be opened stay down, and
-    /// are returned; the others go on. One that only lacks its local address comes up when that appears.
+    /// Applies new ring settings, link settings and listen addresses at run time; see [`Endpoint::reconfigure`]. As at
+    /// startup, the flow control window is limited to the socket buffer size. Returns an error for each link that could
+    /// not be opened; those links stay down and the others keep working. A link whose local address is missing comes up
+    /// when the address appears.
     pub fn reconfigure(
         &mut self,
         ring: RingConfiguration,
@@ -243,7 +244,7 @@ impl Driver {
         Ok(())
     }
 
-    /// The next event; drain after every call.
+    /// Returns the next node event, or `None`. Drain the events after every other call to the driver.
     #[must_use]
     pub fn poll_event(&mut self) -> Option<NodeEvent> {
         match self.watch.poll_trouble() {
@@ -271,8 +272,8 @@ impl Driver {
         }
     }
 
-    /// Waits until something happens or `longest` has passed, handles it, and returns the tokens of
-    /// the caller's own sources that became ready.
+    /// Waits at most `longest` for network events or timers, and processes them. Returns the `mio` tokens of the
+    /// caller's own event sources that became ready.
     pub fn turn(&mut self, longest: Option<Duration>) -> Result<Vec<Token>, DriverError> {
         let now = self.clock.now();
         let token = self.endpoint.node().protocol().configuration().timing.token;

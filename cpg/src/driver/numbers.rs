@@ -1,4 +1,4 @@
-//! Persists the [`Reservation`] of ring sequence numbers on a background thread.
+//! Writes the upper limit of reserved ring sequence numbers ([`Reservation`]) to disk on a background thread.
 
 use super::DriverError;
 use super::store::{RingStore, StoreError};

@@ -1,5 +1,5 @@
-//! The UDP sockets of one link: one for everything, one where only tokens arrive, so that no amount
-//! of data can hold them up, and one for a multicast group.
+//! The UDP sockets of one link: a general socket, a socket that receives only Totem tokens so that data traffic cannot
+//! delay them, and a multicast socket.
 
 use super::refusals;
 use crate::link::MAX_LINKS;
@@ -31,7 +31,7 @@ pub struct LinkBind {
     pub link: u8,
     /// Local address and port to listen at.
     pub address: SocketAddr,
-    /// Multicast group to join on the interface of that address.
+    /// The multicast group to join, if any, on the network interface that has `address`.
     pub multicast: Option<IpAddr>,
     /// The time to live (hop limit) of multicast datagrams.
     pub ttl: u8,

@@ -22,7 +22,7 @@ impl StoreError {
     }
 }
 
-/// The durable ring sequence of one node.
+/// The file in which a node persists its ring sequence number across restarts.
 #[derive(Debug)]
 pub struct RingStore {
     directory: PathBuf,
@@ -33,8 +33,9 @@ pub struct RingStore {
 const LENGTH: usize = size_of::<u64>();
 
 impl RingStore {
-    /// Opens `<directory>/ringid_<node>`, which holds the sequence number in native byte order. A missing file or one
-    /// of the wrong size reads as 0; the random incarnation then keeps ring ids unique.
+    /// Opens `<directory>/ringid_<node>`, which holds the ring sequence number in native byte order. A missing file or
+    /// one of the wrong size reads as 0; ring ids then stay unique because they include a random number drawn at each
+    /// start.
     pub fn open(directory: &Path, node: NodeId) -> Result<RingStore, StoreError> {
         let path = directory.join(format!("ringid_{node}"));
         let mut content = Vec::new();
@@ -54,7 +55,7 @@ impl RingStore {
         self.sequence
     }
 
-    /// Makes `sequence` durable. Waits for the disk.
+    /// Writes the ring sequence number to disk, and blocks until it is durable.
     pub fn persist(&mut self, sequence: u64) -> Result<(), StoreError> {
         self.write(sequence).map_err(|source| StoreError { path: self.path.clone(), source })?;
         self.sequence = sequence;

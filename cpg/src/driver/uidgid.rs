@@ -1,4 +1,5 @@
-//! Users and groups that may connect: the files in `uidgid.d`, and names turned into numbers.
+//! Reads the users and groups that may connect as IPC clients from the files in `uidgid.d`, and resolves their names to
+//! ids.
 
 use super::LoadError;
 use super::load::parse_file;

@@ -1,5 +1,5 @@
-//! The events that wait for one reader. A reader that does not read is disconnected before its
-//! events take too much of the node's memory; other members of its group are not held up.
+//! The event queue of one process group client. A client that stops reading is disconnected before its queue uses too
+//! much memory, so that it never blocks the other group members.
 
 use super::Event;
 use std::collections::VecDeque;

@@ -81,7 +81,7 @@ pub struct ProcessId(pub u32);
 pub struct Member {
     /// The node the process runs on.
     pub node: NodeId,
-    /// Number of the process on that node.
+    /// The id of the member process on its node.
     pub process: ProcessId,
 }
 
@@ -116,13 +116,13 @@ pub struct View {
 /// A message to a group, as its members receive it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Message {
-    /// The group it was sent to.
+    /// The group to which the message was sent.
     pub group: GroupName,
     /// The sending process.
     pub sender: Member,
-    /// The content; shares memory with the received packet where it can.
+    /// The message payload. It shares memory with the received packet where possible.
     pub payload: Bytes,
-    /// The guarantee it was sent with.
+    /// The delivery guarantee (agreed or safe) with which the message was sent.
     pub guarantee: Guarantee,
 }
 
@@ -131,7 +131,7 @@ pub struct Message {
 pub struct RingView {
     /// Identity of the new ring.
     pub ring: RingId,
-    /// Its nodes, ascending.
+    /// The members of the new ring, by ascending node id.
     pub nodes: Vec<NodeId>,
 }
 
@@ -142,9 +142,9 @@ pub enum Event {
     Message(Message),
     /// A change of the group's membership.
     View(View),
-    /// A change of the ring; every connection sees it, joined or not.
+    /// The ring membership changed. Delivered to every client connection, even one that has joined no group.
     Ring(RingView),
-    /// This many more of the connection's own messages, in delivery order, have been received by every ring member.
-    /// Only sent after [`Node::tell_stable`](crate::node::Node::tell_stable).
+    /// The given number of further messages sent by this connection, counted in delivery order, have now been received
+    /// by every ring member. Delivered only if enabled with [`Node::tell_stable`](crate::node::Node::tell_stable).
     Stable(usize),
 }

@@ -12,7 +12,7 @@ use crate::wire::Guarantee;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// A connection of a local process.
+/// The id of a local process's connection to the process group service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClientId(pub(crate) u64);
 
@@ -28,7 +28,8 @@ pub enum Refusal {
     /// The connection is unknown or has not joined a group (`CS_ERR_NOT_EXIST`, 12).
     #[error("the connection is not joined to a group")]
     NotExist,
-    /// The process has already joined that group, or the connection has joined another (`CS_ERR_EXIST`, 14).
+    /// The process is already a member of the requested group, or this connection has already joined a different group
+    /// (`CS_ERR_EXIST`, 14).
     #[error("the process or this connection has already joined a group")]
     Exist,
     /// The message exceeds 1,047,552 bytes (`CS_ERR_TOO_BIG`, 26).
@@ -101,7 +102,7 @@ pub(crate) struct Groups {
 /// What a delivered message asks of the layers around the groups.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Effects {
-    /// The synchronisation of this ring is complete; client messages may flow.
+    /// The ring on which group membership has just been synchronised, if any. Client messages may then be sent.
     pub synchronised: Option<RingId>,
     /// A step of a key rotation.
     pub key: Option<(u8, KeyStep)>,

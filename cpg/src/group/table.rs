@@ -4,14 +4,16 @@ use super::{GroupName, Member, ProcessId};
 use crate::identity::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Every group and its members. Equal at all nodes of a ring once they are synchronised.
+/// All process groups and their members. It is identical on all nodes of a ring once they have synchronised after a
+/// membership change.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct GroupTable {
     groups: BTreeMap<GroupName, BTreeSet<Member>>,
 }
 
 impl GroupTable {
-    /// Group names in ascending byte order with their members by node and process.
+    /// Iterates over the groups in byte order of their names. Each group's members are sorted by node id and process
+    /// id.
     pub fn iter(&self) -> impl Iterator<Item = (&GroupName, &BTreeSet<Member>)> {
         self.groups.iter()
     }
@@ -33,9 +35,9 @@ impl GroupTable {
         self.groups.get(group).is_some_and(|members| members.range(first..=last).next().is_some())
     }
 
-    /// The groups and members in the order that `corosync-cpgtool` lists them. Groups are in reverse order of their
-    /// first appearance among all members, sorted by node and process. Within a group the first member comes first,
-    /// then the others in reverse.
+    /// The groups and their members in the order in which `corosync-cpgtool` lists them. Sort all members by node id
+    /// and process id: groups are listed in reverse order of their first appearance in that sequence. Within a group,
+    /// the lowest member comes first, then the others in descending order.
     pub fn tool_order(&self) -> Vec<(&GroupName, Vec<Member>)> {
         let mut groups: Vec<(&GroupName, Vec<Member>)> = self
             .groups

@@ -28,7 +28,7 @@ pub const SMALLEST_DATAGRAM: usize = 548;
 /// Datagram size that is probed first: an Ethernet path over IPv6.
 pub const ASSUMED_DATAGRAM: usize = 1452;
 
-/// Bytes of a packet that fit into a datagram of this size: what corosync calls the MTU of a link.
+/// The number of ring packet bytes that fit into a datagram of the given size. corosync calls this the link's data MTU.
 pub const fn data_mtu(datagram: usize) -> usize {
     datagram.saturating_sub(1 + crate::security::MAX_OVERHEAD)
 }
@@ -36,12 +36,12 @@ pub const fn data_mtu(datagram: usize) -> usize {
 /// How several links are used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum LinkMode {
-    /// The working link with the highest priority, the lowest number among equals.
+    /// Send on the working link with the highest priority; ties go to the lowest link number.
     #[default]
     Passive,
-    /// Every working link; receivers drop the copies.
+    /// Send on every working link; receivers drop the duplicates.
     Active,
-    /// The working links in turn.
+    /// Send on the working links in rotation.
     RoundRobin,
 }
 
@@ -129,17 +129,18 @@ pub struct LinkConfiguration {
     pub mode: LinkMode,
     /// Priority per link for passive mode; missing ones count as 1.
     pub priorities: Vec<u8>,
-    /// Multicast address per link, where data goes to all nodes with one datagram.
+    /// The multicast address of each link, if it has one. Data on such a link reaches all nodes with one datagram.
     pub multicast: Vec<Option<SocketAddr>>,
-    /// The port of this node's dedicated token socket on each link; 0 or missing for none. Pings advertise it, and a
-    /// peer uses it once a challenge sent to that port has been answered.
+    /// For each link, the port of the socket on which this node receives only Totem tokens; 0 or missing for none. The
+    /// port is advertised in pings, and a peer uses it after verifying that it is reachable.
     pub token_ports: Vec<u16>,
     /// The ping settings for links without an entry in `link_probing`.
     pub probing: Probing,
     /// Ping settings for individual links, by link number.
     pub link_probing: BTreeMap<u8, Probing>,
-    /// How long a live node may stall: the token timeout. A node from which nothing is received for longer is reported
-    /// as silent, regardless of its links' timeouts. One link is pinged at least eight times in this period.
+    /// The longest time that a live node may stall, normally the token timeout. A node from which nothing is received
+    /// for longer is reported as silent, regardless of its links' ping timeouts. At least one link is pinged eight or
+    /// more times in this period.
     pub silence: Duration,
 }
 

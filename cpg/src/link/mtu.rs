@@ -1,8 +1,9 @@
-//! Path MTU discovery without ICMP, after RFC 8899: a size is used only once a padded ping of that size was answered.
+//! Path MTU discovery without ICMP, following RFC 8899: a datagram size is used only after a ping padded to that size
+//! has been answered.
 //!
-//! Each round of pings checks the largest size that was sent since the last one; an idle path is checked rarely.
-//! When checks
-//! are lost while small pings are answered, the path falls back to the smallest size and searches upwards again.
+//! Each round of pings verifies the largest size sent since the previous round; an idle path is verified rarely. If
+//! padded pings are lost while small pings are answered, the path falls back to the minimum size and probes upwards
+//! again.
 
 use super::{ASSUMED_DATAGRAM as ETHERNET, SMALLEST_DATAGRAM};
 use crate::time::Time;

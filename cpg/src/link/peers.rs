@@ -52,11 +52,11 @@ pub enum LinkEvent {
     /// Nothing was received from the node for [`LinkConfiguration::silence`] (`true`), or traffic has resumed
     /// (`false`).
     Silent(NodeId, bool),
-    /// The node's process has exited: its port is unreachable, and a challenge went unanswered.
+    /// The node's process has exited: its UDP port was reported unreachable, and it did not answer a follow-up probe.
     Dead(NodeId),
     /// The state of one link to the node has changed.
     Link(NodeId, LinkState),
-    /// A round of pings was sent, so all nodes are being woken anyway.
+    /// A round of pings was just sent to the peers. Other traffic sent now causes them no extra wakeup.
     Pinged,
 }
 
@@ -273,8 +273,8 @@ impl Links {
         self.next = now;
     }
 
-    /// Sends no IP packet longer than `mtu` bytes, or than 576 (596 over IPv6) if that is more. Below the limit, and
-    /// without one, the MTU of each path is discovered.
+    /// Limits outgoing IP packets to `mtu` bytes; values below 576 (596 for IPv6) are raised to that minimum. `None`
+    /// removes the limit. Path MTU discovery still runs up to the limit.
     pub fn limit_mtu(&mut self, mtu: Option<usize>) {
         self.mtu = mtu.unwrap_or(usize::MAX);
         let paths = self.peers.iter_mut().flat_map(|peer| &mut peer.paths);

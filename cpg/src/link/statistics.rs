@@ -14,7 +14,7 @@ pub struct LinkStatistics {
     pub rx_unlisted: u64,
     /// Duplicate datagrams received: replayed, duplicated by the network, or already received on another link.
     pub rx_replayed: u64,
-    /// Datagrams received from a newly started peer that has not answered a challenge yet.
+    /// Datagrams received from a newly started peer that has not yet completed the anti-replay challenge.
     pub rx_unproven: u64,
     /// Received datagrams that passed authentication but were malformed.
     pub rx_malformed: u64,

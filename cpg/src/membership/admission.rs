@@ -1,9 +1,9 @@
-//! Which nodes are kept out because of their configuration, before they disturb a ring.
+//! Rejects nodes whose configuration does not match, before they can disrupt a running ring.
 //!
-//! Joins and probes carry [`RingConfiguration::digest`](crate::ring::RingConfiguration::digest), or 0 for "do not
-//! compare". By default digests must be equal. As versions they follow corosync's `config_version`: only a node that
-//! has not yet shared a ring is compared, so only such a node sends its version. If that is lower than the receiver's,
-//! it is refused and gets the receiver's version in reply.
+//! Join messages and ring announcements carry [`RingConfiguration::digest`](crate::ring::RingConfiguration::digest), or
+//! 0 to skip the comparison. By default the digests must be equal. They can instead be treated like corosync's
+//! `config_version`: then only a node that has not been in a ring with another node since startup sends its version. If
+//! that version is lower than the receiver's, the sender is rejected and is told the receiver's version.
 
 use crate::environment::Environment;
 use crate::identity::{NodeId, RingId};
@@ -12,13 +12,14 @@ use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
 pub(crate) struct Admission {
-    /// Digests are versions.
+    /// Whether configuration digests are compared like corosync's `config_version` instead of for equality.
     pub versions: bool,
     /// This node has been in a ring with another since it started.
     pub established: bool,
-    /// The higher version that this node met before it was established. It joins nobody then.
+    /// A higher `config_version` that this node saw before first forming a ring with another node. While it is set,
+    /// this node joins no other node.
     pub newer: Option<u64>,
-    /// Nodes that are kept out, with their digests.
+    /// The nodes rejected because of a configuration mismatch, each with its configuration digest.
     pub refused: BTreeMap<NodeId, u64>,
 }
 

@@ -1,9 +1,10 @@
-//! Selects the recipients of join messages while a large ring is forming.
+//! Selects the recipients of Totem join messages while a large ring is forming.
 //!
-//! Only the candidate with the lowest id, the coordinator, has to detect consensus. The others send their joins to it,
-//! and it sends its own to all. A node that receives no matching join from a lower node for half the consensus timeout
-//! contacts every node it has not heard from, so that no node is excluded without being asked. Nodes with higher ids
-//! wait longer, so that the lowest live node does this for all.
+//! Only the candidate with the lowest node id, the coordinator, has to detect consensus. The other nodes send their
+//! join messages to the coordinator, which sends its own to all nodes. A node that receives no matching join message
+//! from a lower node id for half the consensus timeout contacts every node from which it has received nothing, so that
+//! no node is excluded without being asked. Nodes with higher ids wait longer, so normally only the lowest live node
+//! does this.
 
 use super::Candidates;
 use crate::identity::NodeId;

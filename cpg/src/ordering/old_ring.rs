@@ -1,4 +1,5 @@
-//! The last installed ring, carried through the phases until the next one is installed.
+//! The state of the previous ring, which a node keeps during gather, commit and recovery until the new ring is
+//! installed.
 
 use crate::identity::{NodeId, RingId};
 use crate::window::Window;

@@ -1,5 +1,5 @@
-//! The ordering state of one ring and what a visit of the token does to it. The operational phase
-//! uses it, and recovery, which orders old-ring packets on the new ring.
+//! The message ordering state of one ring, and its update on each token visit. Used by the operational phase, and by
+//! the recovery phase to order old-ring packets on the new ring.
 
 use super::relay::Relay;
 use crate::environment::Environment;
@@ -45,7 +45,8 @@ pub(crate) enum Acceptance {
 pub(crate) struct Visit {
     pub token: Token,
     pub post_token: Vec<Data>,
-    /// The node that holds the ring back, and since when.
+    /// The member that is failing to receive packets, if any, with the number of token visits and the time since the
+    /// ring last made progress.
     pub stuck: Option<(NodeId, u32, Duration)>,
 }
 
@@ -60,7 +61,8 @@ pub(crate) struct Rotation {
     pub window: Window,
     /// Every member has all packets up to this sequence number: the lower aru of the last two token visits.
     pub safe_to: u64,
-    /// A post-token packet from the predecessor has arrived, so the next token is in flight.
+    /// Whether the token is known to be in flight to this node, because a packet arrived that the previous node sent
+    /// after passing the token on.
     pub expects_token: bool,
     predecessor: NodeId,
     /// Sequence number of the token when it was passed on last.
@@ -72,7 +74,7 @@ pub(crate) struct Rotation {
     previous_seq: u64,
     /// The highest packet this node knows of, and who has sent it.
     newest: (u64, NodeId),
-    /// The highest safe message this node knows of.
+    /// The highest sequence number of any message with the safe delivery guarantee that this node knows of.
     pub newest_safe: u64,
     flow: FlowControl,
     relay: Relay,

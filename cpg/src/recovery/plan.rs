@@ -25,9 +25,10 @@ impl Survivor {
 pub(crate) struct RecoveryPlan {
     /// The nodes that continue from the old ring into the new one, in ascending order.
     pub survivors: Vec<Survivor>,
-    /// Old-ring sequence numbers this node re-originates, ascending.
+    /// The sequence numbers of the old-ring packets that this node must resend, in ascending order.
     pub mine: Vec<u64>,
-    /// Messages up to here may be delivered in the old regular configuration even if safe.
+    /// The highest old-ring sequence number that may be delivered before the transitional configuration, even for
+    /// messages with the safe guarantee.
     pub safe_bound: u64,
 }
 

@@ -1,4 +1,5 @@
-//! The recovery phase: old-ring packets travel on the new ring until everyone has them.
+//! Runs the Totem recovery phase: packets of the old ring are resent on the new ring until all surviving members have
+//! them.
 
 use super::RecoveryPlan;
 use crate::environment::Environment;

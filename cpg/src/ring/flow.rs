@@ -23,8 +23,8 @@ pub struct FlowLimits {
     /// How many of a token visit's packets may be sent after passing the token on. 0 gives the original Totem protocol;
     /// about half of `visit` lets the members' sending overlap.
     pub accelerated: u32,
-    /// Most bytes of packets that this member can take in one rotation, from all others together.
-    /// Less than 64 KiB counts as 64 KiB.
+    /// The maximum number of bytes that this member can receive in one token rotation, from all other members together.
+    /// Values below 64 KiB are treated as 64 KiB.
     pub bytes: u32,
 }
 

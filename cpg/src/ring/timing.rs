@@ -17,7 +17,7 @@ pub struct Timing {
     pub join: Duration,
     /// Nodes that stay silent for this long while a ring is formed are excluded.
     pub consensus: Duration,
-    /// How often a ring announces itself to reachable nodes outside.
+    /// The interval at which a ring announces itself to reachable non-members, to detect rings that it can merge with.
     pub merge: Duration,
 }
 
@@ -57,17 +57,19 @@ pub struct RingConfiguration {
     pub token_warning: u32,
     /// How much may be sent in a visit of the token and in a rotation.
     pub limits: FlowLimits,
-    /// Token visits without progress after which the node that holds the ring back is evicted.
+    /// The number of token visits without progress after which a member that fails to receive packets is evicted
+    /// (`totem.fail_recv_const`).
     pub fail_recv_const: u32,
-    /// Controls how long the ring must be idle before a node holds the token, in corosync's unit of token visits. The
-    /// token is held after a fifteenth of this number, but at least two visits, because it stays at the node that last
-    /// needed it.
+    /// How long the ring must be idle before a node holds the token, in token visits (`totem.seqno_unchanged_const`).
+    /// The token is held after a fifteenth of this number of visits, and at least two. This is sooner than in corosync
+    /// because the token rests at the node that sent last.
     pub seqno_unchanged_const: u32,
     /// Bytes of one ring packet's payload, 64 to 60000.
     pub payload: usize,
-    /// Client messages are refused while as many bytes as this wait for the token; at least 1.
+    /// The send queue limit in bytes, at least 1. Client messages are rejected while this many bytes are waiting for
+    /// the token.
     pub queue_bytes: usize,
-    /// Digest of what all members must agree on; 0 switches the comparison off. See also
+    /// A digest of the configuration that must be the same on all members; 0 disables the comparison. See also
     /// [`Protocol::compare_digests_as_versions`](crate::protocol::Protocol::compare_digests_as_versions).
     pub digest: u64,
 }

@@ -16,7 +16,7 @@ pub const HEADER_LENGTH: usize = 2 + 1 + 1 + 4 + 8 + 8;
 /// Most bytes a frame adds to its content.
 pub const MAX_OVERHEAD: usize = HEADER_LENGTH + TAG;
 
-/// Why a datagram was dropped before anything in it was acted upon.
+/// Why a received datagram was dropped without being processed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum FrameError {
@@ -45,7 +45,7 @@ pub struct Frame {
     pub sender: NodeId,
     /// A random number that the sender takes at each start.
     pub epoch: u64,
-    /// A counter that increases with every frame of the epoch.
+    /// A counter that the sender increments for each frame since it started.
     pub counter: u64,
     key: u8,
 }

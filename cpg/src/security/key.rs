@@ -51,7 +51,8 @@ pub enum KeyError {
     Collision(KeyId),
 }
 
-/// A shared key, ready for derivation. The material itself is not kept.
+/// The cluster's shared encryption key, in a form from which per-node keys are derived. The raw key file content is not
+/// retained.
 #[derive(Clone)]
 pub struct Key {
     root: hkdf::Prk,
@@ -99,7 +100,7 @@ impl Key {
         self.fingerprint[0] % 255
     }
 
-    /// Distinguishes keys and their ciphers without revealing them.
+    /// A fingerprint of the key and its cipher, for comparing keys without revealing them.
     #[doc(hidden)]
     pub fn fingerprint(&self) -> u128 {
         u128::from_le_bytes(self.fingerprint)
@@ -120,7 +121,7 @@ impl Key {
 /// The id of a key, derived from the key. Two different keys collide with a probability of 1 in 255.
 pub type KeyId = u8;
 
-/// The keys a node knows. It sends with one and accepts all.
+/// The encryption keys loaded on a node. One is used for sending; all are accepted on received datagrams.
 #[derive(Debug, Clone)]
 pub struct Keyring {
     keys: [Option<Key>; SLOTS],
@@ -165,7 +166,8 @@ impl Keyring {
         Ok(id)
     }
 
-    /// Sends with this key from now on; second step, when every node has loaded it.
+    /// Starts encrypting with the key `id`. This is the second step of a key rotation; do it after every node has
+    /// loaded the key.
     pub fn activate(&mut self, id: KeyId) -> Result<(), KeyError> {
         let (at, _) = self.get(id).ok_or(KeyError::Unknown(id))?;
         if at != self.active {
@@ -175,7 +177,8 @@ impl Keyring {
         Ok(())
     }
 
-    /// Drops every key but this one; last step, when every node sends with it.
+    /// Discards every key except `id`. This is the last step of a key rotation; do it after every node has activated
+    /// the key.
     pub fn retire_except(&mut self, id: KeyId) -> Result<(), KeyError> {
         self.activate(id)?;
         for (index, place) in self.keys.iter_mut().enumerate() {

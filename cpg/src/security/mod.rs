@@ -1,9 +1,9 @@
-//! Authenticated, encrypted, replay-protected datagrams under a shared key.
+//! Authenticates and encrypts datagrams with the cluster's shared key, and protects them against replay.
 //!
-//! From the shared key each boot of each node derives a key of its own (HKDF-SHA256 over node id and
-//! a random epoch), so a counter is nonce enough, and the claimed sender is bound to the key. A
-//! receiver accepts an epoch only after the sender answered a fresh challenge in it, and within
-//! an epoch each counter only once: recorded datagrams are of no use.
+//! At each start, a node picks a random number, its *epoch*, and derives its own key from the shared key, its node id
+//! and the epoch (HKDF-SHA256). A frame counter therefore suffices as the nonce, and the sender's id is bound to the
+//! key. A receiver accepts a new epoch only after the sender has answered a fresh challenge, and accepts each counter
+//! value only once per epoch, so recorded datagrams cannot be replayed.
 
 mod frame;
 mod key;

@@ -1,4 +1,4 @@
-//! Replay protection: tracks which frame counters of an epoch have been received.
+//! Replay protection: tracks which frame counters have been received from a peer since it started.
 
 /// Counters this far behind the newest are too old to judge and refused.
 const WINDOW: u64 = 8192;

@@ -5,7 +5,8 @@ use crate::identity::{NodeId, RingId};
 use bytes::{BufMut, BytesMut};
 
 pub(super) const KIND: u8 = 4;
-/// Most ranges of held packets one member lists; what lies beyond is treated as unknown.
+/// The maximum number of received-packet ranges that one member reports in the commit token. Packets beyond these
+/// ranges are treated as unknown.
 pub const MAX_ENTRY_RANGES: usize = 8;
 
 /// The state of its old ring that a member writes into the commit token.
@@ -15,9 +16,9 @@ pub struct CommitEntry {
     pub old_ring: RingId,
     /// The member has all old-ring packets up to this sequence number (all received up to).
     pub aru: u64,
-    /// Highest packet of the old ring that was delivered, or may be delivered as safe.
+    /// The highest old-ring sequence number that the member has delivered, or may deliver with the safe guarantee.
     pub delivered: u64,
-    /// Packets held beyond `aru`, ascending.
+    /// The ranges of old-ring packets above `aru` that the member has received, in ascending order.
     pub held: Vec<SeqRange>,
     /// `held` was cut at [`MAX_ENTRY_RANGES`].
     pub truncated: bool,
@@ -31,12 +32,13 @@ pub struct CommitToken {
     pub ring: RingId,
     /// A counter that is incremented each time the token is forwarded.
     pub hop: u64,
-    /// The members, ascending, each with its entry once it was visited.
+    /// The members of the new ring by ascending id, each with its [`CommitEntry`] once the token has visited that
+    /// member.
     pub members: Vec<(NodeId, Option<CommitEntry>)>,
 }
 
 impl CommitToken {
-    /// Every member filled in its entry.
+    /// Whether every member has added its entry to the commit token.
     pub fn is_complete(&self) -> bool {
         self.members.iter().all(|(_, entry)| entry.is_some())
     }

@@ -23,25 +23,26 @@ pub enum Guarantee {
 /// The payload of a data packet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Body {
-    /// Pieces of client messages, see [`crate::packing`].
+    /// Whole client messages or fragments of them, in the format described in [`crate::packing`].
     Chunks(Bytes),
     /// A whole encoded data packet of the old ring, re-originated in recovery.
     Recovered(Bytes),
 }
 
-/// An ordered packet. It keeps its encoded form: retransmission and recovery send that again.
+/// A data packet with a sequence number in the ring's total order. It keeps its encoded bytes for retransmission and
+/// recovery.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Data {
-    /// The ring that orders it.
+    /// The ring on which the packet is ordered.
     pub ring: RingId,
-    /// Its place in the order of that ring, from 1.
+    /// The packet's sequence number on its ring, from 1.
     pub seq: u64,
-    /// The node that originated it.
+    /// The node that first sent the packet.
     pub originator: NodeId,
     /// The delivery guarantee: agreed or safe.
     pub guarantee: Guarantee,
-    /// Sent after the originator had passed the token on. It tells the successor that the token is
-    /// on its way.
+    /// Whether the packet was sent after its originator had passed the token on. This tells the next node in the ring
+    /// that the token is in flight.
     pub post_token: bool,
     /// Client messages, or a packet of the old ring.
     pub body: Body,

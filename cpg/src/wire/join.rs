@@ -17,7 +17,7 @@ pub struct Join {
     pub proc: BTreeSet<NodeId>,
     /// The nodes that the sender considers failed.
     pub fail: BTreeSet<NodeId>,
-    /// Sequence of the ring the originator last adopted.
+    /// The sequence number of the last ring to which the sender committed.
     pub ring_sequence: u64,
     /// Highest ring sequence the originator knows of.
     pub highest_sequence: u64,
@@ -66,16 +66,17 @@ impl Join {
     }
 }
 
-/// Announces a ring to nodes outside of it.
+/// A merge detection message, which announces a ring to nodes that are not its members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Probe {
     /// The member that announces the ring.
     pub originator: NodeId,
     /// Identity of the ring.
     pub ring: RingId,
-    /// All its members, ascending.
+    /// The members of the announced ring, by ascending id.
     pub members: Vec<NodeId>,
-    /// Nodes outside of it that every member could reach both ways in the last rotation.
+    /// The non-members with which every member of the announced ring had two-way connectivity during the last token
+    /// rotation.
     pub vouched: Vec<NodeId>,
     /// The sender's configuration digest, as in [`Join::configuration`].
     pub configuration: u64,

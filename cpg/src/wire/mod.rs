@@ -29,7 +29,7 @@ pub const MAX_NODES: usize = 384;
 /// Bytes that a data packet needs besides its payload.
 pub const DATA_OVERHEAD: usize = data::HEADER;
 
-/// Why a packet was refused. None of these is acted upon; all are counted.
+/// Why a received packet could not be decoded. Such packets are counted and dropped.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs)]
 pub enum DecodeError {
@@ -58,11 +58,12 @@ pub enum DecodeError {
 pub enum Packet {
     /// The ordering token, unicast to the successor.
     Token(Token),
-    /// An ordered packet, to everyone.
+    /// A totally ordered data packet, sent to all members.
     Data(Data),
     /// A membership proposal for the next ring, sent to all nodes.
     Join(Join),
-    /// The token that collects and spreads what recovery needs, unicast around the new ring.
+    /// The commit token, which is passed around a new ring to collect and distribute each member's old-ring state for
+    /// recovery.
     Commit(CommitToken),
     /// An announcement of a ring to nodes outside it, for merge detection.
     Probe(Probe),
@@ -91,7 +92,7 @@ impl Packet {
         Ok(packet)
     }
 
-    /// Encodes the packet. A data packet is already encoded and only gains a reference.
+    /// Encodes the packet. For a data packet, returns its existing encoded bytes without copying.
     pub fn encode(&self) -> Bytes {
         match self {
             Packet::Data(data) => data.encoded(),

@@ -5,7 +5,8 @@ use bytes::{BufMut, Bytes};
 
 const KIND: u8 = 7;
 
-/// Acknowledges the commit token to the predecessor in a large ring. Release 0.1.0 neither sends nor reads it.
+/// An acknowledgement of the commit token, sent to the previous node in a large ring. Release 0.1.0 neither sends nor
+/// reads this packet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Receipt {
     ring: RingId,
@@ -17,7 +18,7 @@ impl Receipt {
         Receipt { ring: token.ring, hop: token.hop }
     }
 
-    /// Decodes a receipt; none if the bytes are of another kind.
+    /// Decodes a commit token acknowledgement. Returns `None` for other packet types.
     pub fn decode(bytes: &Bytes) -> Option<Result<Receipt, DecodeError>> {
         bytes.starts_with(&[WIRE_VERSION, KIND]).then(|| {
             let mut reader = Reader::new(bytes.slice(2..));

@@ -4,49 +4,51 @@ use crate::identity::{NodeId, RingId};
 use bytes::{BufMut, BytesMut};
 
 pub(super) const KIND: u8 = 0;
-/// Most ranges of missing packets a token asks for; it then still fits the smallest path MTU.
+/// The maximum number of retransmission request ranges in a token, chosen so that the token fits the smallest path MTU.
 pub const MAX_REQUESTS: usize = 48;
 
 /// An inclusive range of sequence numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SeqRange {
-    /// First number.
+    /// The first sequence number in the range.
     pub first: u64,
-    /// Last number, not below `first`.
+    /// The last sequence number in the range, inclusive; never below `first`.
     pub last: u64,
 }
 
 /// The ordering token: only its holder may originate packets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Token {
-    /// The ring it belongs to.
+    /// The ring to which the token belongs.
     pub ring: RingId,
     /// A counter that is incremented each time the token is forwarded. A token whose value is not higher than the last
     /// is a duplicate.
     pub hop: u64,
-    /// Highest sequence number reserved on this ring. With the accelerated ring the packets may
-    /// still be on their way.
+    /// The highest sequence number assigned to a packet on this ring. The token may overtake packets, so some may still
+    /// be in flight.
     pub seq: u64,
-    /// All-received-up-to: no member lacks a packet up to this, seen over two rotations.
+    /// Totem's "all received up to" sequence number. All members have every packet up to a value that `aru` has reached
+    /// on two consecutive rotations.
     pub aru: u64,
     /// The node that lowered `aru`.
     pub aru_owner: Option<NodeId>,
-    /// Packets waiting for origination at all members, as of their last visit.
+    /// The total number of packets waiting to be sent on all members, as of each member's last token visit.
     pub backlog: u32,
-    /// Packets sent by all members at their last visit.
+    /// The total number of packets that the members sent during their last token visits.
     pub sent: u32,
-    /// Bytes of those packets.
+    /// The total size in bytes of the packets counted in `sent`.
     pub sent_bytes: u32,
-    /// Bytes that all members together may send in this rotation: the least of what they offered in
-    /// the last one.
+    /// The number of bytes that all members together may send in this rotation: the smallest window that any member
+    /// advertised in the previous rotation.
     pub window: u32,
-    /// The smallest byte window for the next rotation advertised by the members since the representative.
+    /// The smallest byte window advertised so far in this rotation. It becomes `window` for the next rotation.
     pub offer: u32,
     /// Recovery only: some member still has old-ring packets to re-originate.
     pub recovering: bool,
-    /// Missing packets, ascending.
+    /// The retransmission requests: ranges of missing sequence numbers, in ascending order.
     pub requests: Vec<SeqRange>,
-    /// Nodes outside the ring that every member since the representative can reach both ways.
+    /// The non-members with which every member visited so far in this rotation has two-way connectivity. Used to decide
+    /// on ring merges.
     pub vouched: Vec<NodeId>,
 }
 

@@ -23,7 +23,7 @@ macro_rules! node_id_conversions {
                 }
             }
 
-            /// The number, which is never zero.
+            /// The node id as an integer, which is never zero.
             pub const fn get(self) -> u32 {
                 self.0.get()
             }

@@ -9,7 +9,7 @@ pub struct Now {
     pub elapsed: Duration,
     /// Wall-clock time since the Unix epoch. Used only for timestamps, never for timers.
     pub wall: Duration,
-    /// The CPU time used by this process, which serves as its age in DC elections.
+    /// The CPU time used by this process. In DC elections, more CPU time counts as a longer-running node.
     pub cpu: Duration,
 }
 

@@ -1,4 +1,4 @@
-//! Which parameters an agent gets, and the text that carries them on its standard input.
+//! Builds the parameters of a fence agent run, and the text that passes them on the agent's standard input.
 
 use crate::agent::Action;
 use crate::agent::options::DeviceOptions;
@@ -8,17 +8,17 @@ use crate::secret::Parameters;
 /// Why a fence agent cannot be invoked with the given parameters.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvocationError {
-    /// Each parameter is one line, so neither name nor value may hold a line break, and a name no
-    /// equals sign.
+    /// A parameter name or value contains a line break, or the name contains `=`. Fence agents read one `name=value`
+    /// pair per line.
     #[error("parameter `{name}` does not fit on one line of the form name=value")]
     NotOneLine {
-        /// The parameter's name, cut to what is printable.
+        /// The parameter's name, reduced to printable characters.
         name: String,
     },
 }
 
-/// The parameters of one agent run: action, target and host argument first, then the configured
-/// ones that are not meant for the cluster itself. Of two with the same name the later one counts.
+/// Builds the parameters of one fence agent run: the action, the target and the host argument, then the device's
+/// configured parameters except options meant for the cluster. If a name occurs twice, the later value wins.
 pub fn build_parameters(
     configured: &Parameters,
     options: &DeviceOptions,
@@ -56,7 +56,7 @@ pub fn build_parameters(
 pub struct StdinScript(String);
 
 impl StdinScript {
-    /// One line `name=value` for each parameter, the action first.
+    /// Formats the parameters as one `name=value` line each, starting with `action`.
     pub fn new(parameters: &Parameters) -> Result<Self, InvocationError> {
         let mut text = String::new();
         let first = parameters.iter().filter(|(name, _)| *name == "action");
@@ -75,7 +75,7 @@ impl StdinScript {
         Ok(Self(text))
     }
 
-    /// The bytes to write.
+    /// The bytes to write to the fence agent's standard input.
     pub fn as_bytes(&self) -> &[u8] {
         self.0.as_bytes()
     }

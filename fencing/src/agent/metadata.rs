@@ -16,7 +16,7 @@ pub enum MetadataError {
     /// The document is longer than [`MAX_METADATA`].
     #[error("fence agent metadata too large: {length} bytes (limit {MAX_METADATA})")]
     TooLong {
-        /// Its length in bytes.
+        /// The length of the metadata document, in bytes.
         length: usize,
     },
     /// The metadata is not well-formed XML.
@@ -25,7 +25,7 @@ pub enum MetadataError {
     /// The root element is not `resource-agent`.
     #[error("the metadata has root element <{found}>; expected <resource-agent>")]
     Root {
-        /// Name of the first element.
+        /// The name of the root element that was found.
         found: String,
     },
 }
@@ -33,25 +33,25 @@ pub enum MetadataError {
 /// A parameter that an agent accepts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentParameter {
-    /// Its name, as it is written to the agent's standard input.
+    /// The parameter's name, as written to the agent's standard input.
     pub name: String,
     /// Whether the parameter is required. The cluster provides `action`, `plug` and `port` itself, so these never count
     /// as required.
     pub required: bool,
     /// Type of the value, such as `string`, `boolean`, `second`.
     pub kind: Option<String>,
-    /// Value if not set.
+    /// The parameter's default value.
     pub default: Option<String>,
     /// The one-line description.
     pub description: Option<String>,
-    /// Whether new configurations should not use it.
+    /// Whether the parameter is deprecated.
     pub deprecated: bool,
 }
 
 /// An action that an agent offers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentAction {
-    /// Its name, such as `off`.
+    /// The action's name, such as `off`.
     pub name: String,
     /// The recommended timeout, in milliseconds.
     pub timeout_ms: Option<u64>,
@@ -70,14 +70,14 @@ pub struct Metadata {
     pub shortdesc: Option<String>,
     /// The description in full, which can have several lines.
     pub longdesc: Option<String>,
-    /// The parameters it accepts.
+    /// The parameters that the agent accepts.
     pub parameters: Vec<AgentParameter>,
-    /// The actions it offers.
+    /// The actions that the agent supports.
     pub actions: Vec<AgentAction>,
 }
 
 impl Metadata {
-    /// Reads what an agent printed on standard output for `metadata`.
+    /// Parses the XML that a fence agent prints for its `metadata` action.
     pub fn parse(text: &str) -> Result<Self, MetadataError> {
         let document = read(text)?;
         let root = document.root_element();
@@ -178,9 +178,9 @@ fn is_true(text: Option<&str>) -> bool {
     })
 }
 
-/// The document as tools show it: `stop` and `start`, which the cluster carries out itself, are
-/// added where the agent lists no `stop`, and the parameters that the cluster provides are marked
-/// as not required. Everything else stays as the agent wrote it.
+/// Returns a fence agent's metadata XML as the CLI tools display it. If the agent lists no `stop` action, `stop` and
+/// `start` are added, because the cluster implements them. The parameters `action`, `plug` and `port`, which the
+/// cluster supplies, are marked as not required. The rest is unchanged.
 pub fn normalised_xml(text: &str) -> Result<String, MetadataError> {
     let document = read(text)?;
     let body = document.input_text();

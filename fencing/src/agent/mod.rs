@@ -29,7 +29,7 @@ pub enum Action {
 }
 
 impl Action {
-    /// Every action, for loops over them.
+    /// All fence device actions.
     pub const ALL: [Self; 6] =
         [Self::Off, Self::Reboot, Self::On, Self::List, Self::Status, Self::Monitor];
 

@@ -1,4 +1,4 @@
-//! Device parameters that are for the cluster and not for the agent.
+//! The fence device parameters (`pcmk_*`) that the cluster interprets instead of passing them to the agent.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
@@ -16,11 +16,11 @@ pub const DEFAULT_TRIES: u32 = 2;
 /// How a fencer finds out whether a device can fence a target.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum HostCheck {
-    /// The target is in the configured list or map.
+    /// The device can fence the nodes named in `pcmk_host_list` or `pcmk_host_map`.
     StaticList,
-    /// The agent's `list` names the target.
+    /// The device can fence the nodes that the agent's `list` action prints.
     DynamicList,
-    /// The agent's `status` knows the target.
+    /// The agent's `status` action is run to check whether the device can fence the target.
     Status,
     /// The device is assumed to be able to fence every target.
     None,
@@ -52,7 +52,7 @@ impl HostCheck {
     }
 }
 
-/// How many commands of one device run at a time.
+/// The maximum number of actions that may run on one fence device at the same time (`pcmk_action_limit`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ActionLimit {
     /// At most this many commands at a time.
@@ -71,16 +71,16 @@ struct PerAction {
 /// The parsed options of a device.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeviceOptions {
-    /// Configured targets; absent and empty are different (an empty list still makes the check
-    /// static).
+    /// The nodes in `pcmk_host_list`; `None` if it is not set. Even an empty list makes `static-list` the default host
+    /// check.
     pub host_list: Option<Vec<String>>,
     /// The device's port for each node (`pcmk_host_map`).
     pub host_map: HostMap,
-    /// Whether a map was configured, even an empty one.
+    /// Whether `pcmk_host_map` is set, even to an empty value.
     pub has_host_map: bool,
-    /// Host check, if configured.
+    /// The value of `pcmk_host_check`, if set.
     pub host_check: Option<HostCheck>,
-    /// Agent parameter that takes the target.
+    /// The name of the agent parameter that receives the target node (`pcmk_host_argument`), if set.
     pub host_argument: Option<String>,
     /// How many commands of the device may run at once.
     pub action_limit: ActionLimit,
@@ -94,7 +94,7 @@ pub struct DeviceOptions {
 pub struct Delay {
     /// The fixed part of the delay (`pcmk_delay_base`).
     pub base: Seconds,
-    /// Upper bound of the fixed and the random part together.
+    /// The maximum total delay, fixed plus random (`pcmk_delay_max`).
     pub max: Seconds,
 }
 
@@ -219,7 +219,7 @@ impl DeviceOptions {
         None
     }
 
-    /// Whether a parameter is for the cluster and is kept from the agent.
+    /// Whether a device parameter is interpreted by the cluster and therefore not passed to the fence agent.
     pub fn is_hidden(name: &str) -> bool {
         matches!(
             name,
@@ -258,7 +258,7 @@ impl DeviceOptions {
         self.actions.get(action.as_str())
     }
 
-    /// Delay before a fencing command, as configured.
+    /// The configured delay before this device fences `target` (`pcmk_delay_base` and `pcmk_delay_max`).
     pub fn delay(&self, target: Option<&NodeName>) -> Delay {
         let base =
             self.delay_base.as_deref().map_or(0, |text| targets::delay_base_millis(text, target).0);

@@ -16,7 +16,7 @@ use crate::clock::Seconds;
 use crate::name::{AgentName, DeviceId, NodeName};
 use crate::secret::Parameters;
 
-/// How long the answer of an agent's `list` is used before it is asked again.
+/// How long the output of a fence agent's `list` action is cached.
 pub const LIST_LIFETIME: Duration = Duration::from_secs(60);
 
 /// A device as it is configured.
@@ -33,8 +33,8 @@ pub struct DeviceDefinition {
 }
 
 impl DeviceDefinition {
-    /// Whether a registration of `other` changes nothing. Ids, agents and values are compared
-    /// without regard to ASCII case.
+    /// Whether `other` defines the same device, so that registering it would change nothing. Ids, agent names and
+    /// parameter values are compared ignoring ASCII case.
     pub fn is_duplicate_of(&self, other: &Self) -> bool {
         self.id.as_str().eq_ignore_ascii_case(other.id.as_str())
             && self.agent.as_str().eq_ignore_ascii_case(other.agent.as_str())
@@ -54,11 +54,11 @@ pub enum AgentKnowledge {
         /// Pause before the next attempt.
         pause: Duration,
     },
-    /// There is no metadata to ask for: the internal watchdog agent.
+    /// The device uses the built-in watchdog agent, which has no metadata.
     Internal,
 }
 
-/// A device in the table of a fencer.
+/// A fence device registered with this fencer, with its runtime state.
 #[derive(Debug, Clone)]
 pub struct Device {
     /// The device's configuration.
@@ -67,18 +67,20 @@ pub struct Device {
     pub options: DeviceOptions,
     /// The agent's metadata, or the state of its retrieval.
     pub knowledge: AgentKnowledge,
-    /// Registered from the configuration.
+    /// Whether the device was registered from the cluster configuration (CIB).
     pub cib_registered: bool,
-    /// Registered by a client.
+    /// Whether the device was registered by a client request.
     pub api_registered: bool,
-    /// Whether the current configuration pass has yet to confirm the device.
+    /// Set when the fencer starts applying a new configuration, and cleared when the device is found in that
+    /// configuration.
     pub dirty: bool,
-    /// A list, status or monitor succeeded on this node since registration.
+    /// Whether a `list`, `status` or `monitor` action has succeeded on this node since the device was registered.
     pub verified: bool,
     /// Whether the device has permanently switched to `pcmk_host_check=status`, because the check was not configured
     /// and `list` never succeeded.
     pub fell_back_to_status: bool,
-    /// Targets: configured ones of a static list, or the last answer of `list`.
+    /// The nodes that the device can fence: the configured static list, or the latest output of the agent's `list`
+    /// action.
     pub targets: Option<Vec<String>>,
     /// When the `list` action last succeeded.
     pub listed_at: Option<Duration>,
@@ -146,7 +148,7 @@ impl Device {
         }
     }
 
-    /// Whether the agent lists an action.
+    /// Whether the fence agent's metadata lists this action.
     pub fn supports(&self, action: Action) -> bool {
         match &self.knowledge {
             AgentKnowledge::Internal => action.is_fencing() || action == Action::On,
@@ -185,8 +187,8 @@ impl Device {
         Some(if declares("plug") && !uses_port { "plug" } else { "port" })
     }
 
-    /// How this device's targets are found: as configured, else by the host list or map, else by
-    /// what the agent supports.
+    /// The method for checking whether this device can fence a node: `pcmk_host_check` if set, else the static list if
+    /// a host list or map is set, else a method that the agent supports.
     pub fn host_check(&self) -> HostCheck {
         if let Some(check) = &self.options.host_check {
             check.clone()
@@ -203,8 +205,8 @@ impl Device {
         }
     }
 
-    /// The action asked of the agent for the requested one: a reboot becomes `off` on an agent
-    /// that has no `reboot`.
+    /// The action that the agent is run with: the requested action, except that `reboot` becomes `off` if the agent
+    /// does not support `reboot`.
     pub fn effective_action(&self, action: Action) -> Action {
         match action {
             Action::Reboot if !self.supports(Action::Reboot) => Action::Off,
@@ -232,7 +234,7 @@ impl Device {
         if self.runs_on_target(action) { is_target } else { !is_target || allow_self }
     }
 
-    /// Whether one of the device's known targets is this one, by its alias or its name.
+    /// Whether `target`, by name or by its `pcmk_host_map` alias, is in this device's list of nodes that it can fence.
     pub fn knows_target(&self, target: &NodeName) -> bool {
         let alias = self.options.host_map.port(target).unwrap_or(target.as_str());
         self.targets
@@ -240,7 +242,7 @@ impl Device {
             .is_some_and(|targets| targets.iter().any(|known| known.eq_ignore_ascii_case(alias)))
     }
 
-    /// Whether the target is in the configured list, or has an alias.
+    /// Whether `target` appears in `pcmk_host_list` or `pcmk_host_map`.
     pub fn is_static_target(&self, target: &NodeName) -> bool {
         self.options.host_map.port(target).is_some()
             || self.targets.as_ref().is_some_and(|targets| {

@@ -11,9 +11,9 @@ pub struct Offer {
     pub device: DeviceId,
     /// Whether an action on the device has succeeded on this fencer since its registration.
     pub verified: bool,
-    /// Whether its agent has `on`.
+    /// Whether the device's agent supports the `on` action.
     pub supports_on: bool,
-    /// Whether its agent has `reboot`.
+    /// Whether the device's agent supports the `reboot` action.
     pub supports_reboot: bool,
     /// Whether nodes must be unfenced with this device before they run resources.
     pub automatic_unfencing: bool,

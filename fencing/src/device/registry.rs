@@ -1,5 +1,5 @@
-//! The device table of one fencer. A device may be registered by the configuration, by a client or
-//! by both, and is removed when neither needs it any more.
+//! The fence devices registered with one fencer. A device may be registered by the configuration, by a client or by
+//! both, and is removed when its last registration is removed.
 
 use std::collections::BTreeMap;
 
@@ -18,26 +18,26 @@ pub enum Source {
 /// The effect of registering a device.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Registration {
-    /// The device was not known.
+    /// The device was new and has been added.
     Added,
-    /// Nothing but the source flag changed; pending work, cached targets and the verified flag
-    /// stay.
+    /// An identical device was already registered, so only the registration's source was recorded. Pending actions,
+    /// cached targets and the verified flag are kept.
     Unchanged,
-    /// Another definition took the place of the old one.
+    /// A device with the same id but a different definition was registered, and has been replaced.
     Replaced {
         /// Whether pending commands continue with the new definition; otherwise they are aborted.
         keeps_commands: bool,
     },
 }
 
-/// Devices by ascending id, which is also the order in which they are tried.
+/// The fence devices registered with a fencer, sorted by id. Devices are tried in this order.
 #[derive(Debug, Clone, Default)]
 pub struct Registry {
     devices: BTreeMap<DeviceId, Device>,
 }
 
 impl Registry {
-    /// Registers a device; the warnings are about malformed options.
+    /// Registers a fence device. Also returns a warning for each malformed device option.
     pub fn register(
         &mut self,
         definition: DeviceDefinition,
@@ -65,7 +65,8 @@ impl Registry {
         (registration, warnings)
     }
 
-    /// Removes one source's registration. If it was the last, removes the device and returns it.
+    /// Removes the registration of a device that `source` made. If no other source has registered the device, removes
+    /// the device and returns it.
     pub fn remove(&mut self, id: &DeviceId, source: Source) -> Option<Device> {
         let device = self.devices.get_mut(id)?;
         match source {
@@ -81,14 +82,16 @@ impl Registry {
         self.devices.remove(id)
     }
 
-    /// Begins a configuration pass: every device of the configuration must be confirmed.
+    /// Marks every device from the CIB as dirty before a new configuration is applied. Registering a device again
+    /// clears the mark.
     pub fn mark_dirty(&mut self) {
         for device in self.devices.values_mut().filter(|device| device.cib_registered) {
             device.dirty = true;
         }
     }
 
-    /// Ends a configuration pass: the ids that were not confirmed.
+    /// The ids of the devices that have not been registered again since [`Registry::mark_dirty`], and so are no longer
+    /// in the configuration.
     pub fn still_dirty(&self) -> Vec<DeviceId> {
         self.devices.values().filter(|device| device.dirty).map(|d| d.id().clone()).collect()
     }

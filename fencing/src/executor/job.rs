@@ -1,4 +1,4 @@
-//! Requests to fence, carried out with the devices of this fencer.
+//! Executes fence requests with the local fencer's devices.
 
 use std::time::Duration;
 

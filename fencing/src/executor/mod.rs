@@ -59,16 +59,16 @@ pub struct AgentRun {
 pub struct AgentReport {
     /// Exit status, output, and the reason of a failure.
     pub outcome: Outcome,
-    /// Its process id, if it was started.
+    /// The fence agent's process id; `None` if it could not be started.
     pub pid: Option<u32>,
     /// The agent's standard error, with secrets removed.
     pub error_output: String,
 }
 
-/// Number a client gave its request.
+/// Identifies a client request by client id and request number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallId {
-    /// Number of the client.
+    /// The id of the client connection.
     pub client: u64,
     /// Number that this client gave its request.
     pub call: u32,
@@ -102,7 +102,7 @@ pub(crate) enum ExecutorTimer {
     Metadata(AgentName),
 }
 
-/// The executing side of a fencer.
+/// The part of a fencer that holds the local fence devices and runs their agents.
 #[derive(Debug, Clone)]
 pub struct Executor {
     local: NodeName,
@@ -162,7 +162,7 @@ impl Executor {
         self.effects.pop_front()
     }
 
-    /// When the executor wants to be called next.
+    /// When to call [`Executor::handle_time`] next; `None` if no timer is pending.
     pub fn poll_timeout(&self) -> Option<Duration> {
         self.timers.next()
     }

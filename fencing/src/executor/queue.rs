@@ -17,7 +17,7 @@ use crate::outcome::{ExecutionStatus, Outcome, exit};
 /// Pause between two tries of an agent.
 const TRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// Number of one command; ascending numbers are the order of arrival.
+/// The id of an action queued on a fence device. Ids increase in order of arrival.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CommandId(pub u64);
 
@@ -276,7 +276,7 @@ impl Executor {
         }));
     }
 
-    /// Takes the result of an agent run. Results of runs that are not known are ignored.
+    /// Processes the result of a fence agent run. Results with an unknown run id are ignored.
     pub fn agent_ended(&mut self, now: Duration, run: RunId, report: AgentReport) {
         let Some(id) = self.runs.remove(&run) else {
             return;

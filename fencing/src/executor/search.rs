@@ -1,4 +1,4 @@
-//! Which devices of this fencer can fence a target.
+//! Searches the local fence devices for those that can fence a target node.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,16 +18,16 @@ use crate::targets;
 /// Time for a list or status run if the request says none.
 const DEFAULT_QUERY_TIMEOUT: Seconds = Seconds(60);
 
-/// Number of one search.
+/// The id of one search for devices that can fence a target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SearchId(pub u64);
 
 /// The recipient of the result of a device search.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SearchPurpose {
-    /// A fencer that owns an operation and has asked all others.
+    /// The fencer that coordinates a fencing operation and has queried all fencers for devices.
     Peer {
-        /// Name of its node.
+        /// The name of the node that coordinates the fencing operation.
         owner: NodeName,
         /// Id of the operation.
         operation: OperationId,
@@ -40,7 +40,7 @@ pub enum SearchPurpose {
     },
     /// A client of this fencer.
     Call(CallId),
-    /// A request that names no device.
+    /// A fence request that specifies no device, so that one must be selected.
     Job(JobId),
 }
 

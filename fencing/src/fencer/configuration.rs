@@ -1,4 +1,4 @@
-//! Turns the configuration into the device table and the topology.
+//! Applies the fencing configuration: registers its fence devices and topology levels.
 
 use std::collections::BTreeSet;
 
@@ -18,14 +18,14 @@ pub enum ConfigurationError {
     /// Two devices have the same id.
     #[error("fence device {0} is configured twice")]
     SameDevice(DeviceId),
-    /// A topology level is refused, for this reason.
+    /// A fencing topology level is invalid; the string gives the reason.
     #[error("{0}")]
     Level(String),
 }
 
 impl Configuration {
-    /// Checks the ids of devices and the topology. A fencer that is given such a configuration logs the same
-    /// faults and works with the rest.
+    /// Checks for duplicate device ids and invalid topology levels. A fencer that is given an invalid configuration
+    /// logs the same errors and uses the valid parts.
     pub fn check(&self) -> Result<(), ConfigurationError> {
         self.check_devices()?;
         let refused = Topology::default().replace(&self.levels).into_iter().next();

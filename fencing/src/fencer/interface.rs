@@ -15,8 +15,8 @@ use crate::topology::{LevelDefinition, LevelTarget, NodeAttributes};
 /// An input event for the fencer.
 #[derive(Debug, Clone)]
 pub enum Input {
-    /// A message of a fencer. Broadcasts come back to their sender, in the same total order in
-    /// which all get them.
+    /// A message received from a fencer. Broadcasts are also delivered to their sender, in the same total order on all
+    /// nodes.
     Message {
         /// Node of the sender.
         from: NodeName,
@@ -31,7 +31,7 @@ pub enum Input {
         call: CallId,
         /// Name of the client, with its process id.
         client: String,
-        /// Whether it may register devices and levels.
+        /// Whether the client may register fence devices and topology levels.
         privileged: bool,
         /// The client's request.
         request: Request,
@@ -40,12 +40,12 @@ pub enum Input {
     ClientGone(u64),
     /// An agent has exited, or could not be started.
     AgentEnded {
-        /// The number from [`AgentRun`].
+        /// The run id from the [`AgentRun`] that requested this run.
         run: RunId,
         /// The result of the run.
         report: AgentReport,
     },
-    /// An agent's metadata.
+    /// The result of an [`Output::ReadMetadata`] request for a fence agent's metadata.
     MetadataRead {
         /// Name of the agent.
         agent: AgentName,
@@ -58,8 +58,8 @@ pub enum Input {
     Tick,
 }
 
-/// The fencing part of the configuration, evaluated for this node: devices that its location
-/// constraints keep from it are not in it.
+/// The fencing part of the cluster configuration, evaluated for the local node. Devices that location constraints ban
+/// from this node are omitted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Configuration {
     /// Devices this node may use.
@@ -91,16 +91,16 @@ pub enum Request {
     RemoveDevice(DeviceId),
     /// Add devices to a topology level.
     RegisterLevel(LevelDefinition),
-    /// Empty a topology level; index 0 stands for all.
+    /// Remove a target's fencing topology level, or all of its levels if `index` is 0.
     RemoveLevel {
-        /// The nodes of the level.
+        /// The node or nodes to which the topology level applies.
         target: LevelTarget,
         /// Number of the level, 1 to 9, or 0 for all.
         index: u32,
     },
-    /// Devices of this fencer that can fence a node, or all.
+    /// List this fencer's devices that can fence a given node, or all of its devices.
     ListDevices {
-        /// The node; `None` for all devices.
+        /// The node that the listed devices must be able to fence; `None` lists all devices.
         target: Option<NodeName>,
         /// The action that the devices must be able to do.
         action: Action,
@@ -116,14 +116,14 @@ pub enum Request {
         /// The agent's timeout.
         timeout: Seconds,
     },
-    /// Past and pending operations, of one target or of all.
+    /// List completed and pending fencing operations, for one target node or for all.
     History {
-        /// The target; `None` for all.
+        /// Restricts the request to operations against this node; `None` for all nodes.
         target: Option<NodeName>,
     },
     /// Make all fencers delete completed operations from their history, for one target or for all.
     CleanUpHistory {
-        /// The target; `None` for all.
+        /// Restricts the request to operations against this node; `None` for all nodes.
         target: Option<NodeName>,
     },
     /// Make all fencers compare their histories.
@@ -169,7 +169,7 @@ impl FenceOrder {
 pub enum Output {
     /// Send a message, to one fencer or, in total order, to all including this one.
     Send {
-        /// The addressee; none for all.
+        /// The destination node; `None` to broadcast to all fencers.
         to: Option<NodeName>,
         /// The message to put on the wire.
         message: Message,
@@ -214,7 +214,7 @@ pub enum Response {
 /// A notification for subscribed clients.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Notification {
-    /// An operation has ended: the target is fenced if, and only if, the outcome is success.
+    /// A fencing operation has completed. The target is fenced only if the result is a success.
     Fenced {
         /// Target, action and result of the operation.
         result: OperationResult,
@@ -227,7 +227,7 @@ pub enum Notification {
     DeviceRegistered(DeviceId),
     /// A client removed a device.
     DeviceRemoved(DeviceId),
-    /// An operation has ended, or records were removed or taken over from a peer.
+    /// The fencing history changed: an operation completed, or entries were deleted or merged from a peer.
     HistoryChanged,
     /// The history has been compared with that of a peer.
     HistorySynchronised,

@@ -23,7 +23,7 @@ use crate::name::{NodeName, OperationId};
 use crate::operation::{Conduct, View};
 use crate::topology::{NodeAttributes, Topology};
 
-/// Most operations one fencer owns at a time; further requests fail at once.
+/// The maximum number of fencing operations that one fencer coordinates at a time. Further requests fail immediately.
 pub const MAX_OWNED: usize = 1000;
 
 /// Most requests of clients that wait for an answer; further ones fail at once.
@@ -68,11 +68,11 @@ pub struct Fencer {
 }
 
 impl Fencer {
-    /// The fencer of node `local`.
+    /// Creates the fencer of node `local`.
     ///
-    /// `own_client` is the name under which it asks on behalf of others, with its process id.
-    /// `seed` drives delays and operation ids: it must be different on every node and at every
-    /// start, or ids repeat.
+    /// `own_client` is the client name, including a process id, that this fencer uses for requests it makes on behalf
+    /// of others. `seed` initialises random delays and operation ids. It must differ on every node and at every start,
+    /// or operation ids repeat.
     pub fn new(local: NodeName, own_client: impl Into<String>, seed: u64) -> Self {
         let mut rng = fastrand::Rng::with_seed(seed);
         Self {
@@ -141,7 +141,7 @@ impl Fencer {
         [self.timers.next(), self.executor.poll_timeout()].into_iter().flatten().min()
     }
 
-    /// The executing side: devices and their queues.
+    /// The part of this fencer that holds the local fence devices and their action queues.
     pub fn executor(&self) -> &Executor {
         &self.executor
     }
@@ -151,7 +151,7 @@ impl Fencer {
         &self.history
     }
 
-    /// The levels by which nodes are fenced with several devices.
+    /// The fencing topology: the levels of devices to try for each target.
     pub fn topology(&self) -> &Topology {
         &self.topology
     }

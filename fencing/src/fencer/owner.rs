@@ -1,5 +1,5 @@
-//! Manages the operations that this fencer owns: starts them, merges identical ones, carries out each step, and
-//! completes them.
+//! Manages the fencing operations that this fencer coordinates: starts them, merges identical ones, performs each step
+//! and completes them.
 
 use log::Level;
 

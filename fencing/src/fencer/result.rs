@@ -1,5 +1,5 @@
-//! Completes operations. Every fencer, including the owner, takes the result from the broadcast, so that all histories
-//! agree.
+//! Completes fencing operations. Every fencer, including the coordinating one, records the result only when its
+//! broadcast is delivered, so that all fencing histories agree.
 
 use log::Level;
 

@@ -3,17 +3,17 @@
 use crate::message::{HistoryEntry, State};
 use crate::name::NodeName;
 
-/// A success that came after a failure.
+/// Which node later succeeded in a fencing action that had failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LaterSuccess<'a> {
-    /// The delegate that had failed succeeded later.
+    /// The same node that executed the failed attempt succeeded later.
     Same,
-    /// Another delegate succeeded later; `None` if it is unknown.
+    /// A different node executed the later, successful attempt; `None` if its name is unknown.
     By(Option<&'a NodeName>),
 }
 
-/// Who succeeded later where the entry at `at` failed, if anyone did. The entries are in the order
-/// of [`History::entries`](crate::history::History::entries).
+/// For the failed operation `entries[at]`, returns which node later repeated the fencing successfully, or `None` if
+/// none did. `entries` must be ordered as by [`History::entries`](crate::history::History::entries).
 pub fn later_success(entries: &[HistoryEntry], at: usize) -> Option<LaterSuccess<'_>> {
     let failed = entries.get(at).filter(|entry| entry.state == State::Failed)?;
     let later: Vec<&HistoryEntry> = entries[..at]

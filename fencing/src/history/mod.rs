@@ -17,7 +17,8 @@ use crate::outcome::{Outcome, exit};
 /// The maximum number of history records. Beyond it, the history is trimmed to [`KEPT_RECORDS`].
 pub const MAX_RECORDS: usize = 500;
 
-/// The size to which the history is trimmed. Only completed records are dropped.
+/// The number of records to which the fencing history is trimmed when it exceeds [`MAX_RECORDS`]. Only completed
+/// operations are dropped.
 pub const KEPT_RECORDS: usize = 250;
 
 /// One operation as this fencer knows it.
@@ -27,7 +28,7 @@ pub struct Record {
     pub id: OperationId,
     /// The node to be fenced.
     pub target: NodeName,
-    /// Its action, as requested.
+    /// The requested fencing action.
     pub action: Action,
     /// The node whose fencer coordinates the operation.
     pub originator: NodeName,
@@ -136,13 +137,13 @@ pub struct Merged {
     pub changed: bool,
     /// Operations that were pending locally and have completed on the peer.
     pub ended: Vec<OperationId>,
-    /// Pending operations that name this node as owner and are unknown here.
+    /// Operations that the peer lists as pending and coordinated by this node, but that this fencer has no record of.
     pub leftovers: Vec<HistoryEntry>,
     /// Entries that the peer lacks, or has only as pending.
     pub missing_there: Vec<HistoryEntry>,
 }
 
-/// All records by id.
+/// The fencing history: the records of pending and completed operations, by operation id.
 #[derive(Debug, Clone, Default)]
 pub struct History {
     records: BTreeMap<OperationId, Record>,
@@ -246,7 +247,7 @@ impl History {
         }
     }
 
-    /// Forgets ended operations, of one target or of all.
+    /// Deletes the completed operations against `target` from the history, or against all nodes if it is `None`.
     pub fn clean_up(&mut self, target: Option<&NodeName>) {
         self.records.retain(|_, record| {
             record.state.is_pending() || target.is_some_and(|target| *target != record.target)
@@ -265,8 +266,8 @@ impl History {
         self.records.values().filter(|old| old.same_request(new)).map(|old| old.id).collect()
     }
 
-    /// Merges the history of a peer. The end of an operation replaces a pending state, never the
-    /// other way round.
+    /// Merges a peer's fencing history into this one. A completed entry replaces a pending entry for the same
+    /// operation, never the reverse.
     pub fn merge(&mut self, now: Moment, local: &NodeName, entries: &[HistoryEntry]) -> Merged {
         let mut merged = Merged::default();
         for entry in entries {

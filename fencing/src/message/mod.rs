@@ -18,11 +18,11 @@ use crate::outcome::Outcome;
 /// One message between fencers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Message {
-    /// The owner of a new operation asks all fencers which of their devices can fence the target.
+    /// The fencer that coordinates a new operation asks all fencers which of their devices can fence the target.
     Query(Query),
     /// A fencer's reply to a query, listing its devices that can fence the target.
     QueryReply(QueryReply),
-    /// The owner asks one fencer to run a device.
+    /// The coordinating fencer asks one fencer to execute a fence device.
     Fence(FenceRequest),
     /// The result of a fence request.
     FenceReply(FenceReply),
@@ -32,7 +32,7 @@ pub enum Message {
     Result(OperationResult),
     /// The total timeout of a relayed operation.
     TimeoutUpdate {
-        /// Id of the operation at its owner.
+        /// The id of the operation on the fencer that coordinates it.
         operation: OperationId,
         /// The total timeout of the operation.
         total: Seconds,
@@ -44,9 +44,9 @@ pub enum Message {
         /// At most [`MAX_ENTRIES`] records.
         entries: Vec<HistoryEntry>,
     },
-    /// Forget the finished operations, of one target or of all.
+    /// Delete completed operations from the fencing history, for one target node or for all.
     HistoryCleanup {
-        /// The target; `None` for all.
+        /// The node whose fencing history is deleted; `None` for all nodes.
         target: Option<NodeName>,
     },
 }
@@ -73,7 +73,7 @@ pub struct Query {
 /// Answer to a [`Query`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QueryReply {
-    /// Id from the query.
+    /// The id of the fencing operation, copied from the [`Query`].
     pub operation: OperationId,
     /// The id of the replying fencer process, which later requests to it must repeat.
     pub incarnation: u64,
@@ -81,7 +81,7 @@ pub struct QueryReply {
     pub offers: Vec<Offer>,
 }
 
-/// Request to run a device, or the best device, against a target.
+/// Asks a fencer to fence a target with the specified device, or with the best available device if none is specified.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FenceRequest {
     /// Id of the operation.
@@ -98,7 +98,7 @@ pub struct FenceRequest {
     pub action: Action,
     /// The client that requested the operation.
     pub client: String,
-    /// Node of the operation's owner.
+    /// The node whose fencer coordinates the operation.
     pub originator: NodeName,
     /// The agent's timeout, excluding delays.
     pub timeout: Seconds,
@@ -106,8 +106,8 @@ pub struct FenceRequest {
     pub delay: i32,
     /// The device to use, if the target has a fencing topology.
     pub device: Option<DeviceId>,
-    /// Whether success of this request completes the operation. Only then may the executing node broadcast the result
-    /// on behalf of a self-fencing owner.
+    /// Whether success of this request completes the whole operation. Only then may the executing node broadcast the
+    /// result on behalf of a coordinating node that is itself the target.
     pub completes: bool,
 }
 
@@ -116,7 +116,7 @@ pub struct FenceRequest {
 pub struct FenceReply {
     /// Id of the operation.
     pub operation: OperationId,
-    /// Number of the request, copied from it.
+    /// The [`FenceRequest::attempt`] number of the request being answered.
     pub attempt: u32,
     /// The device, copied from the request.
     pub device: Option<DeviceId>,
@@ -124,7 +124,7 @@ pub struct FenceReply {
     pub target: NodeName,
     /// The action, copied from the request.
     pub action: Action,
-    /// Node of the operation's owner.
+    /// The node whose fencer coordinates the operation.
     pub originator: NodeName,
     /// The client that asked for the operation.
     pub client: String,
@@ -145,7 +145,7 @@ pub struct Relay {
     pub action: Action,
     /// The timeout per device.
     pub base: Seconds,
-    /// Delay of the first device; negative for none at all.
+    /// The delay in seconds before the first device runs; a negative value disables all delays.
     pub delay: i32,
     /// Whether the target may fence itself.
     pub allow_self: bool,
@@ -158,7 +158,7 @@ pub struct OperationResult {
     pub operation: OperationId,
     /// The node that was to be fenced.
     pub target: NodeName,
-    /// Its action, as requested.
+    /// The requested fencing action.
     pub action: Action,
     /// The node whose fencer coordinates the operation.
     pub originator: NodeName,
@@ -166,7 +166,7 @@ pub struct OperationResult {
     pub client: String,
     /// The node that executed the fencing, or `a human` for a manual confirmation; `None` if unknown.
     pub delegate: Option<NodeName>,
-    /// Success means that the target is fenced.
+    /// The result of the operation. Success means that the target is fenced.
     pub outcome: Outcome,
 }
 

@@ -1,6 +1,6 @@
-//! Messages as bytes: a fixed header, big-endian numbers, texts with their length in front.
+//! The wire format of messages between fencers: a fixed header, big-endian integers and length-prefixed strings.
 //!
-//! Every length is checked against its bound before anything is allocated for it.
+//! Every length is checked against its limit before memory is allocated.
 
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ pub enum WireError {
     /// A value outside its range.
     #[error("malformed fencer message at byte {at}: invalid value ({value}) for {what}")]
     Value {
-        /// Where the value ends.
+        /// The byte offset just after the invalid value.
         at: usize,
         /// The field that was being decoded.
         what: &'static str,
@@ -58,9 +58,9 @@ pub enum WireError {
     /// Unexpected bytes follow the message.
     #[error("{extra} bytes follow the message, which ends at byte {at}")]
     Trailing {
-        /// Where the message ends.
+        /// The byte offset at which the valid message ends.
         at: usize,
-        /// How many bytes follow.
+        /// The number of unexpected bytes after the message.
         extra: usize,
     },
 }

@@ -1,4 +1,4 @@
-//! Which peer runs the current device.
+//! Selects the node that executes the next fence device of an operation.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! The owner's logic for one cluster-wide fencing operation: which peer to ask, with which device, and how to interpret
-//! each reply. It does no I/O; the fencer sends the messages and runs the timers.
+//! The logic of the fencer that coordinates a cluster-wide fencing operation: which peer to ask, with which device, and
+//! how to interpret each reply. It does no I/O; the fencer sends the messages and runs the timers.
 
 mod budget;
 mod choice;
@@ -21,16 +21,16 @@ use crate::outcome::Outcome;
 use crate::topology::Levels;
 use crate::watchdog::WatchdogPolicy;
 
-/// The cluster state on which an operation's owner bases its decisions.
+/// The cluster state that the coordinating fencer uses to decide the next step of an operation.
 #[derive(Debug, Clone, Copy)]
 pub struct View<'a> {
-    /// The owner's own node.
+    /// The name of the local node, which coordinates the operation.
     pub local: &'a NodeName,
     /// The nodes with an active fencer.
     pub active: &'a BTreeSet<NodeName>,
     /// Which nodes fence themselves by watchdog, and how long that takes.
     pub watchdog: &'a WatchdogPolicy,
-    /// The owner's own devices.
+    /// The fence devices registered on the local, coordinating node.
     pub devices: &'a Registry,
 }
 
@@ -38,9 +38,9 @@ pub struct View<'a> {
 /// then all on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Phase {
-    /// The action as requested.
+    /// The requested action is executed as it is, without remapping a reboot to `off` and `on`.
     Requested,
-    /// All devices off.
+    /// The first phase of a remapped reboot: `off` is run on every device of the topology level.
     Off,
     /// All devices are turned on again. A failure in this phase does not fail the fencing.
     On,
@@ -126,7 +126,8 @@ pub struct Task {
 }
 
 impl Conduct {
-    /// A new operation; `expected` is how many fencers will be asked.
+    /// Creates the state of a new fencing operation. `expected` is the number of fencers expected to reply to the
+    /// device query.
     pub fn new(
         operation: OperationId,
         task: Task,
@@ -187,7 +188,7 @@ impl Conduct {
         self.executing
     }
 
-    /// The node that replied last, or that fenced itself.
+    /// The node that last replied to a fence request of this operation, or the target if it self-fenced.
     pub fn delegate(&self) -> Option<&NodeName> {
         self.delegate.as_ref()
     }

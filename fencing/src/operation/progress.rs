@@ -14,14 +14,14 @@ use crate::operation::choice::Choice;
 use crate::operation::{Conduct, Current, Phase, Route, View};
 use crate::outcome::{ExecutionStatus, Outcome, exit};
 
-/// The next step that the owner of a fencing operation must take.
+/// The next step for the fencer that coordinates a fencing operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Next {
     /// Wait for a reply or a timer.
     Wait,
     /// Ask a peer to run a device.
     Request {
-        /// Node of the peer.
+        /// The node that is to execute the fence device.
         peer: NodeName,
         /// The request to send.
         request: FenceRequest,

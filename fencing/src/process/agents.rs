@@ -1,4 +1,4 @@
-//! All running agents of one fencer, on one `mio` poll.
+//! Runs the fence agent processes of one fencer, monitored through one `mio` poll.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -43,11 +43,11 @@ enum Asked {
     Metadata(AgentName),
 }
 
-/// Runs agents as processes.
+/// Runs fence agents as child processes.
 ///
-/// It registers its descriptors with a registry that is lent to each call; tokens from
-/// `first_token` up are its own. Give it every event with such a token, and call
-/// [`ProcessDriver::poll_timeout`] for the wait.
+/// It registers their file descriptors with the `mio` registry passed to each call, using tokens from `first_token`
+/// upwards. Pass it every event with such a token, and wait for events no longer than [`ProcessDriver::poll_timeout`]
+/// allows.
 pub struct ProcessDriver {
     directory: PathBuf,
     secrets: SecretStore,
@@ -59,7 +59,7 @@ pub struct ProcessDriver {
 }
 
 impl ProcessDriver {
-    /// A driver for the agents of a directory.
+    /// Creates a process driver that runs the fence agents installed in `directory`.
     pub fn new(directory: impl Into<PathBuf>, secrets: SecretStore, first_token: usize) -> Self {
         Self {
             directory: directory.into(),
@@ -72,7 +72,8 @@ impl ProcessDriver {
         }
     }
 
-    /// Sets variables for every agent, over those of this process; one without a value is unset.
+    /// Sets environment variables for every fence agent, overriding the inherited ones. A `None` value unsets the
+    /// variable.
     #[must_use]
     pub fn with_environment(mut self, environment: Vec<(String, Option<OsString>)>) -> Self {
         self.environment = environment;
@@ -136,7 +137,7 @@ impl ProcessDriver {
         });
     }
 
-    /// Takes an event with a token of this driver; others are ignored.
+    /// Processes a `mio` readiness event of an agent process. Events with other tokens are ignored.
     pub fn handle_event(&mut self, _: &Registry, event: &Event) {
         let token = event.token().0;
         let Some(offset) = token.checked_sub(self.first_token) else {
@@ -164,8 +165,8 @@ impl ProcessDriver {
         }
     }
 
-    /// When to call [`ProcessDriver::handle_time`] at the latest: when an agent is to be killed,
-    /// or at once where one prints faster than it is read.
+    /// The latest time to call [`ProcessDriver::handle_time`]: the earliest agent timeout, or immediately if an agent
+    /// has unread output.
     pub fn poll_timeout(&self) -> Option<Duration> {
         if self.children.values().any(|(child, _)| child.has_more()) {
             return Some(Duration::ZERO);

@@ -31,7 +31,8 @@ pub fn ask_agent(
     }
 }
 
-/// The Linux-HA plugins of the program `stonith` in a directory, sorted; none without cluster-glue.
+/// Lists, sorted, the Linux-HA fencing plugins offered by cluster-glue's `stonith` binary in `directory`. Empty if
+/// cluster-glue is not installed.
 pub fn installed_plugins(directory: &Path) -> Vec<AgentName> {
     let program = Program::stonith(directory, &["-L"]);
     let listed = run(&program, &Parameters::new().redactor(), LIST_TIMEOUT).outcome.output;

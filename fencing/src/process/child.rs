@@ -27,7 +27,7 @@ pub struct RunningAgent {
     pub deadline: Duration,
 }
 
-/// How an agent has ended.
+/// The exit status and output of a fence agent process that has terminated.
 #[derive(Debug)]
 pub struct Ended {
     /// Exit status, or the signal that ended it.
@@ -77,8 +77,8 @@ impl RunningAgent {
         self.process.pid()
     }
 
-    /// Handles a readiness event: output is available, or the process has exited. Processes that it left in its group
-    /// are killed with it. Returns how it terminated, once it has.
+    /// Handles a readiness event for the agent's output or exit. Returns the exit status or signal once the agent has
+    /// terminated; processes left in its process group are then killed.
     pub fn ready(&mut self, token: usize) -> Option<End> {
         let stream = match token - self.first_token {
             0 => Stream::Output,

@@ -1,6 +1,6 @@
-//! Agents as processes: started with their parameters on standard input, read without blocking,
-//! killed with their whole group when their time is over. What an agent leaves running in its group
-//! ends with it. Linux-HA plugins run through the program `stonith` of the same directory.
+//! Runs fence agents as child processes. Parameters are passed on standard input, and output is read without blocking.
+//! The agent's whole process group is killed on timeout and when the agent exits. Linux-HA plugins run through the
+//! `stonith` binary in the agent directory.
 
 mod agents;
 mod ask;

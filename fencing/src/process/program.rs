@@ -1,4 +1,4 @@
-//! The program that carries out an action of an agent, with its arguments and input.
+//! Builds the command (executable, arguments and standard input) that performs a fence agent action.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -25,7 +25,8 @@ pub(super) struct Program {
 }
 
 impl Program {
-    /// The run for these parameters, `action` among them, or the outcome with which it is refused.
+    /// Builds the command for a fence agent from its parameters, which include `action`. Returns a failed result if the
+    /// agent cannot be run with them.
     pub fn new(
         directory: &Path,
         agent: &AgentName,
@@ -47,13 +48,13 @@ impl Program {
         Ok(program)
     }
 
-    /// A run of `stonith` itself.
+    /// Builds a command that runs cluster-glue's `stonith` binary in `directory` with these arguments.
     pub fn stonith(directory: &Path, arguments: &[&str]) -> Self {
         let arguments = arguments.iter().map(|argument| (*argument).to_owned()).collect();
         Self { path: directory.join(STONITH), arguments, environment: vec![], input: None }
     }
 
-    /// Adds variables that the device's parameters override.
+    /// Adds environment variables. Variables set from the device's parameters take precedence over them.
     pub fn with_environment(mut self, environment: &Environment) -> Self {
         self.environment.splice(0..0, environment.iter().cloned());
         self
@@ -68,7 +69,8 @@ impl Program {
         }
     }
 
-    /// How the exit of the program reads as that of a fence agent.
+    /// Returns a function that converts the command's exit status to a fence agent exit status. For Linux-HA plugins,
+    /// every non-zero status becomes 1.
     pub fn exit_convention(&self) -> fn(End) -> End {
         match self.input {
             Some(_) => |end| end,

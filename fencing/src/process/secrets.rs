@@ -1,4 +1,4 @@
-//! Parameters that are kept in files outside the configuration, so that its readers do not see
+//! Secret fence device parameters, which are stored in files so that readers of the cluster configuration cannot see
 //! them.
 
 use std::path::PathBuf;
@@ -51,7 +51,7 @@ pub struct SecretStore {
 }
 
 impl SecretStore {
-    /// The store below this directory.
+    /// Creates a store that reads secret parameters from files below `root`.
     pub fn new(root: impl Into<PathBuf>) -> Self {
         Self { root: root.into() }
     }

@@ -34,7 +34,7 @@ pub enum WatchdogError {
     Inexact {
         /// The requested timeout, in seconds.
         wanted: u64,
-        /// Seconds that the device has set.
+        /// The timeout that the watchdog device actually set, in seconds.
         got: u64,
     },
     /// Feeding the watchdog failed.
@@ -50,7 +50,7 @@ pub trait Watchdog {
     /// Feeds the watchdog, restarting its timeout.
     fn feed(&mut self) -> Result<(), WatchdogError>;
 
-    /// Disarms it. A watchdog that is merely dropped stays armed.
+    /// Disarms the watchdog so that it will not reset the host. Dropping a watchdog without this call leaves it armed.
     fn disarm(self) -> Result<(), WatchdogError>
     where
         Self: Sized;
@@ -164,8 +164,8 @@ pub enum PanicAction {
     Off,
 }
 
-/// Reads `PCMK_panic_action`: `reboot`, `crash` or `off`, each with or without `sync-` in front;
-/// the second value says whether to write file systems out first. Anything else is a reboot.
+/// Parses `PCMK_panic_action`: `reboot`, `crash` or `off`, optionally prefixed with `sync-`. The second value is
+/// whether to sync file systems first. Any other text means `reboot`.
 pub fn parse_panic_action(text: Option<&str>) -> (PanicAction, bool) {
     let text = text.unwrap_or_default();
     let (name, sync) = match text.strip_prefix("sync-") {
@@ -192,7 +192,7 @@ pub struct HostReset {
     pub action: PanicAction,
     /// Whether to sync file systems first.
     pub sync: bool,
-    /// Directory of the kernel's controls, normally `/proc`.
+    /// The mount point of the proc file system, normally `/proc`.
     pub proc: PathBuf,
 }
 

@@ -32,9 +32,9 @@ impl WatchdogOption {
         }
     }
 
-    /// The time to wait, if watchdog fencing is on; `own` is the time after which the local
-    /// watchdog resets the host (`SBD_WATCHDOG_TIMEOUT`). Other nodes are taken to have the same one,
-    /// so the wait is never shorter than [`least_wait`] for it, whatever is configured.
+    /// How long to wait for a node to self-fence; `None` if watchdog fencing is off. `own` is the local watchdog's
+    /// timeout (`SBD_WATCHDOG_TIMEOUT`). Other nodes are assumed to use the same timeout, so the result is never below
+    /// [`least_wait`] of `own`.
     pub fn effective(self, own: Option<Duration>) -> Option<Duration> {
         let least = own.filter(|own| !own.is_zero()).map(least_wait);
         match self {
@@ -49,16 +49,16 @@ impl WatchdogOption {
 /// Why `fencing-watchdog-timeout` is incompatible with a node's watchdog.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WatchdogMismatch {
-    /// Nothing feeds a watchdog here, so this node could never fence itself.
+    /// Watchdog fencing is configured, but no watchdog is active on this node, so it cannot self-fence.
     #[error("fencing-watchdog-timeout configured ({configured}) but SBD not active")]
     NotActive {
-        /// The option as configured.
+        /// The configured value of `fencing-watchdog-timeout`.
         configured: String,
     },
     /// The timeout is too short: other nodes could consider this node fenced before its watchdog resets it.
     #[error("fencing-watchdog-timeout ({configured}) too short (must be at least {least_ms}ms)")]
     TooShort {
-        /// The option as configured.
+        /// The configured value of `fencing-watchdog-timeout`.
         configured: String,
         /// The shortest time that works with the local watchdog, [`least_wait`].
         least_ms: u128,
@@ -96,7 +96,7 @@ pub enum WatchdogRefusal {
     /// Watchdog fencing is off.
     #[error("Ignoring watchdog fence device without fencing-watchdog-timeout set")]
     Off,
-    /// The device with the id `watchdog` must use one of the two watchdog agents.
+    /// The device has the id `watchdog`, but its agent is not a watchdog fence agent.
     #[error("Ignoring watchdog fence device with unknown agent '{agent}' (must be fence_watchdog)")]
     Agent {
         /// The agent that was configured.
@@ -113,7 +113,7 @@ pub enum WatchdogRefusal {
 /// The cluster's watchdog fencing settings: the timeout, and the nodes that use it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct WatchdogPolicy {
-    /// Time after which a node that does watchdog fencing has reset itself; none if it is off.
+    /// How long to wait before assuming that a node's watchdog has reset it; `None` if watchdog fencing is off.
     pub timeout: Option<Duration>,
     /// Nodes that do watchdog fencing; empty for all.
     pub targets: Vec<NodeName>,
@@ -147,7 +147,8 @@ impl WatchdogPolicy {
         Some(Seconds(u32::try_from(millis).unwrap_or(u32::MAX)))
     }
 
-    /// Checks a device that has the watchdog's id or agent; any other device passes.
+    /// Checks that a fence device with the id `watchdog` or a watchdog agent may be registered. Any other device always
+    /// passes.
     pub fn check(&self, id: &DeviceId, agent: &AgentName) -> Result<(), WatchdogRefusal> {
         match (id.is_watchdog(), agent.is_watchdog()) {
             (false, false) => Ok(()),

@@ -1,17 +1,18 @@
-//! Claims, requests for them, and refusals.
+//! Claims (a node's right to run a resource in a role), requests for claims, and the reasons for refusing a request.
 
 use std::fmt;
 
 use cluster_types::NodeId;
 use serde::{Deserialize, Serialize};
 
-/// The node that holds a claim and runs the resource: a cluster node or a remote node.
+/// The cluster node or remote node that runs a resource, and therefore holds the [`Claim`] (the right to run it).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Holder {
     /// A cluster node.
     Node(NodeId),
-    /// A remote or guest node, by name. It has no replica: the cluster node that is connected to it acts for it.
+    /// A Pacemaker Remote or guest node, by name. It runs no [`Replica`](crate::Replica) of the claim table; the
+    /// cluster node connected to it makes requests on its behalf.
     Remote(String),
 }
 
@@ -24,15 +25,16 @@ impl fmt::Display for Holder {
     }
 }
 
-/// The role that a claim permits for a resource.
+/// The role in which a [`Claim`] allows a node to run a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Role {
     /// The resource may be running.
     Active,
-    /// The resource may be promoted. The instances `name:0`, `name:1` and so on count against one limit.
+    /// The resource may be promoted. All instances of a clone (`name:0`, `name:1` and so on) count towards the same
+    /// [`Request::limit`].
     Promoted,
-    /// A live migration away from the holder may be in flight.
+    /// A live migration of the resource away from the node that holds this claim may be in flight.
     Migrating,
 }
 
@@ -46,23 +48,24 @@ impl fmt::Display for Role {
     }
 }
 
-/// The right to run a resource in a role.
+/// A node's right to run a resource in a given role. A node must obtain it before starting, promoting or migrating the
+/// resource.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Claim {
-    /// The role. It comes first, so that the claims of one role are adjacent in a table.
+    /// The role in which the resource may run. This is the first field so that claims sort by role.
     pub role: Role,
     /// The id of the resource.
     pub resource: String,
 }
 
 impl Claim {
-    /// The claim on a resource in any role.
+    /// Creates a claim (the right to run a resource) for the given resource and role.
     pub fn new(resource: impl Into<String>, role: Role) -> Claim {
         Claim { role, resource: resource.into() }
     }
 
-    /// The claim needed to start a resource.
+    /// Creates the claim with [`Role::Active`], which a node needs before it starts the resource.
     pub fn active(resource: impl Into<String>) -> Claim {
         Claim::new(resource, Role::Active)
     }
@@ -77,34 +80,38 @@ impl Claim {
     }
 }
 
-/// The condition that absent nodes must meet before a claim is granted.
+/// The condition that nodes outside the partition must meet before a node is granted the right to run a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Requires {
-    /// Every absent node has closed its tenure or was fenced. Only this gives the full guarantee.
+    /// Every node outside the partition must have stopped cleanly ([closed](crate::State::Closed)) or been fenced. Only
+    /// this setting guarantees that a resource never runs twice.
     Fencing,
-    /// Like `Fencing`, but a node whose tenure is unknown counts as closed (`startup-fencing=false`).
+    /// Like `Fencing`, but an absent node whose [state is unknown](crate::State::Unknown) is assumed to have stopped
+    /// cleanly (`startup-fencing=false`).
     FencingOfKnownNodes,
-    /// Absent nodes need no fencing, but the claims that they are known to hold count (`no-quorum-policy=freeze`).
-    /// A [`Replica`](crate::Replica) grants it only on nodes that [are current](crate::Replica::is_current).
+    /// Absent nodes need not be fenced, but resources that they are known to run still block the request
+    /// (`no-quorum-policy=freeze`). A [`Replica`](crate::Replica) grants such a request only if it [is up to
+    /// date](crate::Replica::is_current).
     NoKnownClaim,
-    /// Nothing: absent nodes and their claims are ignored.
+    /// No condition: absent nodes, and any resources that they may be running, are ignored.
     Nothing,
 }
 
-/// A request for a claim.
+/// A request for permission to run a resource on a node (a [`Claim`]).
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Request {
-    /// Where the resource is to run.
+    /// The node on which the resource is to run.
     pub holder: Holder,
-    /// The resource and its role.
+    /// The resource to run, and the role in which to run it.
     pub claim: Claim,
-    /// The most holders that the claim may have; `None` for any number.
+    /// The maximum number of nodes that may run the resource in this role at once; `None` for no limit.
     pub limit: Option<u32>,
-    /// The condition that absent nodes must meet before the claim is granted.
+    /// The condition that nodes outside the partition must meet before this request is granted.
     pub requires: Requires,
-    /// Whether the partition must have quorum. A [`Table`](crate::Table) leaves that check to its caller.
+    /// Whether the request is granted only in a quorate partition. [`Table::request`](crate::Table::request) does not
+    /// check quorum; its caller must.
     pub needs_quorum: bool,
     pub(crate) migration: Option<Migration>,
 }
@@ -116,20 +123,23 @@ pub(crate) enum Migration {
 }
 
 impl Request {
-    /// A request with the full guarantee: one holder, quorum, and fencing of absent nodes.
+    /// Creates a request with the safest settings: the resource may run on only one node, quorum is required, and
+    /// absent nodes must be fenced or cleanly stopped.
     pub fn new(holder: Holder, claim: Claim) -> Request {
         let requires = Requires::Fencing;
         Request { holder, claim, limit: Some(1), requires, needs_quorum: true, migration: None }
     }
 
-    /// The source's request for the first half of a live migration. It claims the resource for `target` as well, and
-    /// [`Role::Migrating`] for the source, which releases that when the agent has exited.
+    /// Turns this into the request that the source node makes before the `migrate_to` step of a live migration. It also
+    /// claims the resource for `target`, and claims [`Role::Migrating`] for the source. The source must release that
+    /// role when the agent has exited.
     #[must_use]
     pub fn migrating_to(self, target: Holder) -> Request {
         Request { migration: Some(Migration::To(target)), ..self }
     }
 
-    /// The target's request for the second half of a live migration. The claim of `source` does not count against it.
+    /// Turns this into the request that the target node makes before the `migrate_from` step of a live migration. The
+    /// request is not refused merely because `source` still holds the resource.
     #[must_use]
     pub fn migrating_from(self, source: Holder) -> Request {
         Request { migration: Some(Migration::From(source)), ..self }
@@ -149,28 +159,30 @@ impl Request {
     }
 }
 
-/// Why a claim was refused.
+/// Why a request to run a resource was refused.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
 #[non_exhaustive]
 pub enum Refusal {
-    /// The resource already has its maximum number of holders. Probe the named holder, or fence it if it is absent.
+    /// The resource may already be running on the maximum number of nodes. Probe the resource on `holder`, or fence
+    /// `holder` if it is absent.
     #[error("{} may still be {} on {holder}", claim.resource, claim.role)]
     Held {
-        /// One of the holders.
+        /// One of the nodes that may be running the resource.
         holder: Holder,
-        /// The conflicting claim.
+        /// The resource and role held by `holder` that conflict with the request.
         claim: Claim,
     },
-    /// This node is absent, and its tenure is open or unknown. Fence it.
+    /// The given node is outside the partition and may still be running resources. It must be fenced first.
     #[error("node {0} is absent, and has neither shut down cleanly nor been fenced")]
     Unfenced(NodeId),
-    /// The node that is to run the resource is absent or has no open tenure.
+    /// The node that is to run the resource is outside the partition, or is not in the state that allows starting
+    /// resources ([`State::Open`](crate::State::Open)).
     #[error("node {0} has not joined the cluster, or is leaving it")]
     NotOpen(NodeId),
     /// The partition has no quorum.
     #[error("the partition has no quorum")]
     NoQuorum,
-    /// The membership changed before the claim was agreed. Try again.
+    /// The membership changed before the members had agreed on the request. Try again.
     #[error("the membership changed")]
     MembershipChanged,
 }

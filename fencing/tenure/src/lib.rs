@@ -1,8 +1,9 @@
 //! Decides whether a resource may start, so that it never runs on two nodes.
 //!
-//! A node runs resources only inside a *tenure*, which ends by the node's own confirmed close or by fencing of that
-//! tenure. A node whose tenure is unknown counts as open. A start, promotion or migration needs a [`Claim`], which is
-//! refused while an open tenure is absent or the resource has its limit of holders.
+//! A *tenure* is a period during which a node may start resources. It is *open* until the node shuts down cleanly
+//! (closes it) or is fenced. A node whose state is unknown is treated as having an open tenure. To start, promote or
+//! migrate a resource, a node needs a [`Claim`]: the right to run that resource. A claim is refused while a node with
+//! an open tenure is outside the partition, or while the maximum number of nodes already hold the resource.
 //!
 //! | type | use it when |
 //! |---|---|

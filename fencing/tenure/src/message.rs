@@ -1,4 +1,5 @@
-//! The messages exchanged between replicas. Variants are encoded by position, so new ones must be appended.
+//! The messages with which nodes replicate the table of resource claims. Variants are encoded by position, so new
+//! variants must be appended.
 
 use cluster_types::NodeId;
 use serde::{Deserialize, Serialize};
@@ -6,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::claim::{Claim, Holder, Request};
 use crate::table::{Entry, Stamp, Ticket};
 
-/// A message from one [`Replica`](crate::Replica) to all.
+/// A message that one node's [`Replica`](crate::Replica) broadcasts to the replicas of all members.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Message {
     pub(crate) view: ViewId,
@@ -17,7 +18,7 @@ pub struct Message {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct ViewId {
     pub start: Stamp,
-    /// The lowest node id in the view. Distinguishes views of equal size that merge within one ring.
+    /// The lowest node id in the membership view. Distinguishes two views with the same ring and number of members.
     pub lowest: NodeId,
 }
 
@@ -90,7 +91,7 @@ pub(crate) enum Change {
 }
 
 impl Change {
-    /// Whether it may add or remove a claim on this resource.
+    /// Whether applying this message may grant or remove a node's [claim](crate::Claim) on the given resource.
     pub fn may_affect(&self, resource: &str) -> bool {
         match self {
             Change::Request { request: Request { claim, .. }, .. }

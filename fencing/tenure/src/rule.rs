@@ -1,49 +1,58 @@
-//! The safety rules by name. With the feature `mutations`, a test can remove one for its thread.
+//! The named safety rules that keep a resource from running on two nodes. With the `mutations` feature, a test can
+//! disable one rule on its own thread.
 
-/// A rule without which a resource can run twice.
+/// A safety rule that keeps a resource from running on two nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Rule {
-    /// No grant while an open tenure is absent.
+    /// No resource may start while a node that may be running resources is outside the partition and unfenced.
     Barrier,
-    /// An unknown tenure counts as open.
+    /// A node whose state is unknown is assumed to be running resources.
     UnknownIsOpen,
-    /// No grant beyond the limit of holders.
+    /// A resource is never granted to more nodes than the request's limit.
     Exclusion,
-    /// No grant without quorum.
+    /// No request to run a resource is granted without quorum.
     Quorum,
-    /// Quorum counts only once a message sent with quorum has been agreed, which proves that all members were still
-    /// alive.
+    /// A node relies on newly gained quorum only after a message that it sent while quorate has reached all members,
+    /// which proves that they were still alive.
     ConfirmQuorum,
-    /// A replica becomes current only with quorum.
+    /// A replica counts as [up to date](crate::Replica::is_current) only after it has been in a quorate partition.
     CurrentNeedsQuorum,
-    /// A message counts as agreed only if all members are known to have it.
+    /// A broadcast message counts as agreed only if all members are known to have received it.
     Stable,
-    /// A fence result closes only the tenure that was current when it was requested.
+    /// A fencing result applies only to the [tenure](crate::State) (period of activity) that the target was in when
+    /// fencing was requested, not to a later one.
     FenceByTenure,
-    /// Members exchange what they know of absent nodes and remote nodes.
+    /// After a membership change, members exchange their records of absent nodes and remote nodes.
     Merge,
-    /// A node reasserts its stored claims after a restart.
+    /// After a process restart, a node again claims the resources that it had saved as possibly running.
     Restore,
-    /// A replica that is not current forgets closed tenures in each new view.
+    /// At each membership change, a replica that is not [up to date](crate::Replica::is_current) resets stopped and
+    /// fenced nodes to the unknown state.
     ForgetInNewView,
-    /// A replica that is not current forgets closed tenures when its view gains quorum.
+    /// When its partition gains quorum, a replica that is not [up to date](crate::Replica::is_current) resets stopped
+    /// and fenced absent nodes to the unknown state.
     ForgetWithQuorum,
-    /// Forgetting also voids the tickets of pending fence operations.
+    /// When absent nodes are reset to the unknown state, results of fencing operations already in flight no longer mark
+    /// them as fenced.
     ForgetTickets,
-    /// A replica whose own tenure ends is no longer current.
+    /// A replica stops counting as [up to date](crate::Replica::is_current) when its own node stops cleanly or is
+    /// fenced.
     CloseEndsCurrent,
-    /// A replica is no longer current when a view ends before its close is agreed.
+    /// A replica stops counting as [up to date](crate::Replica::is_current) if the membership changes while its
+    /// [close](crate::Replica::close) message is still in flight.
     PendingCloseEndsCurrent,
-    /// A result from before the present view releases no claim of a remote node.
+    /// The result of an operation that began before the last membership change does not mark a resource on a remote
+    /// node as stopped.
     RemoteResultsInView,
-    /// A result releases no claim that was granted after its operation began.
+    /// A stop or probe result does not release a [claim](crate::Claim) that was granted after the stop or probe began.
     ReleaseInOrder,
-    /// The target of a migration keeps its claim while the migration may be in flight.
+    /// The target node of a live migration counts as running the resource for as long as the migration may be in
+    /// flight.
     KeepInbound,
-    /// A migration begins only when its target has stored the claim.
+    /// A live migration begins only after the target node has saved its [claim](crate::Claim) on the resource.
     TargetAccepts,
-    /// The claims of a migration are granted again when its target accepts.
+    /// When the target node accepts a live migration, the resource is granted to the source and the target again.
     GrantOnAccept,
 }
 
@@ -77,7 +86,7 @@ impl Rule {
         Rule::GrantOnAccept,
     ];
 
-    /// Removes one rule for this thread, or none.
+    /// Disables one safety rule on the calling thread; `None` enables all rules again.
     #[cfg(feature = "mutations")]
     pub fn remove(rule: Option<Rule>) {
         REMOVED.set(rule);

@@ -1,4 +1,4 @@
-//! A replica's tenures without its claims.
+//! A snapshot of each node's state (open, closed, fenced or unknown), without the resources that the nodes run.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use crate::claim::Holder;
 use crate::table::{Stamp, State, Ticket};
 
-/// The tenures of all nodes at one moment, for processes that have no replica of their own.
+/// A snapshot of the [state](crate::State) of every node, for processes that do not run a [`Replica`](crate::Replica)
+/// themselves.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Summary {
     pub(crate) tenures: BTreeMap<NodeId, (State, Stamp)>,
@@ -19,24 +20,25 @@ pub struct Summary {
 }
 
 impl Summary {
-    /// The state of a node's latest tenure.
+    /// Whether the node may start resources, has stopped cleanly, was fenced, or is in an unknown state.
     pub fn state(&self, node: NodeId) -> State {
         self.tenures.get(&node).map_or(State::Unknown, |(state, _)| *state)
     }
 
-    /// Whether both show the same tenure of a node, in whatever state.
+    /// Whether this summary and `other` refer to the same [tenure](crate::State) (period of activity) of `node`, even
+    /// if its state differs.
     pub fn has_same_tenure(&self, other: &Summary, node: NodeId) -> bool {
         let began = |summary: &Summary| summary.tenures.get(&node).map(|(_, since)| *since);
         began(self) == began(other)
     }
 
-    /// The nodes whose replicas are in the view, ascending.
+    /// The ids of the nodes whose replicas are current members, in ascending order.
     pub fn members(&self) -> &[NodeId] {
         &self.members
     }
 
-    /// Names the present tenure of a node that is about to be fenced, for [`Replica::fenced`](crate::Replica::fenced).
-    /// A ticket from an old summary is safe, but may end nothing.
+    /// Returns the [`Ticket`] to take before fencing a node and to pass to [`Replica::fenced`](crate::Replica::fenced)
+    /// on success. A ticket from an outdated summary is safe to use, but may fail to mark the node as fenced.
     pub fn ticket(&self, holder: Holder) -> Ticket {
         let tenure = match &holder {
             Holder::Node(node) => self.tenures.get(node).map(|(_, since)| *since),

@@ -1,4 +1,4 @@
-//! The tenures and claims of all nodes, and the rules by which they change.
+//! The table that records each node's state and the resources that it may be running, and the rules for updating it.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::claim::{Claim, Holder, Refusal, Request, Requires, Role};
 use crate::rule::Rule;
 
-/// A position in the order of changes.
+/// A logical timestamp that orders the changes to a [`Table`].
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -19,31 +19,33 @@ pub struct Stamp {
     pub(crate) change: u64,
 }
 
-/// The state of a cluster node's latest tenure.
+/// The state of a cluster node's latest *tenure*: a period during which the node may start resources. A tenure is open
+/// until the node stops cleanly or is fenced.
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 #[non_exhaustive]
 pub enum State {
-    /// Nothing reliable is known: the node may run anything.
+    /// The node's state is unknown, so it may be running any resource.
     #[default]
     Unknown,
     /// The node may start resources.
     Open,
-    /// The node starts nothing. It keeps the claims of resources that it left running.
+    /// The node has stopped cleanly and starts no more resources. Resources that it left running stay claimed by it.
     Closed,
     /// The node was fenced, and runs nothing.
     Fenced,
 }
 
 impl State {
-    /// Whether the tenure is known to have ended.
+    /// Whether the node is known to have stopped cleanly or been fenced.
     pub fn has_ended(self) -> bool {
         matches!(self, State::Closed | State::Fenced)
     }
 }
 
-/// Names the tenure that a fence operation ends. Take it before the fence agent runs.
+/// Identifies the target of a fencing operation and its current tenure (period of activity), so that a late fencing
+/// result is not applied to a node that has since rejoined. Take the ticket before the fence agent runs.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Ticket {
     pub(crate) holder: Holder,
@@ -53,7 +55,8 @@ pub struct Ticket {
     pub(crate) epoch: Stamp,
 }
 
-/// A node's own claims, to be kept until it reboots.
+/// The resources that the local node may be running (its claims), to be saved across process restarts until the host
+/// reboots.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct StoredClaims(Vec<(Claim, Option<Holder>)>);
 
@@ -68,7 +71,7 @@ pub(crate) struct Held {
 /// only open ones, while any partition may raise the version.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct Entry {
-    /// When the tenure began.
+    /// When the node's current tenure (period in which it may start resources) began.
     pub tenure: Stamp,
     pub version: Stamp,
     pub state: State,
@@ -104,7 +107,8 @@ impl Entry {
     }
 }
 
-/// The tenures and claims of all nodes. Equal calls in equal order give equal tables.
+/// Records each node's [`State`] and the resources that it may be running (its [`Claim`]s). The table is deterministic:
+/// the same calls in the same order produce the same table on every node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Table {
     pub(crate) clock: Stamp,
@@ -112,29 +116,30 @@ pub struct Table {
 }
 
 impl Table {
-    /// The state of a node's latest tenure.
+    /// Whether the node may start resources, has stopped cleanly, was fenced, or is in an unknown state.
     pub fn state(&self, node: NodeId) -> State {
         self.entries.get(&Holder::Node(node)).map_or(State::Unknown, |entry| entry.state)
     }
 
-    /// All claims with their holders.
+    /// Iterates over every [`Claim`] (right to run a resource) together with the node that holds it.
     pub fn claims(&self) -> impl Iterator<Item = (&Holder, &Claim)> {
         let entries = self.entries.iter();
         entries.flat_map(|(holder, entry)| entry.claims.keys().map(move |claim| (holder, claim)))
     }
 
-    /// The position of the latest change.
+    /// The logical timestamp of the latest change to this table.
     pub fn stamp(&self) -> Stamp {
         self.clock
     }
 
-    /// Begins a new tenure of a node. Its claims carry over until they are released.
+    /// Allows a node to start resources, by beginning a new tenure (period of activity). Resources that the node
+    /// claimed earlier stay claimed until they are released.
     pub fn open(&mut self, node: NodeId) {
         let entry = self.change(&Holder::Node(node));
         (entry.state, entry.tenure) = (State::Open, entry.version);
     }
 
-    /// Ends a node's tenure at its own request.
+    /// Records that a node has stopped cleanly and will start no more resources.
     pub fn close(&mut self, node: NodeId) {
         let entry = self.change(&Holder::Node(node));
         if entry.state != State::Fenced {
@@ -142,7 +147,7 @@ impl Table {
         }
     }
 
-    /// Names the present tenure of a node that is about to be fenced.
+    /// Returns the [`Ticket`] to take before fencing a node and to pass to [`Table::fenced`] on success.
     pub fn ticket(&self, holder: Holder) -> Ticket {
         let tenure = match &holder {
             Holder::Node(_) => self.entries.get(&holder).map(|entry| entry.tenure),
@@ -151,7 +156,8 @@ impl Table {
         Ticket { holder, tenure: tenure.unwrap_or_default(), epoch: Stamp::default() }
     }
 
-    /// Ends the tenure that a ticket names, with its claims. Returns false if the node has begun another since.
+    /// Records that the node named in `ticket` was fenced, and releases its resources. Returns `false`, changing
+    /// nothing, if the node has been [opened](Table::open) again since the ticket was taken.
     pub fn fenced(&mut self, ticket: &Ticket) -> bool {
         let by_name = !Rule::FenceByTenure.applies();
         if let Holder::Remote(_) = ticket.holder {
@@ -168,11 +174,11 @@ impl Table {
         true
     }
 
-    /// Grants a claim. `nodes` are all configured nodes, and `members` those in the partition, which the caller has
-    /// checked for quorum.
+    /// Grants a request to run a resource. `nodes` lists all configured nodes and `members` the nodes in this
+    /// partition. The caller must have checked quorum.
     ///
     /// # Errors
-    /// When the resource may be running elsewhere. Nothing changes then.
+    /// Fails, leaving the table unchanged, if the resource may be running elsewhere.
     pub fn request(
         &mut self,
         request: &Request,
@@ -185,7 +191,8 @@ impl Table {
         Ok(())
     }
 
-    /// Records that a probe found a resource running. This is never refused, even beyond the limit of holders.
+    /// Records that a probe found a resource running on `holder`. This always succeeds, even if the resource then runs
+    /// on more nodes than allowed.
     pub fn observe(&mut self, holder: &Holder, claim: Claim) {
         let entry = self.change(holder);
         entry.claims.entry(claim).or_insert(Held { since: entry.version, from: None });
@@ -198,9 +205,9 @@ impl Table {
         entry.claims.insert(claim, Held { since: entry.version, from });
     }
 
-    /// Releases a claim after a stop, a demotion, or a probe that found nothing. `began` is a [`Table::stamp`] from
-    /// before that operation began: a later grant stays, as does the claim of a migration's target while the migration
-    /// may be in flight.
+    /// Records that `holder` no longer runs a resource in the claimed role, after a stop, a demotion or a probe that
+    /// found it stopped. `began` is the [`Table::stamp`] taken before that operation started. The claim is kept if it
+    /// was granted after `began`, or if `holder` is the target of a live migration that may still be in flight.
     pub fn release(&mut self, holder: &Holder, claim: &Claim, began: Stamp) {
         let Some(held) = self.held(holder, claim) else { return };
         if held.from.is_none() || !Rule::KeepInbound.applies() {
@@ -208,8 +215,8 @@ impl Table {
         }
     }
 
-    /// Removes a claim that was granted no later than `until`, at an administrator's request or because the grant was
-    /// never used.
+    /// Removes a node's [`Claim`] on a resource, unless it was granted after `until`. Use it at an administrator's
+    /// request, or when a granted claim was never used.
     pub fn revoke(&mut self, holder: &Holder, claim: &Claim, until: Stamp) {
         let is_old = |held: &Held| held.since <= until || !Rule::ReleaseInOrder.applies();
         if self.held(holder, claim).is_some_and(is_old) {
@@ -218,8 +225,9 @@ impl Table {
         }
     }
 
-    /// Lets later results release the claims of migration targets whose source, one of `nodes`, no longer holds
-    /// [`Role::Migrating`]. Call it after releasing that role and after fencing.
+    /// Marks a live migration as finished if its source node is in `nodes` and no longer holds [`Role::Migrating`]. A
+    /// later stop or probe can then release the resource on the target node. Call it after releasing that role and
+    /// after fencing.
     pub fn finish_migrations(&mut self, nodes: &[NodeId]) {
         let owned =
             |(target, claim, since): (&Holder, &Claim, _)| (target.clone(), claim.clone(), since);

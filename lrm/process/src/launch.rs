@@ -1,8 +1,8 @@
 //! Spawns agent processes.
 //!
-//! An ordinary child gets a copy of every file descriptor and has to close it again. With hundreds of agents running,
-//! each with its pipes, this dominates the cost of starting another. The child therefore shares the descriptor table at
-//! first, and then copies only its low range, which holds the few descriptors that it needs.
+//! A normally forked child gets a copy of every file descriptor and has to close each one. With hundreds of agents
+//! running, each with its own pipes, this dominates the cost of starting another. The child therefore first shares the
+//! parent's descriptor table, and then copies only the lowest descriptors, which include the few that it needs.
 #![allow(unsafe_code)]
 
 use std::collections::BTreeMap;
@@ -103,11 +103,11 @@ impl Launcher {
         Ok(Self { null, places, stack: Box::new_uninit_slice(STACK / size_of::<u128>()) })
     }
 
-    /// Makes a process that leads its own group, with umask 026 and normal scheduling whatever this
-    /// process has. Of each of its outputs so many bytes are kept.
+    /// Starts a process as the leader of a new process group, with umask 026 and normal scheduling priority. At most
+    /// `limit` bytes each of its standard output and standard error are captured.
     ///
     /// # Errors
-    /// When no process can be made, or it cannot become what the command says.
+    /// Fails if the process cannot be created, or the command cannot be executed as specified.
     pub fn launch(&mut self, command: &Command<'_>, limit: usize) -> io::Result<Process> {
         let environment = environment(command)?;
         let mut arguments = vec![c_text(command.path)?];

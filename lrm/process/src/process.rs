@@ -36,13 +36,13 @@ pub enum End {
 /// What happens to the processes that an agent leaves running in its process group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LeftBehind {
-    /// They keep running, as a daemon started by an agent must.
+    /// The leftover processes keep running, as is needed for a daemon that the agent started.
     RunsOn,
-    /// They are killed when the agent exits.
+    /// The leftover processes are killed when the agent exits.
     Ends,
 }
 
-/// An output of a process.
+/// An output stream of a process: standard output or standard error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stream {
     /// Standard output.
@@ -98,10 +98,10 @@ impl Process {
         self.stderr.kept()
     }
 
-    /// Sends a signal to the process alone.
+    /// Sends a signal to the process only, not to its process group.
     ///
     /// # Errors
-    /// When it has been reaped.
+    /// Fails if the process has already been reaped.
     pub fn signal(&self, signal: Signal) -> io::Result<()> {
         Ok(pidfd_send_signal(&self.pidfd, signal)?)
     }

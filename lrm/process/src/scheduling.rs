@@ -34,7 +34,7 @@ pub enum Precedence {
     RealTime,
     /// A lower nice value, which applies relative to threads in the same cgroup.
     Nice,
-    /// Only a short time slice, because the process is not permitted a higher priority.
+    /// The thread got only a shorter time slice, because the process is not permitted to raise its priority.
     ShortTurns,
 }
 

@@ -22,13 +22,13 @@ pub struct AgentSpec {
 /// Why an agent specification is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum AgentSpecError {
-    /// No standard before the first colon.
+    /// The specification has no agent standard (such as `ocf`) before the first colon.
     #[error("agent `{0}`: no standard; expected STANDARD[:PROVIDER]:TYPE")]
     NoStandard(String),
-    /// No type after the standard (and provider).
+    /// The specification has no agent type after the standard and provider.
     #[error("agent `{0}`: no type; expected STANDARD[:PROVIDER]:TYPE")]
     NoType(String),
-    /// The standard needs a provider and there is none.
+    /// The agent standard requires a provider, but the specification has none.
     #[error("agent `{0}`: standard `{1}` needs a provider; expected {1}:PROVIDER:TYPE")]
     NoProvider(String, Standard),
     /// A part contains a NUL byte, which is not valid in a path or a D-Bus name.

@@ -18,11 +18,11 @@ pub enum Standard {
     /// The `service` class: an [`Lsb`](Self::Lsb) script or a [`Systemd`](Self::Systemd) unit, whichever exists under
     /// the name.
     Service,
-    /// Fence devices; monitored here, executed by the fencer.
+    /// Fence devices. The executor schedules their operations, and the fencer runs their agents.
     Stonith,
     /// Alert agents; never a resource.
     Alert,
-    /// Anything else, by its lower-cased name.
+    /// An unrecognised standard, with its name in lower case.
     Unknown(Arc<str>),
 }
 
@@ -85,19 +85,19 @@ impl Standard {
         matches!(self, Self::Lsb | Self::Systemd | Self::Service)
     }
 
-    /// Parameters are written to standard input instead of the environment.
+    /// Whether agents of this standard receive their parameters on standard input instead of in the environment.
     #[must_use]
     pub fn takes_stdin(&self) -> bool {
         matches!(self, Self::Stonith)
     }
 
-    /// Resources accept the special `pcmk_*` fence device parameters.
+    /// Whether resources of this standard accept the special `pcmk_*` fence device parameters.
     #[must_use]
     pub fn takes_fence_parameters(&self) -> bool {
         matches!(self, Self::Stonith)
     }
 
-    /// Command-line tools may run its agents directly.
+    /// Whether CLI tools may run agents of this standard directly.
     #[must_use]
     pub fn runs_from_command_line(&self) -> bool {
         matches!(self, Self::Ocf | Self::Lsb)

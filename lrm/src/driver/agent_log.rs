@@ -48,7 +48,7 @@ impl AgentLog {
         self.position = stream.len();
     }
 
-    /// Logs the rest, after the agent has exited.
+    /// Logs the part of the agent's standard error that has not been logged yet. Call it after the agent has exited.
     pub fn finish(mut self, stream: &[u8]) {
         self.update(stream);
         self.line(&stream[self.line_start..]);

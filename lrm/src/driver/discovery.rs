@@ -12,7 +12,7 @@ use crate::agent::{AgentSpec, Standard};
 pub struct AgentPaths {
     /// The OCF root directory, passed to agents as `OCF_ROOT`.
     pub ocf_root: PathBuf,
-    /// Directories of providers; the first that has an agent wins.
+    /// The directories that contain OCF provider directories, in search order.
     pub ocf: Vec<PathBuf>,
     /// Directory of the init scripts.
     pub lsb: PathBuf,
@@ -20,7 +20,7 @@ pub struct AgentPaths {
     pub fence: PathBuf,
 }
 
-/// There are no agents to list.
+/// The error returned when a request to list agents finds none.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("No agents found for standard '{0}'")]
 pub struct NoAgents(pub String);
@@ -69,7 +69,7 @@ impl AgentPaths {
         }
     }
 
-    /// Where the init script of that name would be; a name with a leading slash is a path.
+    /// The path of the init script `name`, whether or not it exists. A name that starts with `/` is used as the path.
     #[must_use]
     pub fn init_script(&self, name: &str) -> PathBuf {
         self.lsb.join(name)

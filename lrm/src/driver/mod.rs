@@ -58,10 +58,10 @@ pub struct DriverConfig {
     /// The settings for reaching systemd over D-Bus.
     #[cfg(feature = "dbus")]
     pub systemd: SystemdConfig,
-    /// Variables for every agent, over the inherited ones; without a value: to unset. See
+    /// Environment variables for every agent, overriding the inherited ones. A `None` value unsets the variable. See
     /// [`log_environment`](crate::invocation::log_environment).
     pub environment: Vec<(String, Option<OsString>)>,
-    /// The user that alert agents run as, when this process is root's.
+    /// The user to run alert agents as, if this process runs as root.
     pub alert_user: Option<User>,
     /// The journal file from which the next executor learns which agents this one left running after a crash. It must
     /// be in a directory that is cleared at boot, and be used by one executor at a time. Without it, orphaned agents
@@ -77,7 +77,7 @@ impl DriverConfig {
     /// Checks that agents can be run with these settings, as [`Driver::new`] does.
     ///
     /// # Errors
-    /// [`io::ErrorKind::InvalidInput`], with the name of the first value that cannot work.
+    /// Returns [`io::ErrorKind::InvalidInput`] with the name of the first invalid setting.
     pub fn check(&self) -> io::Result<()> {
         let refuse = |text: String| Err(io::Error::new(io::ErrorKind::InvalidInput, text));
         if self.executor.max_queue == 0 {
@@ -177,7 +177,8 @@ impl Driver {
         self
     }
 
-    /// Leaves the operations of this OCF provider's agents to the caller; see [`Driver::poll_own_run`].
+    /// Makes the caller, instead of the driver, run the operations of all agents of this OCF provider; see
+    /// [`Driver::poll_own_run`].
     #[doc(hidden)]
     #[must_use]
     pub fn with_own_provider(mut self, provider: &str) -> Self {
@@ -328,7 +329,7 @@ impl Driver {
         Some(at.saturating_sub(self.began.elapsed()))
     }
 
-    /// Another name of [`timeout`](Self::timeout).
+    /// An alias of [`timeout`](Self::timeout): the longest time that an event loop may wait before the next turn.
     #[must_use]
     pub fn wait_time(&self) -> Option<Duration> {
         self.timeout()

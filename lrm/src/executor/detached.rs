@@ -1,4 +1,4 @@
-//! Runs that belong to no resource: alerts and metadata. They are not queued and run in parallel.
+//! Runs alert agents and metadata requests. They belong to no resource, so they run in parallel without queueing.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,10 +46,10 @@ impl Executor {
         Ok(call)
     }
 
-    /// Asks an agent for its metadata; the answer is an [`EventKind::Metadata`] for that client.
+    /// Requests an agent's metadata. The requesting client receives it in an [`EventKind::Metadata`] event.
     ///
     /// # Errors
-    /// When too many such requests run already.
+    /// Fails if too many alerts and metadata requests are running.
     pub fn metadata(
         &mut self,
         now: Now,

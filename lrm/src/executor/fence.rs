@@ -1,5 +1,5 @@
-//! Fence devices as resources. A probe is answered from memory; everything else is done by the
-//! fencer.
+//! Operations on fence device resources. The executor answers probes from its own state, and passes all other actions
+//! to the fencer.
 
 use std::time::Duration;
 
@@ -43,8 +43,8 @@ fn whole_seconds(timeout: Duration) -> Duration {
     Duration::from_secs(((timeout.as_millis() + 500) / 1000).max(1).try_into().unwrap_or(u64::MAX))
 }
 
-/// The result of an action on a fence device, from the fencer's answer. A device that the fencer
-/// does not know counts as stopped.
+/// Converts the fencer's reply to an action on a fence device into the operation's result. A device that is not
+/// registered with the fencer counts as stopped.
 #[must_use]
 pub fn fence_outcome(action: &str, answer: Outcome) -> Outcome {
     let Outcome { exit, status, reason } = answer;

@@ -1,12 +1,12 @@
-//! The executor: one queue per resource, recurring operations, merging, cancelling, delays and
-//! reporting. It is a state machine without I/O.
+//! The executor state machine, without I/O. It keeps one operation queue per resource, schedules recurring operations,
+//! merges duplicates, and handles cancellation, start delays and result reporting.
 //!
 //! # Drain contract
-//! After any call that takes a [`Now`], take outputs with [`Executor::poll_output`] until there are
-//! none, then wait for an input, at most until [`Executor::poll_timeout`], and at that instant call
-//! [`Executor::handle_timeout`]. Spurious calls do nothing. Answers about runs that are over are
-//! ignored. Outputs of one call are bounded by the operations it touches; a resource's queue is
-//! bounded by [`Config::max_queue`], at which [`ExecuteError::QueueFull`] is returned.
+//! After any call that takes a [`Now`], call [`Executor::poll_output`] until it returns `None`. Then wait for an input,
+//! at most until [`Executor::poll_timeout`], and call [`Executor::handle_timeout`] at that time. Spurious calls have no
+//! effect. Inputs about agent runs that have already finished are ignored. One call produces outputs only for the
+//! operations that it affects. A resource's queue holds at most [`Config::max_queue`] operations; beyond that,
+//! [`ExecuteError::QueueFull`] is returned.
 
 mod cancel;
 mod conclude;
@@ -50,7 +50,7 @@ pub enum Termination {
     /// Send SIGTERM, then SIGKILL after a grace period. Once SIGTERM is sent, the result is a timeout regardless of the
     /// exit status.
     Graceful {
-        /// How long the agent may take to clean up. It delays recovery, so a second or less.
+        /// The time between SIGTERM and SIGKILL. It delays recovery, so keep it to a second or less.
         grace: Duration,
     },
 }
@@ -60,10 +60,9 @@ pub enum Termination {
 pub struct Config {
     /// How agents are killed on timeout. The default is SIGTERM, then SIGKILL after one second.
     pub termination: Termination,
-    /// How many operations of one resource may wait; 1,000 unless changed. A controller queues
-    /// a handful.
+    /// The maximum number of queued operations per resource; 1,000 by default. A controller normally queues only a few.
     pub max_queue: usize,
-    /// How many alerts and metadata requests may run; 1,000 unless changed.
+    /// The maximum number of alerts and metadata requests running at once; 1,000 by default.
     pub max_detached: usize,
 }
 
@@ -91,7 +90,7 @@ pub enum ExecuteError {
     Busy(usize),
 }
 
-/// Why nothing was cancelled.
+/// Why a request to cancel an operation failed.
 #[derive(Debug, Clone, PartialEq, Eq, Error, Serialize, Deserialize)]
 pub enum CancelError {
     /// The resource is not registered.
@@ -133,10 +132,10 @@ pub enum Unregistered {
     Busy,
 }
 
-/// A recurring operation, as listed.
+/// A recurring operation, as returned by [`Executor::recurring`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recurring {
-    /// The resource that it acts on.
+    /// The resource that the operation acts on.
     pub resource: ResourceId,
     /// The action that is repeated.
     pub action: Action,
@@ -226,9 +225,9 @@ impl Executor {
         call
     }
 
-    /// Removes a registration. Its waiting operations are cancelled; one that runs goes on, and its
-    /// result is flagged as deleted. If the id is registered again, its operations wait for that
-    /// result. An unknown id is fine.
+    /// Unregisters a resource and cancels its queued operations. An operation in flight continues, and its result is
+    /// marked as `deleted`. If the same id is registered again, new operations wait for that result. Unregistering an
+    /// unknown id is not an error.
     pub fn unregister(&mut self, now: Now, id: &ResourceId) -> (CallId, Unregistered) {
         let call = self.next_call();
         let busy = match self.by_id.get(id).copied() {
@@ -244,11 +243,11 @@ impl Executor {
         (call, if busy { Unregistered::Busy } else { Unregistered::Done })
     }
 
-    /// Queues an operation, or merges it with a recurring one of the same name.
+    /// Queues an operation, or merges it with a recurring operation that has the same resource, action and interval.
     ///
     /// # Errors
-    /// When the resource is unknown or its queue is full; nothing is changed then, except that a
-    /// stop has cancelled the recurring operations.
+    /// Fails if the resource is not registered or its queue is full. Nothing changes then, except that a rejected
+    /// `stop` still cancels the resource's recurring operations.
     pub fn execute(
         &mut self,
         now: Now,
@@ -292,8 +291,8 @@ impl Executor {
         Ok(call)
     }
 
-    /// A client left: cancels the recurring operations it asked for, of resources registered with
-    /// [`Resource::drop_recurring`].
+    /// Reports that a client disconnected. Cancels the recurring operations that the client requested on resources
+    /// registered with [`Resource::drop_recurring`].
     pub fn client_gone(&mut self, now: Now, client: ClientId) {
         self.drop_recurring(now, |operation| operation.client == client);
     }
@@ -304,7 +303,7 @@ impl Executor {
         self.drop_recurring(now, |_| true);
     }
 
-    /// A registered resource's agent.
+    /// Looks up a registered resource by id.
     #[must_use]
     pub fn resource(&self, id: &ResourceId) -> Option<&Resource> {
         self.by_id.get(id).map(|key| &self.registrations[*key].resource)
@@ -315,7 +314,7 @@ impl Executor {
         self.by_id.values().map(|key| &self.registrations[*key].resource)
     }
 
-    /// The recurring operations of a resource that have run at least once; `None` if it is unknown.
+    /// The recurring operations of a resource that have run at least once; `None` if the resource is not registered.
     #[must_use]
     pub fn recurring(&self, id: &ResourceId) -> Option<Vec<Recurring>> {
         let registration = &self.registrations[*self.by_id.get(id)?];

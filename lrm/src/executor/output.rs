@@ -14,7 +14,7 @@ use crate::outcome::{Outcome, ProcessEnd, StartError};
 /// The current time on the monotonic clock and the wall clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Now {
-    /// Since any fixed instant; never goes back.
+    /// Monotonic time since an arbitrary origin.
     pub monotonic: Duration,
     /// Seconds since 1970, as recorded in results.
     pub epoch: i64,
@@ -31,7 +31,7 @@ impl From<cluster_types::Now> for Now {
 pub struct RunId(pub(super) u64);
 
 impl RunId {
-    /// The number, for logs.
+    /// The run id as an integer, for log messages.
     #[must_use]
     pub fn number(self) -> u64 {
         self.0
@@ -77,7 +77,8 @@ pub enum Started {
 pub enum RunEnd {
     /// A process was reaped.
     Process {
-        /// The standard it was run under; never [`Standard::Service`].
+        /// The agent standard with which the process was run; never [`Standard::Service`], which is resolved
+        /// beforehand.
         standard: Standard,
         /// Exit status or signal.
         end: ProcessEnd,
@@ -88,27 +89,28 @@ pub enum RunEnd {
     },
     /// The agent could not be started.
     NotStarted(StartError),
-    /// A service manager or the fencer answered.
+    /// The result was supplied by a service manager such as systemd, or by the fencer.
     Answered(Outcome),
 }
 
 /// An action that the caller must perform for the executor.
 #[derive(Debug)]
 pub enum Output {
-    /// Run an agent. Answer with [`Input::Started`] (when it takes time) and [`Input::Ended`].
+    /// Run an agent. Report [`Input::Started`] unless the run finishes immediately, and [`Input::Ended`] when it has
+    /// finished.
     Start(Invocation),
-    /// Send a signal to a running process; one that is gone already is fine.
+    /// Send a signal to an agent's process. It is not an error if the process has already exited.
     Signal {
         /// The run whose process gets the signal.
         run: RunId,
         /// The signal to send: SIGTERM or SIGKILL.
         signal: Signal,
-        /// The process alone, or its whole group.
+        /// Whether to signal only the agent's process or its whole process group.
         scope: Scope,
     },
-    /// The answer to this run is no longer wanted; [`Input::Ended`] may be left out.
+    /// The executor no longer needs the result of this agent run, so the caller may omit [`Input::Ended`].
     Abandon(RunId),
-    /// Ask the fencer. Answer with [`Input::Ended`].
+    /// Pass this fence device request to the fencer, and report the result with [`Input::Ended`].
     Fence(FenceRequest),
     /// Send an event to clients.
     Event(Event),
@@ -126,8 +128,7 @@ pub enum Signal {
 /// Whether a signal is sent to the agent's process or to its whole process group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scope {
-    /// The process group: the agent and what it started. Whatever of the group outlives the agent
-    /// is killed when the agent is reaped.
+    /// The agent's whole process group. Processes that remain in the group are killed when the agent is reaped.
     Group,
     /// The agent's own process only.
     Process,
@@ -158,7 +159,7 @@ pub enum Task {
     },
     /// `meta-data` of an agent.
     Metadata {
-        /// The agent to ask.
+        /// The agent whose metadata is requested.
         agent: Arc<AgentSpec>,
     },
     /// An alert agent, run to report a cluster event.
@@ -181,7 +182,7 @@ pub struct Alert {
 /// A request from the executor to the fencer for a fence device action.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct FenceRequest {
-    /// The run to answer.
+    /// The run id with which the fencer's result must be reported.
     pub run: RunId,
     /// The device's resource id.
     pub device: ResourceId,
@@ -192,7 +193,8 @@ pub struct FenceRequest {
 /// The fence device action requested from the fencer.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum FenceAction {
-    /// Register the device, then monitor it; the answer is the monitor's.
+    /// Register the device with the fencer, then run its `monitor` action. The monitor's result is the result of the
+    /// start.
     Start {
         /// The fence agent that controls the device.
         agent: Arc<AgentSpec>,
@@ -201,7 +203,7 @@ pub enum FenceAction {
         /// The timeout of the monitor, in whole seconds.
         timeout: Duration,
     },
-    /// Remove the device from the fencer's table.
+    /// Unregister the device from the fencer.
     Stop,
     /// Ask the device whether it can be reached.
     Monitor {
@@ -235,25 +237,25 @@ pub enum EventKind {
     Registered {
         /// Id of the resource.
         resource: ResourceId,
-        /// The request that registered it.
+        /// The call id of the request that registered the resource.
         call: CallId,
     },
     /// A resource was unregistered, or was not registered.
     Unregistered {
         /// Id of the resource.
         resource: ResourceId,
-        /// The request that unregistered it.
+        /// The call id of the request that unregistered the resource.
         call: CallId,
-        /// An operation of it was still running.
+        /// Whether an operation of the resource was still running when it was unregistered.
         busy: bool,
     },
     /// An operation has a result.
     Completed(Box<OperationResult>),
     /// The metadata a client asked for.
     Metadata {
-        /// The request for it.
+        /// The call id of the metadata request.
         call: CallId,
-        /// The agent it describes.
+        /// The agent that the metadata describes.
         agent: Arc<AgentSpec>,
         /// The metadata that the agent printed, or an error message.
         result: Result<String, String>,
@@ -274,9 +276,9 @@ pub struct OperationResult {
     pub resource: ResourceId,
     /// The agent that implements the resource.
     pub agent: Arc<AgentSpec>,
-    /// Which action, as requested.
+    /// The action that was requested, such as `start` or `monitor`.
     pub action: Action,
-    /// How often it is repeated; zero for a single run.
+    /// The operation's recurrence interval; zero for a non-recurring operation.
     pub interval: Interval,
     /// The timeout requested for each run.
     pub timeout: Duration,
@@ -286,7 +288,8 @@ pub struct OperationResult {
     pub call: CallId,
     /// The opaque user data from the request.
     pub user_data: Arc<str>,
-    /// The parameters requested, including those a standard does not take.
+    /// The parameters from the request, including any that were not passed to the agent because its standard takes
+    /// none.
     pub parameters: Arc<Parameters>,
     /// Exit code, execution status and reason.
     pub outcome: Outcome,

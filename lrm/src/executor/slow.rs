@@ -1,4 +1,5 @@
-//! Runs that came close to their timeout. A recurring operation reports no unchanged result, so only this shows them.
+//! Detects agent runs that came close to their timeout. A recurring operation reports only changed results, so its slow
+//! runs would otherwise go unnoticed.
 
 use std::time::Duration;
 
@@ -32,14 +33,14 @@ impl Executor {
         }
     }
 
-    /// Whether [`Executor::poll_slow_run`] has one.
+    /// Whether [`Executor::poll_slow_run`] would return a [`SlowRun`].
     #[doc(hidden)]
     #[must_use]
     pub fn has_slow_runs(&self) -> bool {
         !self.slow_runs.is_empty()
     }
 
-    /// The oldest slow run that has not been taken.
+    /// Takes the oldest unreported agent run that used more than half of its timeout; `None` if there is none.
     #[doc(hidden)]
     pub fn poll_slow_run(&mut self) -> Option<SlowRun> {
         self.slow_runs.pop_front()

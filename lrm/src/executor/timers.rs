@@ -1,4 +1,4 @@
-//! The executor's timers, with at most one deadline per owner.
+//! The executor's timers. Each timer key has at most one pending deadline.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -39,9 +39,9 @@ pub enum MetadataError {
 /// The version of the OCF standard an agent follows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct OcfVersion {
-    /// The number before the point.
+    /// The major version, such as 1 in OCF 1.0.
     pub major: u32,
-    /// The number after the point; 0 if there is none.
+    /// The minor version; 0 if the agent declares only a major version.
     pub minor: u32,
 }
 
@@ -61,9 +61,11 @@ impl OcfVersion {
 pub enum Reload {
     /// Every change needs a restart.
     None,
-    /// By the action `reload`, before OCF 1.1; unique parameters force a restart.
+    /// The agent supports the `reload` action (before OCF 1.1). Changing a parameter marked `unique` still forces a
+    /// restart.
     Legacy,
-    /// By the action `reload-agent`; parameters not marked reloadable force a restart.
+    /// The agent supports the `reload-agent` action. Changing a parameter not marked `reloadable` still forces a
+    /// restart.
     Agent,
 }
 
@@ -80,9 +82,9 @@ pub struct AgentMetadata {
     pub short: String,
     /// The description in full, which can have several lines.
     pub long: String,
-    /// Its parameters, in order of appearance.
+    /// The agent's parameters, in the order of its metadata.
     pub parameters: Vec<Parameter>,
-    /// Its actions, in order of appearance.
+    /// The agent's actions, in the order of its metadata.
     pub actions: Vec<ActionAdvice>,
 }
 
@@ -103,7 +105,7 @@ pub struct Parameter {
     pub short: String,
     /// The description in full, which can have several lines.
     pub long: String,
-    /// The type of its value: `string`, `integer`, `boolean`, `select`, ...
+    /// The type of the parameter's value, such as `string`, `integer`, `boolean` or `select`.
     pub content: Option<String>,
     /// The default value.
     pub default: Option<String>,
@@ -122,7 +124,7 @@ pub struct ActionAdvice {
     pub start_delay: Option<Duration>,
     /// The role to which the action applies.
     pub role: Option<String>,
-    /// How thorough a monitor it is (`OCF_CHECK_LEVEL`).
+    /// The check depth of a monitor action (`OCF_CHECK_LEVEL`).
     pub depth: Option<u32>,
 }
 

@@ -36,17 +36,18 @@ as_number!(OcfExit: "OCF exit code", ExecStatus: "execution status");
 pub enum OcfExit {
     /// Success; for a monitor: running (unpromoted).
     Ok = 0,
-    /// Generic error; soft.
+    /// A generic error. Recovery is soft: the resource may be restarted on the same node.
     Error = 1,
-    /// A parameter is invalid on this node; hard.
+    /// A parameter is invalid on this node. Recovery is hard: the resource must move to another node.
     InvalidParameter = 2,
-    /// The agent does not know the action; hard.
+    /// The agent does not implement the action. Recovery is hard: the resource must move to another node.
     Unimplemented = 3,
-    /// Permissions are missing; hard.
+    /// The agent lacks the required permissions. Recovery is hard: the resource must move to another node.
     InsufficientPrivileges = 4,
-    /// Something needed is missing on this node; hard.
+    /// Software that the resource needs is not installed on this node. Recovery is hard: the resource must move to
+    /// another node.
     NotInstalled = 5,
-    /// A parameter is invalid on any node; fatal.
+    /// The resource's configuration is invalid. This is fatal: the resource cannot run on any node.
     NotConfigured = 6,
     /// The resource is cleanly stopped.
     NotRunning = 7,
@@ -111,7 +112,7 @@ impl OcfExit {
     }
 }
 
-/// A result in the words of Pacemaker 2.1, which alert agents match: `CRM_alert_desc`.
+/// Describes a result in Pacemaker 2.1's wording, for the `CRM_alert_desc` variable that alert agents match on.
 #[doc(hidden)]
 #[must_use]
 pub fn alert_text(status: Option<ExecStatus>, exit: i32) -> &'static str {
@@ -183,7 +184,7 @@ pub enum ExecStatus {
     NotInstalled = 7,
     /// No connection to executor or fencer.
     NotConnected = 8,
-    /// Cannot be attempted now.
+    /// The operation cannot be attempted in the current state.
     Invalid = 9,
     /// The fence device is not registered.
     NoFenceDevice = 10,

@@ -78,7 +78,7 @@ pub enum StartErrorKind {
     NotInstalled,
     /// The executor lacks permission to run the agent.
     Privileges,
-    /// Anything else: no memory, no descriptors.
+    /// Any other failure, such as running out of memory or file descriptors.
     Other,
     /// The agent exists, but the child process could not execute it.
     NotExecutable(OcfExit),
@@ -87,8 +87,8 @@ pub enum StartErrorKind {
 }
 
 impl StartError {
-    /// From an operating system error number and its text, about the agent at `subject`: the full
-    /// path where it is known, else the agent's type.
+    /// Creates a start error from an operating system error number and its message. `subject` identifies the agent: its
+    /// full path if known, otherwise its type.
     #[must_use]
     pub fn from_errno(errno: i32, text: &str, subject: &str) -> Self {
         match Self::exit_of_errno(errno) {
@@ -121,7 +121,7 @@ impl StartError {
 }
 
 impl Outcome {
-    /// Exit code 0, and nothing to explain.
+    /// A successful result: exit code 0 and no exit reason.
     pub const OK: Self = Self { exit: OcfExit::Ok, status: ExecStatus::Done, reason: None };
 
     /// A result with a reason.
@@ -167,7 +167,8 @@ impl Outcome {
         )
     }
 
-    /// Cancelled; a run that was killed for it has exit code [`OcfExit::Ok`].
+    /// The result of a cancelled operation. If a running agent was killed to cancel it, the exit code is
+    /// [`OcfExit::Ok`].
     #[must_use]
     pub fn cancelled(exit: OcfExit) -> Self {
         Self { exit, status: ExecStatus::Cancelled, reason: None }
@@ -187,10 +188,10 @@ impl Outcome {
     }
 }
 
-/// The OCF code of a process's exit status.
+/// Converts an agent process's exit status to an OCF exit code.
 ///
-/// For init scripts asked for their status the LSB table applies; OCF codes outside the known ones
-/// become [`OcfExit::Error`].
+/// The status action of an init script is mapped according to the LSB specification. Unknown OCF codes become
+/// [`OcfExit::Error`].
 #[must_use]
 pub fn ocf_exit_of(standard: &Standard, action: &str, code: i32) -> OcfExit {
     if *standard != Standard::Lsb {

@@ -25,8 +25,8 @@ pub enum ServerMessage {
 /// The answer to a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reply {
-    /// 0 or positive for success, else a negative error number. The call id, for an operation that
-    /// was accepted.
+    /// The return code: zero or positive on success, otherwise a negative error number. For an accepted operation it is
+    /// the call id.
     pub code: i32,
     /// The command's call id, counted over all clients of the executor.
     pub call: CallId,
@@ -47,7 +47,7 @@ pub enum ReplyBody {
         version: ProtocolVersion,
         /// The executor's uptime in whole seconds, if it reports one.
         uptime: Option<Duration>,
-        /// The state its node is to start in (`PCMK_node_start_state`), if that is configured.
+        /// The state in which the executor's node joins the cluster (`PCMK_node_start_state`), if configured.
         start_state: Option<String>,
     },
     /// A resource and the agent that it is registered with.
@@ -63,16 +63,16 @@ pub enum Notification {
     Registered {
         /// Id of the resource.
         resource: ResourceId,
-        /// The command that registered it.
+        /// The call id of the command that registered the resource.
         call: CallId,
     },
     /// A resource was unregistered, or was not registered.
     Unregistered {
         /// Id of the resource.
         resource: ResourceId,
-        /// The command that unregistered it.
+        /// The call id of the command that unregistered the resource.
         call: CallId,
-        /// An operation of it was still running.
+        /// Whether an operation of the resource was still running when it was unregistered.
         busy: bool,
     },
     /// An operation has a result.

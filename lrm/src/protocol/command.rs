@@ -124,7 +124,7 @@ impl Command {
         }
     }
 
-    /// Whether the executor replies to it.
+    /// Whether the executor sends a reply to this command.
     #[must_use]
     pub fn is_answered(&self) -> bool {
         !matches!(self, Self::CheckWatchdog(_))

@@ -16,11 +16,11 @@ use crate::outcome::{ExecStatus, OcfExit, Outcome};
 /// An [`OperationResult`] without the agent, which the protocol leaves out.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Completion {
-    /// The resource that it acted on.
+    /// The resource that the operation acted on.
     pub resource: ResourceId,
-    /// Which action, as requested.
+    /// The action that was requested, such as `start` or `monitor`.
     pub action: Action,
-    /// How often it is repeated; zero for a single run.
+    /// The operation's recurrence interval; zero for a non-recurring operation.
     pub interval: Interval,
     /// The timeout requested for each run.
     pub timeout: Duration,
@@ -71,7 +71,7 @@ impl From<&OperationResult> for Completion {
 }
 
 impl Completion {
-    /// The result, with the agent that the resource was registered with.
+    /// Converts this message into an [`OperationResult`] by adding the resource's agent, which the protocol omits.
     #[must_use]
     pub fn of_agent(self, agent: Arc<AgentSpec>) -> OperationResult {
         OperationResult {

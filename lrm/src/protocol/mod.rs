@@ -129,7 +129,7 @@ impl ProtocolError {
 /// local connection the number is `None`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Numbered<M> {
-    /// The number, or `None` on a local connection.
+    /// The message's sequence number; `None` on a local connection.
     pub number: Option<u32>,
     /// The message that has this number.
     pub message: M,

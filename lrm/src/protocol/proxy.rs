@@ -23,7 +23,7 @@ pub enum Service {
     Attributes,
     /// Fencing and its history.
     Fencer,
-    /// The controller, for the tools that ask it.
+    /// The controller, as used by CLI tools.
     Controller,
 }
 
@@ -32,7 +32,7 @@ impl Service {
     pub const ALL: [Self; 5] =
         [Self::CibReadOnly, Self::CibReadWrite, Self::Attributes, Self::Fencer, Self::Controller];
 
-    /// The name of its local endpoint.
+    /// The name of the daemon's local IPC endpoint.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -85,7 +85,7 @@ pub enum ProxyMessage {
         user: String,
         /// The client's message id, which the response repeats.
         id: u32,
-        /// The flags of its frame, such as [`WANTS_RESPONSE`](Self::WANTS_RESPONSE).
+        /// The IPC flags of the client's request, such as [`WANTS_RESPONSE`](Self::WANTS_RESPONSE).
         flags: u32,
         /// The client's request.
         payload: Payload,
@@ -94,7 +94,7 @@ pub enum ProxyMessage {
     Response {
         /// Id of the session.
         session: String,
-        /// The number that came with the request.
+        /// The message id of the request being answered.
         id: u32,
         /// The daemon's response.
         payload: Payload,
@@ -103,7 +103,7 @@ pub enum ProxyMessage {
     Event {
         /// The id of the session.
         session: String,
-        /// The message of the service.
+        /// The event message from the cluster daemon.
         payload: Payload,
     },
     /// The client or the daemon disconnected. Sent by either side, and acknowledged with the same message.
@@ -113,7 +113,7 @@ pub enum ProxyMessage {
     },
     /// The remote daemon requests a shutdown. Sent by the remote node.
     ShutdownRequest,
-    /// The cluster stops the node's resources, then disconnects. From the cluster.
+    /// The cluster will stop the remote node's resources and then disconnect. Sent by the cluster node.
     ShutdownAccepted,
     /// The cluster will not stop the node's resources, so the remote daemon should exit immediately. Sent by the
     /// cluster node.
@@ -121,9 +121,9 @@ pub enum ProxyMessage {
 }
 
 impl ProxyMessage {
-    /// Flag of a request: the program waits for a response.
+    /// An IPC request flag: the client is waiting for a response.
     pub const WANTS_RESPONSE: u32 = 0x200;
-    /// Flag of every request: it came through a remote node.
+    /// An IPC request flag, set on every request that is proxied from a remote node.
     pub const PROXIED: u32 = 0x100;
 
     /// The id of the session that the message belongs to, if any.

@@ -81,10 +81,10 @@ impl Connection {
         Self::new(TcpStream::connect(to)?, End::Client, Phase::Connecting, key)
     }
 
-    /// Takes a connection that a listener has accepted.
+    /// Creates the server side of a TLS connection from an accepted TCP socket.
     ///
     /// # Errors
-    /// When there is no TLS library.
+    /// Fails if the TLS library is missing.
     pub fn accepted(socket: TcpStream, key: &Arc<PresharedKey>) -> Result<Self, ConnectionError> {
         Self::new(socket, End::Server, Phase::Handshake, key)
     }

@@ -1,7 +1,8 @@
-//! The part of GnuTLS that is needed here, loaded from the system when it is first used.
+//! Bindings to the GnuTLS functions used for Pacemaker Remote connections. The library is loaded from the system on
+//! first use.
 //!
-//! Peers are GnuTLS, and their keys are as a rule 4096 bytes long. OpenSSL 3.0 refuses keys above
-//! 512 bytes and rustls has no pre-shared keys.
+//! Pacemaker peers use GnuTLS, usually with a 4096-byte pre-shared key. OpenSSL 3.0 rejects keys longer than 512 bytes,
+//! and rustls does not support pre-shared keys.
 #![allow(unsafe_code)]
 
 use std::ffi::{CStr, c_char, c_int, c_uint, c_void};
@@ -46,7 +47,7 @@ macro_rules! functions {
         /// The functions used, by their names in the library.
         struct Functions {
             $($name: unsafe extern "C" fn($($argument),*) $(-> $result)?,)*
-            /// Memory that the library frees.
+            /// GnuTLS's allocator, for memory that GnuTLS later frees itself.
             malloc: unsafe extern "C" fn(usize) -> *mut c_void,
             // Last: the functions are gone with it.
             _library: Library,

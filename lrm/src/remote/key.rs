@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::OFlags;
 use thiserror::Error;
 
-/// Where the key is unless configured otherwise.
+/// The default path of the Pacemaker Remote pre-shared key.
 pub const KEY_FILE: &str = "/etc/pacemaker/authkey";
 
 /// The longest key that TLS can carry.
@@ -37,7 +37,7 @@ pub enum KeyError {
     /// The key is empty or too long.
     #[error("invalid pre-shared key length: {0} bytes; expected 1 to {MAX_KEY}")]
     Size(usize),
-    /// The priorities contain a NUL byte.
+    /// The GnuTLS cipher priority string contains a NUL byte.
     #[error("cipher priorities `{0:?}` contain a NUL byte")]
     Priorities(String),
 }
@@ -54,11 +54,12 @@ impl PresharedKey {
         Self { bytes, priorities: CString::default() }.with_priorities("NORMAL")
     }
 
-    /// Reads a key: the whole content of a file that only its owner can change, and only its owner
-    /// and group can read.
+    /// Reads the pre-shared key, which is the whole content of the file. The file must be writable only by its owner,
+    /// and readable only by its owner and group.
     ///
     /// # Errors
-    /// When the file cannot be read, is no regular file, is open to others, or holds no key.
+    /// Fails if the file is unreadable, is not a regular file, is accessible by other users, or does not hold a valid
+    /// key.
     pub fn read(path: &Path) -> Result<Self, KeyError> {
         let failed = |error| KeyError::File(path.into(), error);
         // Opening a FIFO would block.

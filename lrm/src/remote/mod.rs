@@ -59,10 +59,11 @@ pub struct RemoteExecutor {
 }
 
 impl RemoteExecutor {
-    /// Begins to connect. Messages may be sent at once; they wait for the handshake.
+    /// Starts connecting to the executor on a remote node. Messages can be sent immediately; they are queued until the
+    /// TLS handshake completes.
     ///
     /// # Errors
-    /// When there is no socket, or no TLS library.
+    /// Fails if no socket can be created or the TLS library is missing.
     pub fn connect(to: SocketAddr, key: &Arc<PresharedKey>) -> Result<Self, ConnectionError> {
         Ok(Self { connection: Connection::connect(to, key)?, last: 0 })
     }

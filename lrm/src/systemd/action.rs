@@ -9,9 +9,9 @@ use crate::outcome::{ExecStatus, OcfExit, Outcome};
 /// A method call to systemd.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Call {
-    /// Object path of a unit.
+    /// Load a unit and return its D-Bus object path.
     LoadUnit(UnitName),
-    /// A text property of the unit object at `path`.
+    /// Read a string property of the unit object at `path`.
     Property {
         /// The unit's object path.
         path: String,
@@ -102,8 +102,8 @@ enum Phase {
 /// The most removed jobs that are kept while a call is under way.
 const MOST_REMOVED: usize = 256;
 
-/// One action of a unit. Drive it with [`begin`](Self::begin), then answers, until
-/// [`Progress::Over`].
+/// The state of one resource action on a systemd unit. Create it with [`begin`](Self::begin), then pass in the result
+/// of each step until it returns [`Progress::Over`].
 #[derive(Debug)]
 pub struct UnitAction {
     kind: Kind,
@@ -153,7 +153,7 @@ impl UnitAction {
         Ok((this, vec![Step::Call(Call::LoadUnit(name))]))
     }
 
-    /// Takes the answer to the last call.
+    /// Processes systemd's reply to the last D-Bus call, and returns the next step.
     pub fn reply(&mut self, reply: Reply) -> Progress {
         let disconnected = self.is_disconnected(&reply);
         match (&mut self.phase, reply) {
@@ -211,14 +211,15 @@ impl UnitAction {
         self.queue(existed, Call::Stop(self.unit.clone()))
     }
 
-    /// Reports that a systemd job finished. Call it on every action; each ignores other actions' jobs. The outcome
-    /// reflects only the job's result; use [`job_ended`](Self::job_ended) to verify that the unit reached its target
-    /// state.
+    /// Reports that a systemd job finished. Call it on every pending [`UnitAction`]; it returns `None` for another
+    /// action's job. The outcome reflects only the job's result; use [`job_ended`](Self::job_ended) to verify that the
+    /// unit reached its target state.
     pub fn job_removed(&mut self, path: &str, result: &str) -> Option<Outcome> {
         self.is_over(path, result).then(|| self.job_outcome(result))
     }
 
-    /// Reports that a systemd job finished. Call it on every action; the one that owns the job returns its next step.
+    /// Reports that a systemd job finished. Call it on every pending [`UnitAction`]; only the action that started the
+    /// job returns a next step.
     pub fn job_ended(&mut self, path: &str, result: &str) -> Option<Progress> {
         self.is_over(path, result).then(|| self.judge(result))
     }

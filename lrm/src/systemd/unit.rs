@@ -10,7 +10,7 @@ const EXTENSIONS: [&str; 5] = [".service", ".socket", ".mount", ".timer", ".path
 pub struct UnitName(String);
 
 impl UnitName {
-    /// The unit that actions of the type act on.
+    /// The systemd unit on which actions of the agent type `kind` operate.
     #[must_use]
     pub fn for_action(kind: &str) -> Self {
         match EXTENSIONS.into_iter().find(|extension| kind.ends_with(extension)) {
@@ -52,7 +52,7 @@ impl fmt::Display for UnitName {
     }
 }
 
-/// The agent types among unit files, sorted without regard to case.
+/// Converts a list of systemd unit files to the agent types usable as resources, sorted ignoring case.
 #[must_use]
 pub fn unit_agents<'a>(files: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     let mut agents: Vec<String> = files
@@ -65,7 +65,7 @@ pub fn unit_agents<'a>(files: impl IntoIterator<Item = &'a str>) -> Vec<String> 
     agents
 }
 
-/// The directory of the override file, below systemd's run-time directory.
+/// The drop-in directory for a unit's override file, below systemd's runtime directory `run`.
 #[must_use]
 pub fn override_directory(run: &Path, unit: &UnitName) -> PathBuf {
     run.join(format!("{unit}.d"))
@@ -74,14 +74,15 @@ pub fn override_directory(run: &Path, unit: &UnitName) -> PathBuf {
 /// The units that may run the cluster on this machine.
 const CLUSTER: [&str; 3] = ["pacemaker.service", "pacemaker_remote.service", "understudy.service"];
 
-/// The content of the override file, which makes systemd stop the cluster before the unit and never restart a service
-/// by itself.
+/// The content of the drop-in override file for a cluster-managed unit. It makes systemd stop the cluster before the
+/// unit, and disables automatic restarts of a service.
 #[must_use]
 pub fn override_text(unit: &UnitName) -> String {
     override_text_for(unit, None)
 }
 
-/// The content of the override file for a cluster that runs in the unit `own`, if that is known.
+/// The content of the drop-in override file for a cluster-managed unit, like [`override_text`]. `own` names the systemd
+/// unit in which the cluster itself runs, if known.
 #[must_use]
 pub fn override_text_for(unit: &UnitName, own: Option<&str>) -> String {
     let own = own.filter(|own| !CLUSTER.contains(own) && *own != unit.as_str());
@@ -94,7 +95,7 @@ pub fn override_text_for(unit: &UnitName, own: Option<&str>) -> String {
     text
 }
 
-/// The service unit that a process belongs to, by its `/proc/PID/cgroup`.
+/// Extracts the name of a process's systemd service unit from the content of its `/proc/PID/cgroup`.
 #[must_use]
 pub fn service_of(cgroups: &str) -> Option<&str> {
     // Of version 2, or of systemd's own hierarchy in version 1. It may use either where both are there.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use cluster_client::Cluster;
 
-/// Returns once the resources of the node run elsewhere.
+/// Puts a node in standby, and returns once its resources run elsewhere.
 pub fn drain(cluster: &Cluster, node: &str) -> Result<(), Box<dyn Error>> {
     let before = cluster.status()?;
     cluster.set_standby(node, true)?;

@@ -1,4 +1,5 @@
-//! The attribute manager: attributes of nodes that last until the node leaves the cluster.
+//! A client of the attribute manager, which holds transient node attributes. These last until the node leaves the
+//! cluster.
 
 use std::time::Duration;
 
@@ -119,7 +120,7 @@ pub enum Task {
     Value,
     Dampening,
     Both,
-    /// Nothing: all attributes are written to the CIB again.
+    /// Change no value, but rewrite all transient attributes to the CIB.
     Rewrite,
 }
 
@@ -129,11 +130,11 @@ pub enum Task {
 pub struct Update<'a> {
     pub task: Task,
     pub name: Option<&'a str>,
-    /// A regular expression, instead of a name.
+    /// A regular expression that selects the attributes to update, used instead of an attribute name.
     pub pattern: Option<&'a str>,
-    /// `None` deletes the attribute.
+    /// The attribute's new value; `None` deletes the attribute.
     pub value: Option<&'a str>,
-    /// `None` is the local node.
+    /// The node whose attribute is updated; `None` for the local node.
     pub node: Option<&'a str>,
     pub remote: bool,
     pub set: Option<&'a str>,
@@ -164,7 +165,7 @@ impl<'a> Update<'a> {
     }
 }
 
-/// A request with those of these fields that have a value.
+/// Builds a request to the attribute manager from name-value pairs, omitting the pairs whose value is `None`.
 pub fn request<'f>(fields: impl IntoIterator<Item = (&'f str, Option<&'f str>)>) -> Document {
     let mut request = Document::new("attrd_op");
     let root = request.root_id();

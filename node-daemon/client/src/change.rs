@@ -14,18 +14,18 @@ pub enum Change {
     Configuration,
     /// Quorum was gained (true) or lost.
     Quorum(bool),
-    /// The new designated controller, if any.
+    /// The designated controller (DC) has changed to this node; `None` if there is no DC now.
     Dc(Option<String>),
-    /// The membership of a node. A node that the CIB does not list counts as offline.
+    /// A node's membership state has changed. A node that the CIB does not list counts as offline.
     #[non_exhaustive]
     Node { node: String, from: NodeState, to: NodeState },
     /// A node entered or left standby.
     #[non_exhaustive]
     Standby { node: String, standby: bool },
-    /// An entry of [`Node::attributes`] has a new value, or none.
+    /// A node attribute (see [`Node::attributes`]) has a new value, or was deleted if `value` is `None`.
     #[non_exhaustive]
     Attribute { node: String, name: String, value: Option<String> },
-    /// The role of a primitive on one node. A move is a stop on one node and a start on another.
+    /// The role of a primitive on one node has changed. A move appears as a stop on one node and a start on another.
     #[non_exhaustive]
     Role { resource: String, node: String, from: Role, to: Role },
     /// An operation failed.

@@ -18,7 +18,7 @@ const NAMED_FINDINGS: usize = 3;
 /// A request to the CIB manager: an update or a query.
 #[derive(Debug, Clone, Default)]
 pub struct Call<'c> {
-    /// Section or XPath expression.
+    /// The CIB section, or the XPath expression, that the request applies to.
     pub section: Option<&'c str>,
     /// The bitwise OR of the option bits of [`CallOptions`].
     pub options: u32,
@@ -32,7 +32,8 @@ pub enum CibError {
     /// The CIB manager is unreachable, or does not answer.
     #[error(transparent)]
     Connection(#[from] ClientError),
-    /// It refused the request. The message explains the code, and names any schema violations.
+    /// The CIB manager refused the request. The error message explains the result code, and names any schema
+    /// violations.
     #[error("the CIB manager refused: {}", refusal(*.code, .reason.as_deref(), .output.as_deref()))]
     Refused {
         /// Negative code of the CIB manager, as [`cib_model::operation::OperationError::code`] gives them.
@@ -70,7 +71,7 @@ fn violations(cib: &Document) -> Vec<String> {
         .collect()
 }
 
-/// Marks a CIB as not validated if ACLs hide its schema, so that it can still be interpreted.
+/// If ACLs hide a CIB's `validate-with` attribute, marks the CIB as not validated, so that it can still be interpreted.
 #[doc(hidden)]
 pub fn with_schema(mut cib: Document) -> Document {
     if cib.root().attribute("validate-with").is_none() {

@@ -10,7 +10,7 @@ use crate::status::without_number;
 use crate::wait::Waiter;
 use crate::{Cluster, Error, ErrorKind, Node, Result, Status, TIMEOUT, edit};
 
-/// A request for [`Cluster::cleanup`].
+/// A request to clear resource failures, for [`Cluster::cleanup`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]
 pub struct Cleanup {
@@ -20,7 +20,7 @@ pub struct Cleanup {
     refresh: bool,
 }
 
-/// A resource on a node that a [`Cleanup`] covered.
+/// One resource on one node that a [`Cleanup`] request was applied to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Cleaned {
@@ -28,18 +28,18 @@ pub struct Cleaned {
     pub resource: String,
     /// The name of the node.
     pub node: String,
-    /// Whether its operation history was to be erased, so that it is probed again; otherwise only its fail counts were
-    /// reset.
+    /// Whether the cleanup requested erasing the resource's operation history on the node, so that it is probed again.
+    /// If false, only its fail counts were reset.
     pub erased: bool,
 }
 
 impl Cleanup {
-    /// The failures of all resources.
+    /// Creates a request to clean up the failures of all resources.
     pub fn all() -> Cleanup {
         Cleanup { resource: None, node: None, operation: None, refresh: false }
     }
 
-    /// The failures of one resource, with all its members and instances.
+    /// Creates a request to clean up the failures of one resource, including all its members and instances.
     pub fn resource(resource: &str) -> Cleanup {
         Cleanup { resource: Some(resource.to_owned()), ..Cleanup::all() }
     }
@@ -49,12 +49,12 @@ impl Cleanup {
         Cleanup { node: Some(node.to_owned()), ..self }
     }
 
-    /// Resets only the fail count of this operation. The interval is zero unless it recurs.
+    /// Restricts the cleanup to the fail count of this operation. Pass a zero `interval` for a non-recurring operation.
     pub fn operation(self, name: &str, interval: Duration) -> Cleanup {
         Cleanup { operation: Some((name.to_owned(), interval)), ..self }
     }
 
-    /// Also erases histories without a failure, as `crm_resource --refresh` does.
+    /// Also erases the operation history of resources that have not failed, as `crm_resource --refresh` does.
     pub fn refresh(self) -> Cleanup {
         Cleanup { refresh: true, ..self }
     }

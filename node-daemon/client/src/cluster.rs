@@ -23,11 +23,11 @@ const STANDBY: &str = "standby";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Lifetime {
-    /// It is part of the configuration.
+    /// The node attribute is stored in the configuration, and survives restarts.
     #[doc(alias = "forever")]
     Permanent,
-    /// It lasts until the node leaves the cluster. It reaches the CIB, and so [`Status`] and the
-    /// scheduler, shortly after the call, or after the attribute's dampening.
+    /// The node attribute lasts until the node leaves the cluster. A change reaches the CIB, and so [`Status`] and the
+    /// scheduler, shortly after it is made, or after the attribute's dampening delay.
     #[doc(alias = "reboot")]
     Transient,
 }
@@ -67,10 +67,10 @@ impl Cluster {
         Ok(self.open()?.1)
     }
 
-    /// Starts a watch. It also starts while the node is down.
+    /// Starts a [`Watch`], a stream of cluster changes. This succeeds even while the node is down.
     ///
     /// # Errors
-    /// Only when the process is out of threads or descriptors.
+    /// Only when the process is out of threads or file descriptors.
     pub fn watch(&self) -> Result<Watch> {
         Watch::start(self.clone())
     }
@@ -97,8 +97,8 @@ impl Cluster {
         Waiter::new(self, timeout)?.until_idle()
     }
 
-    /// Sets a resource's `target-role` to `Started`, also where a member overrides it. For the child
-    /// of a clone, this applies to the clone.
+    /// Starts a resource by setting its `target-role` to `Started`, also on any group member that overrides the
+    /// setting. For the child of a clone, the clone is changed.
     #[doc(alias = "enable")]
     pub fn start(&self, resource: &str) -> Result<()> {
         self.set_target_role(resource, "Started")
@@ -264,13 +264,14 @@ impl Cluster {
         fence.execute(self)
     }
 
-    /// Declares that a node is off, without using a device. If it is not, its resources may run on
-    /// two nodes and corrupt data.
+    /// Declares that a node is powered off, without using a fence device. If the node is in fact still running, its
+    /// resources may run on two nodes and corrupt data.
     pub fn confirm_fenced(&self, node: &str) -> Result<()> {
         self.confirm_fenced_unchecked(&self.status()?.known_node(node)?.name)
     }
 
-    /// Accepts any name, as `stonith_admin --confirm` does.
+    /// Declares that a node is off, like [`confirm_fenced`](Cluster::confirm_fenced), but accepts any node name, as
+    /// `stonith_admin --confirm` does.
     #[doc(hidden)]
     pub fn confirm_fenced_unchecked(&self, node: &str) -> Result<()> {
         Fence::off(node).confirm(self)
@@ -282,7 +283,8 @@ impl Cluster {
         self.connect_attributes()?.update(&self.name, update)
     }
 
-    /// The nodes that have a transient attribute, with their values. `localhost` is this node.
+    /// Queries a transient attribute, and returns the nodes that have it with their values. The node name `localhost`
+    /// means the local node.
     #[doc(hidden)]
     pub fn query_transient(&self, name: &str, node: Option<&str>) -> Result<Vec<(String, String)>> {
         self.connect_attributes()?.query(&self.name, name, node)

@@ -20,9 +20,9 @@ pub struct Controller {
 /// The addressing and contents of a request to the controller.
 #[derive(Debug, Clone, Default)]
 pub struct Request<'r> {
-    /// Attributes of the message itself.
+    /// Additional XML attributes for the request's outer message element.
     pub attributes: &'r [(&'r str, &'r str)],
-    /// The addressee: `crmd` for the controller of a node, `dc` for that of the DC.
+    /// The recipient of the request: `crmd` for a node's controller, or `dc` for the DC's controller.
     pub system: &'r str,
     /// The name of the target node.
     pub host: Option<&'r str>,

@@ -1,4 +1,4 @@
-//! The error of the typed calls.
+//! The error type of the high-level API: [`Cluster`](crate::Cluster) and its related types.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use crate::cib::CibError;
 use crate::fencer::Ended;
 use crate::wait::Pending;
 
-/// The result of a typed call.
+/// The result of a call to the high-level API, such as a method of [`Cluster`](crate::Cluster).
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// Why a call failed. Match on [`kind`](Error::kind); the message names the subject and the cause.
@@ -28,7 +28,8 @@ pub struct Error {
 pub enum ErrorKind {
     /// The node is not running, or the connection was lost. A change may have been made.
     Unavailable,
-    /// No answer or no effect in time. A change may have been made, and may still take effect.
+    /// The cluster did not answer, or the change did not take effect, within the timeout. The change may have been
+    /// made, and may still take effect.
     Timeout,
     /// The user may not connect, or may not make this request.
     PermissionDenied,
@@ -36,13 +37,13 @@ pub enum ErrorKind {
     NotFound,
     /// Several settings match, such as the same name in two sets with rules.
     Ambiguous,
-    /// An argument cannot be sent as it is.
+    /// An argument is invalid, so the request was not sent.
     InvalidInput,
     /// The cluster refused the request.
     Rejected,
     /// The request was accepted and failed, as when a fence agent reports an error.
     Failed,
-    /// The answer is not understood.
+    /// The daemon's answer is malformed or unexpected.
     Protocol,
 }
 
@@ -65,7 +66,7 @@ impl Error {
         Error { cause: Some(Box::new(cause)), ..self }
     }
 
-    /// The category.
+    /// The category of this error.
     pub fn kind(&self) -> ErrorKind {
         self.kind
     }

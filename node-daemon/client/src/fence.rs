@@ -9,7 +9,7 @@ use crate::{Cluster, Error, ErrorKind, Result};
 /// The call option for fencing that an administrator confirms.
 const MANUAL: u32 = 8;
 
-/// A request for [`Cluster::fence`].
+/// A request to fence or unfence a node, for [`Cluster::fence`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]
 pub struct Fence {
@@ -26,29 +26,29 @@ impl Fence {
         Fence { node: node.to_owned(), action, timeout_s: 120, delay_s: 0, tolerance_s: 0 }
     }
 
-    /// Power-cycles a node.
+    /// Creates a fencing request that power-cycles a node.
     pub fn reboot(node: &str) -> Fence {
         Fence::new(node, "reboot")
     }
 
-    /// Turns a node off.
+    /// Creates a fencing request that powers a node off.
     pub fn off(node: &str) -> Fence {
         Fence::new(node, "off")
     }
 
-    /// Turns a node on, or restores its access to storage.
+    /// Creates an unfencing request that powers a node on, or restores its access to storage.
     #[doc(alias = "unfence")]
     pub fn on(node: &str) -> Fence {
         Fence::new(node, "on")
     }
 
-    /// The time that a device may take; 120 seconds by default. Like the other times, it is rounded
-    /// up to seconds.
+    /// Sets the timeout for the fence device; the default is 120 seconds. Like all durations in a fencing request, it
+    /// is rounded up to whole seconds.
     pub fn timeout(self, timeout: Duration) -> Fence {
         Fence { timeout_s: seconds(timeout), ..self }
     }
 
-    /// Waits this long first, in addition to the delays that the devices are configured with.
+    /// Delays the fencing by this long, in addition to the delays configured on the fence devices.
     pub fn delay(self, delay: Duration) -> Fence {
         Fence { delay_s: seconds(delay).into(), ..self }
     }
@@ -58,7 +58,7 @@ impl Fence {
         Fence { delay_s: -1, ..self }
     }
 
-    /// Succeeds at once if the same action on the node succeeded this recently.
+    /// Makes the request succeed without fencing if the same action on the node succeeded within the last `tolerance`.
     pub fn tolerance(self, tolerance: Duration) -> Fence {
         Fence { tolerance_s: seconds(tolerance), ..self }
     }

@@ -20,7 +20,7 @@ pub(crate) struct History<'d> {
 pub(crate) struct FailureAttribute<'d> {
     pub node: &'d str,
     pub resource: &'d str,
-    /// `OPERATION_INTERVAL`.
+    /// The operation's name and interval in the form `OPERATION_INTERVAL`, such as `monitor_10000`.
     pub operation: &'d str,
     name: &'d str,
     value: &'d str,

@@ -81,7 +81,7 @@ use std::time::Duration;
 /// How long a daemon may take for an answer, unless a call has a timeout of its own.
 pub const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The local time, in which rules are evaluated.
+/// The current local time, for evaluating date-based rules.
 #[doc(hidden)]
 pub fn now() -> cib_model::DateTime {
     let now = jiff::Zoned::now();

@@ -62,7 +62,8 @@ impl Replica {
         &self.status
     }
 
-    /// Waits for the next version; `None` at the deadline. After an error, open a new replica.
+    /// Waits for the next version of the CIB; `None` if the deadline passes first. After an error, this copy of the CIB
+    /// is unusable and a new one must be opened.
     pub fn advance(&mut self, deadline: Instant) -> Result<Option<Step>> {
         loop {
             let timeout = deadline.min(self.check_at).saturating_duration_since(Instant::now());

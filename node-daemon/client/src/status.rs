@@ -44,20 +44,20 @@ struct View {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Node {
-    /// Its name.
+    /// The name of the node.
     pub name: String,
-    /// Its id in the CIB.
+    /// The node's id in the CIB.
     pub id: String,
-    /// Whether it is a member.
+    /// The node's membership state.
     pub state: NodeState,
-    /// It may not run resources.
+    /// Whether the node is in standby, so that it may not run resources.
     pub standby: bool,
-    /// The cluster leaves its resources alone.
+    /// Whether the node is in maintenance mode, so that the cluster does not manage the resources on it.
     pub maintenance: bool,
-    /// It is a Pacemaker Remote or guest node.
+    /// Whether the node is a Pacemaker Remote or guest node.
     pub remote: bool,
-    /// Permanent and transient attributes, while it is online. Those that the cluster itself uses,
-    /// such as `standby` and fail counts, are left out.
+    /// The node's permanent and transient attributes, while it is online. Attributes that the cluster itself uses, such
+    /// as `standby` and fail counts, are left out.
     pub attributes: BTreeMap<String, String>,
 }
 
@@ -65,13 +65,13 @@ pub struct Node {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum NodeState {
-    /// It has joined.
+    /// The node has joined the cluster.
     Online,
-    /// It is joining.
+    /// The node is joining the cluster.
     Pending,
-    /// It left cleanly, or was fenced.
+    /// The node left the cluster cleanly, or was fenced.
     Offline,
-    /// It has to be fenced before its resources can run elsewhere.
+    /// The node must be fenced before its resources can run elsewhere.
     Unclean,
 }
 
@@ -79,23 +79,24 @@ pub enum NodeState {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Resource {
-    /// Its id. Instances of a globally unique clone have a number, as in `ip:1`; others share an id.
+    /// The resource id. Instances of a globally unique clone have a number, as in `ip:1`; instances of other clones
+    /// share one id.
     pub id: String,
-    /// The ids of the clone, bundle or group that contain it, outermost first.
+    /// The ids of the clone, bundle or group that contain this resource, outermost first.
     pub parents: Vec<String>,
-    /// `class[:provider]:type`.
+    /// The resource agent, as `class[:provider]:type`.
     pub agent: String,
-    /// Its current role, or the operation in flight that changes it.
+    /// The resource's current role, or the operation in flight that is changing the role.
     pub role: Role,
-    /// The nodes on which it is active: more than one only during a migration or after a fault.
+    /// The nodes on which the resource is active; more than one only during a migration or after a fault.
     pub nodes: Vec<String>,
-    /// It has failed and is not recovered yet.
+    /// Whether the resource has failed and has not been recovered yet.
     pub failed: bool,
-    /// The cluster does nothing with it until an administrator steps in.
+    /// Whether the resource is blocked: the cluster takes no action on it until an administrator intervenes.
     pub blocked: bool,
-    /// The cluster starts and stops it.
+    /// Whether the resource is managed, so that the cluster starts and stops it.
     pub managed: bool,
-    /// `target-role` keeps it stopped or unpromoted.
+    /// Whether `target-role` keeps the resource stopped or unpromoted.
     pub disabled: bool,
     instance: String,
 }
@@ -104,7 +105,7 @@ pub struct Resource {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Role {
-    /// Not active.
+    /// The resource is not active.
     Stopped,
     /// A start is in flight.
     Starting,
@@ -122,7 +123,7 @@ pub enum Role {
     Migrating,
     /// A stop is in flight.
     Stopping,
-    /// The history does not determine it.
+    /// The resource's role cannot be determined from its operation history.
     Unknown,
 }
 
@@ -132,17 +133,17 @@ pub enum Role {
 pub struct Failure {
     /// The id of the primitive.
     pub resource: String,
-    /// The node on which it failed.
+    /// The node on which the operation failed.
     pub node: String,
-    /// Such as `start` or `monitor`.
+    /// The name of the failed operation, such as `start` or `monitor`.
     pub operation: String,
-    /// Zero unless the operation recurs.
+    /// The failed operation's interval; zero for a non-recurring operation.
     pub interval: Duration,
     /// The agent's OCF exit code.
     pub exit_code: i32,
     /// The agent's exit reason, or else a description of the result, such as `Timed out`.
     pub reason: String,
-    /// When it failed, to the second.
+    /// When the operation failed, with a precision of one second.
     pub time: Option<SystemTime>,
     /// Distinguishes two failures within a second.
     call: String,
@@ -184,7 +185,7 @@ impl Status {
         })
     }
 
-    /// The CIB itself, as far as the user may read it.
+    /// The underlying CIB document, limited to the parts that ACLs let the user read.
     pub fn cib(&self) -> &Document {
         &self.0.cib
     }
@@ -214,7 +215,7 @@ impl Status {
         &self.view().nodes
     }
 
-    /// The node with this name, in any case, or else with this id.
+    /// The node with this name, compared case-insensitively, or else the node with this id.
     pub fn node(&self, name: &str) -> Option<&Node> {
         let named = self.nodes().iter().find(|node| node.name.eq_ignore_ascii_case(name));
         named.or_else(|| self.nodes().iter().find(|node| node.id == name))
@@ -302,7 +303,7 @@ impl fmt::Debug for Status {
     }
 }
 
-/// `web` for the clone instance `web:1`.
+/// Strips the clone instance number from a resource id, so that `web:1` becomes `web`.
 #[doc(hidden)]
 pub fn without_number(id: &str) -> &str {
     id.split(':').next().unwrap_or(id)
@@ -382,7 +383,7 @@ impl Node {
         }
     }
 
-    /// Whether its state is [`NodeState::Online`].
+    /// Whether the node's state is [`NodeState::Online`].
     pub fn is_online(&self) -> bool {
         self.state == NodeState::Online
     }

@@ -54,7 +54,8 @@ impl<'c> Waiter<'c> {
         (Instant::now() >= self.deadline).then(|| Error::new(ErrorKind::Timeout, message()))
     }
 
-    /// Tests every version until one satisfies the condition.
+    /// Waits until the cluster status satisfies `holds`, checking every version of the CIB. `goal` describes the
+    /// condition in the timeout error.
     pub fn until(mut self, goal: &str, mut holds: impl FnMut(&Status) -> bool) -> Result<Status> {
         while !holds(self.status()) {
             loop {
@@ -69,7 +70,8 @@ impl<'c> Waiter<'c> {
         Ok(self.status().clone())
     }
 
-    /// For a costly condition that need not see every version. The timeout starts again.
+    /// Waits until the cluster status satisfies `holds`, with a fresh timeout. It may skip versions of the CIB, which
+    /// suits a condition that is expensive to check.
     pub fn eventually(&mut self, goal: &str, mut holds: impl FnMut(&Status) -> bool) -> Result<()> {
         self.deadline = Instant::now() + self.timeout.min(LONGEST);
         while !holds(self.status()) {
@@ -108,11 +110,11 @@ impl<'c> Waiter<'c> {
 #[doc(hidden)]
 #[derive(Debug)]
 pub enum Pending {
-    /// No DC has joined the cluster, so the status is incomplete.
+    /// The cluster has no DC that has completed its join, so the status is incomplete.
     Election,
     /// An action of the next transition.
     Scheduled { id: u32, key: String, node: Option<String> },
-    /// A running operation. The scheduler does not schedule it again.
+    /// A resource operation that is still running, and that the scheduler therefore does not schedule again.
     InFlight { key: String, node: String },
 }
 
@@ -144,7 +146,7 @@ fn outstanding(status: &Status) -> Result<Vec<Pending>> {
     Ok(pending)
 }
 
-/// The operations that are running on members.
+/// The resource operations that the CIB shows as pending on cluster members.
 #[doc(hidden)]
 pub fn in_flight(cib: &Document) -> impl Iterator<Item = Pending> {
     let states = cib.root().child("status").into_iter().flat_map(Element::children);
@@ -156,7 +158,7 @@ pub fn in_flight(cib: &Document) -> impl Iterator<Item = Pending> {
         .map(|(key, node)| Pending::InFlight { key: key.to_owned(), node: node.to_owned() })
 }
 
-/// Names the first few.
+/// Describes the first few items that keep the cluster from being idle, for a timeout message.
 #[doc(hidden)]
 pub fn summary(pending: &[Pending]) -> String {
     let named = pending.iter().take(NAMED).map(|pending| match pending {

@@ -20,11 +20,11 @@ const LAST_RETRY: Duration = Duration::from_millis(500);
 /// How often the thread checks whether the watch was dropped.
 const DROP_CHECK: Duration = Duration::from_millis(500);
 
-/// An item of a [`Watch`].
+/// An event that a [`Watch`] of the cluster reports.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Event {
-    /// The first status. It comes once.
+    /// The watch has connected for the first time, and this is the initial cluster status. Sent only once.
     Connected(Status),
     /// The CIB went from one version to the next.
     Changed(Update),
@@ -58,7 +58,8 @@ pub struct Update {
 }
 
 impl Update {
-    /// The differences. There may be none, as when a monitor has succeeded for the first time.
+    /// The differences between the two cluster states. The list may be empty, for example when the only CIB change is a
+    /// monitor's first success.
     pub fn changes(&self) -> Vec<Change> {
         self.after.changes_since(&self.before)
     }

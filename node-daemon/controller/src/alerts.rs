@@ -88,7 +88,7 @@ pub fn node(cx: &mut Context, node: NodeId, is_member: bool) {
     member(cx, &name, &node.to_string(), is_member);
 }
 
-/// Sends alerts for a cluster node or remote node that joined or left.
+/// Sends alerts for a cluster node or Pacemaker Remote node that joined or left the cluster.
 pub fn member(cx: &mut Context, node: &str, id: &str, member: bool) {
     let state = if member { "member" } else { "lost" };
     let variables =

@@ -39,7 +39,7 @@ pub fn mark_remote(cx: &mut Context, node: &str) {
     tell(cx, &[("task", "update"), nothing, ("attr_host", node), IS_REMOTE]);
 }
 
-/// Has all attributes written to the CIB again.
+/// Asks the attribute manager to rewrite all transient attributes to the CIB.
 pub fn write_anew(cx: &mut Context) {
     tell(cx, &[("task", "refresh")]);
 }

@@ -16,7 +16,7 @@ use crate::{attributes, older_release};
 pub(crate) struct Offer {
     pub dc: NodeId,
     pub round: u32,
-    /// Whether the DC accepts a digest instead of the history.
+    /// Whether the DC accepts a digest instead of the joining node's full operation history.
     pub takes_summary: bool,
 }
 
@@ -25,12 +25,13 @@ pub(crate) struct Offer {
 pub(crate) struct Joiner {
     /// The DC that has let this node in and in which round, until it is told what runs here.
     let_in: Option<(NodeId, u32)>,
-    /// Whether the CIB may already have this node's complete history.
+    /// Whether the CIB may already have this node's complete operation history, so that sending a digest of it may
+    /// suffice.
     pub summarises: bool,
 }
 
 impl Joiner {
-    /// Follows the DC that has made an offer.
+    /// Accepts a join offer, and treats its sender as the DC.
     pub fn accept(&mut self, cx: &mut Context, Offer { dc, round, takes_summary }: Offer) {
         self.summarises =
             takes_summary && dc != cx.me && cx.confirmed.is_some_and(|last| last != (dc, round));
@@ -60,8 +61,8 @@ impl Joiner {
         cx.out.here(Room::Executor, ExecutorRequest::Echo(round));
     }
 
-    /// Handles the executor's confirmation that it has accepted all operations from before this round. Returns the DC
-    /// that waits for a join confirmation.
+    /// Handles the executor's confirmation that it has accepted all operations requested before this join round.
+    /// Returns the DC, if it is waiting for this node's join confirmation.
     pub fn echoed(&mut self, cx: &Context, round: u32) -> Option<NodeId> {
         let (dc, _) = self.let_in.take_if(|(_, of)| *of == round)?;
         cx.dc.filter(|followed| *followed == dc)

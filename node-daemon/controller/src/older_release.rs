@@ -1,5 +1,5 @@
-//! Compatibility with nodes of release 0.1.0, which have no tenures. Hello messages substitute for tenures, in both
-//! directions.
+//! Compatibility with nodes of release 0.1.0, which do not track tenures (the periods in which a node may be running
+//! resources). That information is exchanged with them in the controllers' hello messages instead.
 
 use std::collections::BTreeSet;
 

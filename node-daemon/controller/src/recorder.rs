@@ -1,4 +1,4 @@
-//! The controller's part of the node's record of events: results of operations, and the DC's decisions with their
+//! Writes the controller's entries in the node's event log: operation results, and the DC's decisions with their
 //! triggers.
 
 use std::collections::BTreeSet;
@@ -42,7 +42,8 @@ impl Recorder {
         }
     }
 
-    /// The controller has nothing left to react to.
+    /// Discards the collected transition triggers when the controller becomes idle, so that they are not attributed to
+    /// a later decision.
     pub fn idle(&mut self, is_dc: bool) {
         self.triggers.clear();
         if !is_dc {

@@ -17,7 +17,7 @@ use crate::{alerts, attributes, status};
 /// How inexactly it is known when the last connection was lost.
 const MARGIN: Duration = Duration::from_secs(20);
 
-/// What news of a Pacemaker Remote node means to a DC.
+/// Whether a Pacemaker Remote node has come up or was lost, as the DC sees a report about it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Presence {
     Came,
@@ -63,8 +63,8 @@ pub fn told(cx: &mut Context, from: NodeId, node: &str, state: RemoteState) -> O
     }
 }
 
-/// Handles a new connection to a Pacemaker Remote node, first or after a stop or loss, and discards the node's earlier
-/// state.
+/// Handles a new connection to a Pacemaker Remote node, whether the first or one after a stop or a loss, and discards
+/// the node's earlier state.
 pub fn come_up(cx: &mut Context, node: &str, uptime: Option<Duration>, start_state: Option<&str>) {
     let orphaned = cx.remotes.entry(node).orphaned;
     let has_stayed = orphaned.is_some_and(|since| {
@@ -100,13 +100,14 @@ pub fn tell_connections(cx: &mut Context) {
     }
 }
 
-/// The transition changes which Pacemaker Remote nodes are in maintenance: the DC records it and tells all.
+/// On the DC: records which Pacemaker Remote nodes a transition puts into or takes out of maintenance mode, and
+/// notifies all controllers.
 pub fn change_maintenance(cx: &mut Context, nodes: &[(String, bool)]) {
     write_maintenance(cx, nodes);
     cx.tell_all(ControllerPeer::RemoteMaintenance(nodes.to_vec()));
 }
 
-/// The DC's side: a Pacemaker Remote node is fenced. It has nothing, and may be connected to anew.
+/// On the DC: records that a Pacemaker Remote node was fenced, so it runs no resources and may be reconnected.
 pub fn record_fenced(cx: &mut Context, node: &str) {
     attributes::drop_all(cx, node);
     write_down(cx, node, Some(cx.now.epoch()));

@@ -154,7 +154,7 @@ impl Clients {
         }
     }
 
-    /// Fails the requests that were passed on to controllers that have left.
+    /// Fails the client requests that were forwarded to controllers that have since left.
     pub fn controllers_left(&mut self, cx: &mut Context, left: &[NodeId]) {
         self.passed_on.retain(|_, (from, token, asked)| {
             let is_lost = left.contains(asked);
@@ -165,7 +165,7 @@ impl Clients {
         });
     }
 
-    /// Another controller has answered what was passed on to it.
+    /// Handles another controller's answer to a client request that was forwarded to it.
     pub fn answered_elsewhere(&mut self, cx: &mut Context, answer: ControllerAnswer) {
         let ControllerAnswer::State { token, node, state, dc } = answer else { return };
         if let Some((from, token, _)) = self.passed_on.remove(&token) {
@@ -261,7 +261,7 @@ fn note_refresh(cx: &mut Context) {
     }
 }
 
-/// Forgets a node that is gone.
+/// Removes a node that has left the cluster from the peer cache.
 pub fn forget_node(cx: &mut Context, id: Option<NodeId>, name: Option<&str>) {
     let node = id.or_else(|| name.and_then(|name| cx.peers.by_name(name)));
     if let Some(node) = node {

@@ -43,7 +43,7 @@ impl Role {
         }
     }
 
-    /// Whether it takes part in elections and joins.
+    /// Whether a controller in this role takes part in DC elections and joins.
     pub fn takes_part(&self) -> bool {
         !matches!(self, Role::Starting(_)) && !self.has_left()
     }
@@ -69,7 +69,7 @@ impl Role {
         }
     }
 
-    /// Handles the time-out of [`Role::poll_timeout`], which is due.
+    /// Handles the expiry of the deadline that [`Role::poll_timeout`] returned.
     pub fn handle_timeout(&mut self, cx: &mut Context) -> Next {
         match self {
             Role::Starting(starting) => {
@@ -94,9 +94,9 @@ impl Role {
 /// Waits for the other subsystems of its node.
 #[derive(Debug, Default)]
 pub(crate) struct Starting {
-    /// The CIB manager has given the options.
+    /// Whether the starting controller has received the cluster options from the CIB manager.
     pub configured: bool,
-    /// The executor has told what runs here.
+    /// Whether the executor has reported this node's completed and pending operations to the starting controller.
     pub recalled: bool,
     ask_again: Option<Duration>,
 }
@@ -142,8 +142,8 @@ impl Pending {
         }
     }
 
-    /// Whether it is certain that there is no DC and that nobody is on the way who knows one. One node calls the
-    /// election then.
+    /// Whether this node may start a DC election without waiting for `dc-deadtime`: the partition has quorum, all
+    /// configured nodes are active, none has a DC, and this node has the lowest id.
     pub fn may_elect_at_once(&self, cx: &Context) -> bool {
         let Some(membership) = &cx.membership else { return false };
         let complete = membership.configured.iter().all(|node| cx.peers.is_active(node.id));

@@ -5,7 +5,8 @@ use cluster_mailbox::{CibUpdate, Scope, SharedDocument};
 
 use crate::status::delete_all;
 
-/// Sets the permanent attribute `standby` of a node. `attributes` are the further ones of its `node` element.
+/// Builds the CIB updates that set a node's permanent attribute `standby`. `attributes` are additional XML attributes
+/// for its `node` element.
 pub fn updates(id: &str, attributes: &[(&str, &str)], standby: bool) -> [CibUpdate; 2] {
     let mut content = Document::new("node");
     let root = content.root_id();

@@ -12,8 +12,8 @@ pub fn write_node_state(cx: &mut Context, node: NodeId) {
     }
 }
 
-/// The `node_state` to write for a node. Once it has left the membership its shutdown request is dropped; `expected`
-/// shows whether it left cleanly.
+/// Builds the CIB updates for a node's `node_state`. For a node that has left the membership they also remove its
+/// shutdown request; `expected` then shows whether it left cleanly.
 pub fn node_state(cx: &Context, node: NodeId) -> Vec<CibUpdate> {
     let mut updates: Vec<CibUpdate> =
         cx.peers.node_state(node).map(modify_status).into_iter().collect();
@@ -51,8 +51,8 @@ pub fn history_removal(cx: &Context, name: &str) -> Vec<CibUpdate> {
     vec![delete_all(format!("{state}//{unlocked}")), delete_all(format!("{state}//lrm_rsc_op"))]
 }
 
-/// Removes what the CIB has of a node under an id that it had before: such a node would never be seen again,
-/// and would be fenced by its name, which is this one's.
+/// Builds the CIB updates that remove the entries of these nodes under earlier node ids. Such an entry would look like
+/// a node that never appears, and fencing it by name would hit the live node.
 pub fn former_entries(cx: &Context, nodes: &[NodeId]) -> [CibUpdate; 2] {
     let ids: String =
         nodes.iter().map(|node| format!("|{}={node}|", cx.peers.name(*node))).collect();
@@ -63,7 +63,7 @@ pub fn former_entries(cx: &Context, nodes: &[NodeId]) -> [CibUpdate; 2] {
         .map(|place| delete_all(format!("{place}{former}")))
 }
 
-/// Nodes in the `nodes` section.
+/// Builds the CIB update that adds these nodes to the `nodes` section.
 pub fn node_entries(cx: &Context, nodes: &[NodeId]) -> CibUpdate {
     let mut content = Document::new("nodes");
     for node in nodes {
@@ -79,7 +79,7 @@ pub fn node_entries(cx: &Context, nodes: &[NodeId]) -> CibUpdate {
     }
 }
 
-/// A merge of one element into the status section.
+/// Builds a CIB update that merges one element into the status section.
 pub fn modify_status(content: Document) -> CibUpdate {
     CibUpdate::Modify {
         scope: Scope::Section("status".to_owned()),
@@ -89,7 +89,7 @@ pub fn modify_status(content: Document) -> CibUpdate {
     }
 }
 
-/// The removal of all that an XPath expression selects.
+/// Builds a CIB update that deletes all elements that match an XPath expression.
 pub fn delete_all(expression: String) -> CibUpdate {
     CibUpdate::Delete { scope: Scope::XPath { expression, multiple: true }, content: None }
 }

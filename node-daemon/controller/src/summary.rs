@@ -7,13 +7,14 @@
 use cib_model::digest::md5_hex;
 use cib_model::{Document, Element};
 
-/// Ends the feature set in the offer of a DC that takes summaries. Release 0.1.0 reads only the first two numbers.
+/// The suffix that a DC appends to the feature set in its join offer to show that it accepts history digests. Release
+/// 0.1.0 ignores it, because it reads only the first two version numbers.
 pub const WELCOME: &str = ".summary";
 const NAME: &str = "summary";
 /// What tells one result of an operation from another.
 const TELLING: [&str; 5] = ["id", "call-id", "op-status", "rc-code", "transition-key"];
 
-/// The summary of a node's own `node_state`, and of the feature set that its command lines understand.
+/// Builds the digest of a node's `node_state` and of `understood`, the CRM feature set that its CLI tools support.
 pub fn of(state: &Document, understood: &str) -> Document {
     let mut summary = Document::new(NAME);
     summary.set_attribute(summary.root_id(), "digest", &digest(state.root(), understood));
@@ -24,7 +25,7 @@ pub fn is_one(told: &Document) -> bool {
     told.root().name() == NAME
 }
 
-/// Whether a `node_state` of the CIB says the same.
+/// Whether the history digest that a joining node sent matches that node's `node_state` in the CIB.
 pub fn fits(summary: &Document, state: &Document) -> bool {
     let pair = state.elements().find(|pair| pair.attribute("name") == Some("#feature-set"));
     pair.and_then(|pair| pair.attribute("value"))

@@ -29,7 +29,7 @@ pub(crate) enum Task {
 }
 
 impl Task {
-    /// The task of this name in transitions and histories.
+    /// Parses a task name, such as `start`, as it appears in transition graphs and operation history.
     pub fn named(name: &str) -> Task {
         match name {
             "start" => Task::Start,
@@ -52,7 +52,8 @@ impl Task {
         }
     }
 
-    /// Whether it may make something run that did not, or in another role.
+    /// Whether this task may start a resource or change its role, and so needs the cluster's permission (a claim)
+    /// first.
     pub fn needs_claim(self) -> bool {
         matches!(self, Task::Start | Task::Promote | Task::MigrateTo | Task::MigrateFrom)
     }

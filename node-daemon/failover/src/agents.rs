@@ -30,7 +30,7 @@ use crate::{DurableCib, Error, Order, Report, Resource, SharedCib, configuration
 
 const CLIENT: &str = "failover";
 
-/// The executor and the fencer of one node, behind one descriptor.
+/// Runs the resource agents and fence agents of one node. It has a single file descriptor for an event loop to poll.
 pub struct Agents {
     node: String,
     poll: Poll,
@@ -66,19 +66,20 @@ impl lrm::driver::Fencer for Devices {
 }
 
 impl Agents {
-    /// Agents for the node of `cib`, with the fence devices that it may use now. Set [`DriverConfig::journal`], or
-    /// agents that a killed daemon has started run on beside those of the next.
+    /// Creates the agent runner for the local node of `cib`, with the fence devices that the node may currently use.
+    /// Set [`DriverConfig::journal`]; otherwise agents started by a killed daemon keep running alongside those of its
+    /// successor.
     ///
     /// # Errors
-    /// When `config` or the fencing configuration cannot work.
+    /// When `config` or the fencing configuration is invalid.
     pub fn new(cib: &SharedCib, config: DriverConfig) -> Result<Agents, Error> {
         Agents::start(cib.document(), cib.name(), config)
     }
 
-    /// As [`Agents::new`], for a [`DurableCib`].
+    /// Creates the agent runner for the local node of a [`DurableCib`]; otherwise as [`Agents::new`].
     ///
     /// # Errors
-    /// When `config` or the fencing configuration cannot work.
+    /// When `config` or the fencing configuration is invalid.
     pub fn open(cib: &DurableCib, config: DriverConfig) -> Result<Agents, Error> {
         Agents::start(&cib.document(), cib.name(), config)
     }
@@ -127,12 +128,14 @@ impl Agents {
         Ok(())
     }
 
-    /// Makes `ocf:rust:NAME` an agent. `new` is called once for each resource of that agent, at its first operation.
+    /// Registers a resource agent written in Rust as `ocf:rust:NAME`. `new` is called once for each resource that uses
+    /// the agent, at the resource's first operation.
     pub fn register<R: Resource>(&mut self, name: &str, new: impl Fn() -> R + Send + 'static) {
         self.workers.register(name, Box::new(move || Box::new(new())));
     }
 
-    /// The longest time to wait for the descriptor before the next [`Agents::turn`].
+    /// How long an event loop may wait for this value's file descriptor to become readable before it must call
+    /// [`Agents::turn`].
     pub fn timeout(&self) -> Option<Duration> {
         let unread = (!self.endings.is_empty()).then_some(Duration::ZERO);
         let drivers = [self.executor.timeout(), self.fencer.timeout(), self.workers.timeout()];
@@ -187,7 +190,7 @@ impl Agents {
         self.collect()
     }
 
-    /// The next result; take all after each turn.
+    /// The next result of an action or monitor. Drain all results after each [`Agents::turn`].
     pub fn next_report(&mut self) -> Option<Report> {
         self.endings.pop_front().map(Report)
     }

@@ -1,4 +1,5 @@
-//! The claim that an action needs, and the effect of a result on claims.
+//! Determines which claim (permission to run a resource on a node) an action needs, and which claims an operation's
+//! result confirms or releases.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Checks a CIB before it becomes the configuration.
+//! Validates a CIB before it is accepted as the cluster's configuration.
 
 use std::collections::BTreeMap;
 

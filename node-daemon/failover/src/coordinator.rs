@@ -1,5 +1,5 @@
-//! One node's use of the shared state, on either kind of log: it joins, receives its actions, and as the leader issues
-//! them.
+//! Coordinates one node through the replicated cluster state, whether in memory or on disk: the node joins, receives
+//! its actions, and issues actions when it is the leader.
 
 use std::ops::Deref;
 use std::time::{Duration, Instant};
@@ -75,7 +75,8 @@ impl<L: Log> Coordinator<L> {
         if self.seen == self.log.ledger().version { RETRY_DELAY } else { Duration::ZERO }
     }
 
-    /// Call it after each turn of the log.
+    /// Reacts to changes in the replicated cluster state. Call it each time the underlying replicated log has processed
+    /// its input.
     pub fn turn(&mut self) -> Result<(), Error> {
         self.seen = self.log.ledger().version;
         if !self.log.leads() {

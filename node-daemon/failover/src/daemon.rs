@@ -1,4 +1,4 @@
-//! The usual loop around a durable CIB and its agents.
+//! A ready-made main loop for a failover daemon, which combines a replicated on-disk CIB, the scheduler and the agents.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,13 +11,13 @@ use policy_engine::{Options, plan};
 use crate::system::wait_for;
 use crate::{Agents, DurableCib, Error, Order, Report, Resource, now};
 
-/// What happened during a turn of a [`Daemon`].
+/// An event that [`Daemon::turn`] reports.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub enum Event {
     /// This node has started an action.
     Order(Order),
-    /// This node has a result; see [`Report::failure`].
+    /// An action or monitor on this node has produced a result; [`Report::failure`] shows whether it failed.
     Report(Report),
     /// The leader, the nodes or the quorum have changed, or there is a fault.
     Cluster(durable::Event),
@@ -25,7 +25,7 @@ pub enum Event {
 
 /// A failover daemon: a [`DurableCib`], the scheduler, and the [`Agents`] of this node.
 ///
-/// To plan or to execute in your own way, use those parts instead.
+/// To customise scheduling or execution, use these components directly instead.
 pub struct Daemon {
     cib: DurableCib,
     agents: Agents,
@@ -34,10 +34,10 @@ pub struct Daemon {
 }
 
 impl Daemon {
-    /// See [`DurableCib::open`] and [`Agents::open`].
+    /// Opens the replicated CIB and the agent runner of this node; see [`DurableCib::open`] and [`Agents::open`].
     ///
     /// # Errors
-    /// As those.
+    /// When either of those calls fails.
     pub fn open(
         cluster: &Cluster,
         me: u32,
@@ -49,7 +49,8 @@ impl Daemon {
         Ok(Daemon { agents: Agents::open(&cib, config)?, epoch: cib.epoch(), cib })
     }
 
-    /// Makes `ocf:rust:NAME` an agent; see [`Agents::register`]. Call it before the first turn.
+    /// Registers a resource agent written in Rust as `ocf:rust:NAME`; see [`Agents::register`]. Call it before the
+    /// first [`Daemon::turn`].
     pub fn register<R: Resource>(&mut self, name: &str, new: impl Fn() -> R + Send + 'static) {
         self.agents.register(name, new);
     }
@@ -59,10 +60,11 @@ impl Daemon {
         &mut self.cib
     }
 
-    /// Waits until something happens or `longest` has passed, and handles it. Call it again without delay.
+    /// Runs one iteration of the daemon's main loop: waits up to `longest` for input or a timer, handles it, and
+    /// returns the resulting events. Call it again without delay.
     ///
     /// # Errors
-    /// When the daemon cannot go on. End the process then; the other nodes fence this one.
+    /// When the daemon cannot continue. The process must then exit, and the other nodes will fence this node.
     pub fn turn(&mut self, longest: Option<Duration>) -> Result<Vec<Event>, Error> {
         let Daemon { cib, agents, epoch } = self;
         wait_for(cib, agents, longest.into_iter().chain([cib.timeout()]).min())?;

@@ -16,7 +16,7 @@ use crate::coordinator::{Coordinator, Log};
 use crate::ledger::{Change, Command, Ledger};
 use crate::{ConfigureError, Error, Order, Report, attributes, configuration};
 
-/// The result of an administrator's change, once the cluster has decided it.
+/// The future result of an administrator's change, available once the cluster has committed or refused it.
 pub type PendingChange = Pending<Result<(), ConfigureError>>;
 
 /// A CIB that all nodes keep on disk, with the status of nodes and resources kept up to date.
@@ -105,9 +105,9 @@ fn configuration_text(cib: &Document) -> String {
 }
 
 impl DurableCib {
-    /// Opens node `me`; see [`Node::open`]. A new cluster begins with the `cib` of the lowest id.
+    /// Opens node `me`; see [`Node::open`]. A new cluster starts with the `cib` passed on the node with the lowest id.
     ///
-    /// After that the stored CIB counts, and a `cib` that differs from it gives an [`Event::Warning`].
+    /// From then on the stored CIB is used, and passing a different `cib` only causes an [`Event::Warning`].
     ///
     /// # Errors
     /// When the CIB is invalid or lists other nodes than the cluster, or the log cannot be opened.
@@ -131,7 +131,7 @@ impl DurableCib {
         &mut self.coordinator.log.node
     }
 
-    /// The CIB as this node has it.
+    /// This node's copy of the CIB.
     pub fn document(&self) -> impl Deref<Target = Document> {
         DocumentOf(self.coordinator.log.ledger())
     }
@@ -151,12 +151,12 @@ impl DurableCib {
         attributes::get(&self.document(), node, name).map(str::to_owned)
     }
 
-    /// The leader and the nodes.
+    /// This node's view of the cluster: the leader and the nodes.
     pub fn status(&self) -> &Status {
         self.coordinator.log.node.status()
     }
 
-    /// See [`Node::leadership`].
+    /// The fencing token of the current leadership period, if this node is the leader now; see [`Node::leadership`].
     pub fn leadership(&self) -> Option<FencingToken> {
         self.coordinator.log.node.leadership()
     }
@@ -166,7 +166,8 @@ impl DurableCib {
         self.warning.take().or_else(|| self.node().next_event())
     }
 
-    /// The longest time to wait for the descriptor before the next [`DurableCib::turn`].
+    /// How long an event loop may wait for this value's file descriptor to become readable before it must call
+    /// [`DurableCib::turn`].
     pub fn timeout(&self) -> Duration {
         self.coordinator.log.node.timeout().min(self.coordinator.timeout())
     }
@@ -205,12 +206,13 @@ impl DurableCib {
         Ok(())
     }
 
-    /// The next action for this node. Each is returned once, and must be answered with a report.
+    /// The next action that the leader has assigned to this node. Each action is returned once, and its result must be
+    /// passed to `report`.
     pub fn next_order(&mut self) -> Option<Order> {
         self.coordinator.next_order()
     }
 
-    /// Records a result or an attribute on all nodes.
+    /// Records an action's result or a node attribute change in the CIB of all nodes.
     ///
     /// # Errors
     /// When 4,096 reports are already waiting for quorum.
@@ -224,8 +226,8 @@ impl DurableCib {
         self.coordinator.wants_plan()
     }
 
-    /// Begins a transition that was planned for [`DurableCib::document`] with no turn or report since. It is dropped
-    /// unless [`DurableCib::wants_plan`] still holds.
+    /// Starts executing a transition. It must have been calculated from the current [`DurableCib::document`], with no
+    /// call to `turn` or `report` since. The transition is discarded unless [`DurableCib::wants_plan`] is still true.
     ///
     /// # Errors
     /// As [`DurableCib::report`].
@@ -255,7 +257,8 @@ impl DurableCib {
         self.propose_configuration(cib, None)
     }
 
-    /// Changes the configuration as this node has it. The result is [`ConfigureError::Conflict`] if that was stale.
+    /// Edits this node's copy of the configuration, and submits the result to the cluster. The change fails with
+    /// [`ConfigureError::Conflict`] if that copy was out of date.
     ///
     /// # Errors
     /// When the edited CIB is invalid.
@@ -278,7 +281,8 @@ impl DurableCib {
         Ok(self.node().propose(&command))
     }
 
-    /// See [`Node::add_node`]. Name the node in the CIB afterwards: a node that the CIB names is fenced while absent.
+    /// Adds a node to the cluster; see [`Node::add_node`]. Add the node to the CIB only afterwards, because a node that
+    /// is in the CIB is fenced while it is absent.
     ///
     /// # Errors
     /// When an earlier node with this id has not been fenced.
@@ -291,7 +295,7 @@ impl DurableCib {
         Ok(self.node().add_node(id, address))
     }
 
-    /// See [`Node::replace_node`].
+    /// Replaces a cluster node with a process that has an empty state directory; see [`Node::replace_node`].
     ///
     /// # Errors
     /// When the node has not been fenced: its old host could still be running resources.
@@ -304,7 +308,7 @@ impl DurableCib {
         Ok(self.node().replace_node(id, address))
     }
 
-    /// See [`Node::remove_node`].
+    /// Removes a node from the cluster; see [`Node::remove_node`].
     ///
     /// # Errors
     /// When the node has not been fenced.

@@ -4,13 +4,14 @@
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The CIB is invalid, does not match the cluster, or asks for what only `node-daemon` does.
+    /// The CIB is invalid, does not match the cluster's nodes, or uses a feature that only the full `node-daemon`
+    /// supports.
     #[error("cannot use the CIB: {0}")]
     Cib(String),
     /// The configuration of fence devices or topology is invalid.
     #[error(transparent)]
     Fencing(#[from] fencing::fencer::ConfigurationError),
-    /// A node or a fence device has a name that the fencer does not take.
+    /// The name of a node or fence device is not valid for the fencer.
     #[error(transparent)]
     Name(#[from] fencing::name::NameError),
     /// The cluster member failed to start or cannot continue.
@@ -25,7 +26,7 @@ pub enum Error {
     /// A manually created action has an invalid name or parameter.
     #[error("invalid action: {0}")]
     Order(String),
-    /// An operation was not queued.
+    /// The executor refused to queue a resource operation.
     #[error(transparent)]
     Executor(#[from] lrm::executor::ExecuteError),
     /// A system call failed.
@@ -37,7 +38,8 @@ pub enum Error {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConfigureError {
-    /// The CIB is invalid or asks for what only `node-daemon` does, or the resource does not exist.
+    /// The CIB is invalid or uses a feature that only the full `node-daemon` supports, or the named resource does not
+    /// exist.
     #[error("invalid change: {0}")]
     Invalid(String),
     /// Another change to the configuration was committed first.

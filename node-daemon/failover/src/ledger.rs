@@ -1,7 +1,8 @@
-//! The state that all members share: the CIB, tenures and claims, and the pending orders. No I/O.
+//! The ledger, the replicated state that all members share: the CIB, the pending actions, and the tenures (periods in
+//! which a node may be running resources) and claims (permissions to run a resource on a node). No I/O.
 //!
-//! A durable cluster stores the ledger and its changes as CBOR, so their fields and variants keep their names, and new
-//! fields need defaults.
+//! A durable cluster stores the ledger and its changes as CBOR, so their fields and variants must keep their names, and
+//! new fields need defaults.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -86,20 +87,20 @@ pub(crate) struct Ledger {
     #[serde(with = "as_xml")]
     pub cib: Document,
     pub names: BTreeMap<u32, String>,
-    /// Grows with each change that takes effect.
+    /// The version of the replicated cluster state, which increases with each change that takes effect.
     pub version: u64,
-    /// Grows with each change of the configuration.
+    /// The version of the configuration, which increases with each configuration change.
     pub epoch: u64,
     tenures: Table,
     /// Nodes that have joined, and were neither lost nor fenced since.
     up: BTreeSet<u32>,
     /// The process of each node whose operations the CIB's history describes.
     processes: BTreeMap<u32, u64>,
-    /// By the version that they made.
+    /// The pending actions, each keyed by the version of the replicated state that issuing it produced.
     pub orders: BTreeMap<u64, Pending>,
-    /// The keys of the latest transition's refused orders.
+    /// The keys of the latest transition's actions that were refused permission to run.
     pub refused: BTreeSet<String>,
-    /// Failures of fencing since a node last joined or was fenced.
+    /// The number of failed fencing attempts since a node last joined or was fenced.
     pub failed_fencings: usize,
     /// The transition under way, until something happens that it has not planned.
     transition: Option<Basis>,
@@ -122,7 +123,8 @@ impl Ledger {
         }
     }
 
-    /// Whether orders of a transition are accepted.
+    /// Whether actions of the transition identified by `basis` are accepted: it must be the transition in progress, or
+    /// be calculated from the current version of the state.
     pub fn accepts(&self, basis: Basis) -> bool {
         self.version == basis.version || self.transition == Some(basis)
     }
@@ -132,7 +134,7 @@ impl Ledger {
         self.up.iter().copied()
     }
 
-    /// Whether this process of the node is up.
+    /// Whether `node` is up, and joined with the daemon process that `start` identifies rather than an earlier one.
     pub fn has_joined(&self, node: u32, start: u64) -> bool {
         self.up.contains(&node) && self.processes.get(&node) == Some(&start)
     }
@@ -142,7 +144,7 @@ impl Ledger {
         self.processes.contains_key(&node)
     }
 
-    /// Whether a node that is up has yet to finish an order.
+    /// Whether any node that is up still has a pending action.
     pub fn is_busy(&self) -> bool {
         self.orders.values().any(|pending| self.up.contains(&pending.order.node))
     }
@@ -177,7 +179,8 @@ impl Ledger {
         Ok(())
     }
 
-    /// False for an attribute that has this value already, as when each monitor sets a promotion score.
+    /// Whether a node's report would change the replicated state. False for an attribute that already has the reported
+    /// value, as when each monitor sets the same promotion score.
     pub fn is_news(&self, node: u32, ending: &Ending) -> bool {
         let Ending::Attribute { name, value } = ending else { return true };
         attributes::get(&self.cib, node, name) != value.as_deref()

@@ -53,9 +53,10 @@ pub enum OrderKind<'o> {
     Action(&'o str),
     /// Cancel the recurring operation with this interval.
     Cancel(Duration),
-    /// Clear the resource's failures. No agent runs; sending the report has that effect.
+    /// Clear the resource's failures. No agent runs; the failures are cleared when the action's result is reported.
     ClearFailures,
-    /// Cancel the resource's recurring operations; the report deletes its history.
+    /// Cancel the resource's recurring operations. Its operation history is deleted when the action's result is
+    /// reported.
     DeleteHistory,
     /// Reboot the node with this name.
     Reboot(&'o str),
@@ -67,8 +68,8 @@ impl Order {
     /// Creates an action outside any transition, for testing a [`Resource`](crate::Resource) or an executor of your
     /// own.
     ///
-    /// It has no claim, and a timeout of 20 s. `agent` is written like `ocf:rust:Web`; fencing actions ignore it and
-    /// `resource`.
+    /// The action has a timeout of 20 s, and no claim (permission to run a resource on a node) is requested for it.
+    /// `agent` has the form `ocf:rust:Web`; fencing actions ignore `agent` and `resource`.
     ///
     /// # Errors
     /// When a name or parameter is invalid.

@@ -7,18 +7,19 @@ use lrm::outcome::OcfExit;
 
 use crate::report::Ending;
 
-/// Any error. Its text is recorded as the reason of the failure.
+/// The error type of a resource agent written in Rust. The error's text is recorded as the reason for the failure.
 pub type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// The state of a resource, as found by a monitor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Activity {
-    /// Nothing of the resource is active. The cluster may then start it elsewhere, so return an error if in doubt.
+    /// No part of the resource is active. The cluster may then start it elsewhere, so a monitor that is unsure must
+    /// return an error instead.
     Stopped,
-    /// It runs, and is not promoted.
+    /// The resource is running, and is not promoted.
     Running,
-    /// It runs as the promoted instance.
+    /// The resource is running in the promoted role.
     Promoted,
 }
 
@@ -38,21 +39,24 @@ impl Activity {
 /// that has timed out cannot be interrupted and later operations wait for it; if the stop times out too, the node is
 /// fenced.
 pub trait Resource: Send + 'static {
-    /// Returns once the resource runs. It must succeed if it runs already.
+    /// Starts the resource, and returns once it is running. It must succeed if the resource is already running.
     fn start(&mut self, context: &mut Context) -> Result<(), Failure>;
 
-    /// Returns once nothing of the resource is active. It must succeed if nothing was.
+    /// Stops the resource, and returns once no part of it is active. It must succeed if the resource is already
+    /// stopped.
     fn stop(&mut self, context: &mut Context) -> Result<(), Failure>;
 
-    /// Called once after the daemon starts, and then at the interval of each `monitor` operation in the CIB.
+    /// Checks the resource's state. Called once after the daemon starts, and then at the interval of each `monitor`
+    /// operation in the CIB.
     fn monitor(&mut self, context: &mut Context) -> Result<Activity, Failure>;
 
-    /// For a promotable clone. Only an instance with a [score](Context::set_promotion_score) is promoted.
+    /// Promotes this instance of a promotable clone. Only an instance with a [promotion
+    /// score](Context::set_promotion_score) is promoted.
     fn promote(&mut self, context: &mut Context) -> Result<(), Failure> {
         Err(format!("{} does not implement promote", context.resource()).into())
     }
 
-    /// For a promotable clone.
+    /// Demotes this instance of a promotable clone.
     fn demote(&mut self, context: &mut Context) -> Result<(), Failure> {
         Err(format!("{} does not implement demote", context.resource()).into())
     }
@@ -87,7 +91,8 @@ impl Context {
         self.attributes.push(crate::Report::attribute(name, value).0);
     }
 
-    /// The instance with the highest score is promoted, and one with `None` never.
+    /// Sets this instance's promotion score. The instance with the highest score is promoted; one with `None` is never
+    /// promoted.
     pub fn set_promotion_score(&mut self, score: Option<i32>) {
         let name = format!("master-{}", self.resource);
         self.set_attribute(&name, score.map(|score| score.to_string()).as_deref());

@@ -42,13 +42,14 @@ impl Run {
         Run { basis, executor, awaited: BTreeMap::new(), rules: None }
     }
 
-    /// Whether nothing is left to wait for after [`Run::advance`].
+    /// Whether the transition has no action left to issue or to wait for, as of the last [`Run::advance`].
     pub fn is_complete(&self) -> bool {
         self.awaited.is_empty()
     }
 
-    /// The orders that are due. The ledger must have seen all earlier ones and still accept this transition: then
-    /// an order that is no longer open has succeeded or was refused.
+    /// Returns the transition's actions that are ready to be issued. `ledger`, the replicated state, must already
+    /// include all actions issued earlier and must still accept this transition; an action that is no longer pending
+    /// there has then succeeded or been refused.
     pub fn advance(&mut self, ledger: &Ledger, now: DateTime) -> Vec<Change> {
         self.awaited.retain(|key, action| {
             let is_open = ledger.orders.values().any(|pending| pending.order.key == *key);

@@ -52,8 +52,8 @@ impl Log for RingLog {
 }
 
 impl SharedCib {
-    /// Starts node `me`; see [`Member::start`]. A new cluster begins when all its nodes are there, with the `cib` of
-    /// the lowest id. A node that joins later takes over the cluster's.
+    /// Starts node `me`; see [`Member::start`]. A new cluster starts when all its nodes are present, with the `cib`
+    /// passed on the node with the lowest id. A node that joins later adopts the cluster's CIB.
     ///
     /// # Errors
     /// When the CIB is invalid or lists other nodes than the cluster, or the member cannot start.
@@ -70,7 +70,7 @@ impl SharedCib {
         Ok(SharedCib(Coordinator::new(RingLog { replica, proposed: None }, me)))
     }
 
-    /// The CIB as this member has it.
+    /// This node's copy of the CIB.
     pub fn document(&self) -> &Document {
         &self.0.log.replica.state().cib
     }
@@ -85,12 +85,13 @@ impl SharedCib {
         self.0.log.replica.member()
     }
 
-    /// See [`Replica::take_trouble`].
+    /// Takes the latest operator warning since the last call; see [`Replica::take_trouble`].
     pub fn take_trouble(&mut self) -> Option<String> {
         self.0.log.replica.take_trouble()
     }
 
-    /// The longest time to wait for the descriptor before the next [`SharedCib::turn`].
+    /// How long an event loop may wait for this value's file descriptor to become readable before it must call
+    /// [`SharedCib::turn`].
     pub fn timeout(&self) -> Option<Duration> {
         self.0.log.replica.timeout().into_iter().chain([self.0.timeout()]).min()
     }
@@ -107,15 +108,16 @@ impl SharedCib {
         self.0.turn()
     }
 
-    /// The next action for this node. Each is returned once, and must be answered with a report.
+    /// The next action that the leader has assigned to this node. Each action is returned once, and its result must be
+    /// passed to `report`.
     pub fn next_order(&mut self) -> Option<Order> {
         self.0.next_order()
     }
 
-    /// Records a result on all members. Without quorum it waits.
+    /// Records an action's result in the CIB of all members. Without quorum, the result is queued until quorum returns.
     ///
     /// # Errors
-    /// When more results wait than a [`Replica`] queues.
+    /// When the underlying [`Replica`]'s queue of pending changes is full.
     pub fn report(&mut self, report: Report) -> Result<(), Error> {
         self.0.report(report)
     }
@@ -126,8 +128,8 @@ impl SharedCib {
         self.0.wants_plan()
     }
 
-    /// Begins a transition that was planned for [`SharedCib::document`] with no turn or report since. It is dropped
-    /// unless [`SharedCib::wants_plan`] still holds.
+    /// Starts executing a transition. It must have been calculated from the current [`SharedCib::document`], with no
+    /// call to `turn` or `report` since. The transition is discarded unless [`SharedCib::wants_plan`] is still true.
     pub fn carry_out(&mut self, transition: Transition) -> Result<(), Error> {
         self.0.carry_out(transition)
     }

@@ -1,4 +1,4 @@
-//! The clock and the wait of a program that has no event loop of its own.
+//! The current time and a blocking wait, for a failover daemon that has no event loop of its own.
 
 use std::io;
 use std::os::fd::AsFd;
@@ -10,12 +10,12 @@ use rustix::io::Errno;
 
 use crate::{Agents, SharedCib};
 
-/// The present time in UTC, for plans.
+/// The current time in UTC, to pass to the scheduler.
 pub fn now() -> DateTime {
     DateTime::from_epoch(UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().cast_signed(), 0)
 }
 
-/// Blocks until `cib` or `agents` needs a turn, or a signal arrives.
+/// Blocks until `cib` or `agents` has work for its `turn` method, or a signal arrives.
 pub fn wait(cib: &SharedCib, agents: &Agents) -> io::Result<()> {
     wait_for(cib, agents, cib.timeout())
 }

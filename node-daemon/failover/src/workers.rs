@@ -1,4 +1,4 @@
-//! Runs the operations of Rust resources, on one thread for each resource, and keeps their timeouts.
+//! Runs the operations of resource agents written in Rust, on one thread per resource, and enforces their timeouts.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};

@@ -1,4 +1,4 @@
-//! The client side of a connection, as our CLI tools use it.
+//! The client side of an IPC connection to a cluster daemon, as the CLI tools use it.
 
 use std::io::{self, Read, Write};
 use std::os::fd::AsRawFd;
@@ -47,7 +47,7 @@ pub enum ClientError {
     /// The server closed the connection.
     #[error("the server has closed the connection")]
     Closed,
-    /// No answer in time.
+    /// The server did not answer within this timeout.
     #[error("timed out: no answer within {} s", .0.as_secs())]
     Timeout(Duration),
     /// Reading or writing failed.
@@ -59,7 +59,7 @@ const SETUP: Token = Token(0);
 const RESPONSE: Token = Token(1);
 const EVENT: Token = Token(2);
 
-/// A connection to an endpoint.
+/// A client's IPC connection to one endpoint of a cluster daemon.
 #[derive(Debug)]
 pub struct Client {
     poll: Poll,
@@ -122,7 +122,8 @@ impl Client {
         })
     }
 
-    /// Uses this header layout instead of the newest, for servers that support only that one.
+    /// Makes the client use this frame header layout instead of the newest, for servers that support only the older
+    /// layout.
     #[must_use]
     pub fn speaking(self, layout: Layout) -> Client {
         Client { layout, ..self }

@@ -1,4 +1,4 @@
-//! The services that clients connect to, and where their sockets are.
+//! The IPC endpoints of a node's daemons, and the addresses of their sockets.
 
 use std::fmt;
 use std::os::linux::net::SocketAddrExt;
@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 /// An IPC endpoint of one of the node's daemons.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Endpoint {
-    /// The CIB, to read and write.
+    /// The CIB manager's read-write endpoint.
     CibWrite,
-    /// The CIB, without privileged operations.
+    /// The CIB manager's read-only endpoint, which allows no privileged operations.
     CibRead,
-    /// As [`Endpoint::CibWrite`], for daemons.
+    /// A second read-write endpoint of the CIB manager, intended for daemons; it behaves like [`Endpoint::CibWrite`].
     CibShared,
     /// The fencer: fencing requests and notifications.
     Fencer,
@@ -27,7 +27,7 @@ pub enum Endpoint {
 }
 
 impl Endpoint {
-    /// Every endpoint, for the start of the listeners.
+    /// All IPC endpoints, for example to open a listener on each.
     pub const ALL: [Endpoint; 8] = [
         Endpoint::CibWrite,
         Endpoint::CibRead,
@@ -91,7 +91,7 @@ impl Place {
         }
     }
 
-    /// The directory under which connections get directories of their own.
+    /// The parent directory in which the server creates a private subdirectory for each client connection.
     pub fn connections(&self) -> &Path {
         match self {
             Place::Namespace => Path::new("/dev/shm"),
@@ -118,8 +118,8 @@ impl Place {
         }
     }
 
-    /// The address of one of a connection's datagram sockets. These addresses are always abstract, and are derived from
-    /// the name of a directory that no other user can create.
+    /// The address of one of a connection's datagram sockets. It is always an abstract Unix socket address, derived
+    /// from the name of the connection's directory, which no other user can create.
     ///
     /// # Errors
     /// When the name is too long for a socket.

@@ -5,7 +5,7 @@
 
 use thiserror::Error;
 
-/// Bytes of the header.
+/// The length of an IPC frame header, in bytes.
 pub const HEADER_LENGTH: usize = 40;
 
 /// The message id with which a client announces that it disconnects.
@@ -17,7 +17,7 @@ const VERSION: u8 = 1;
 pub mod flag {
     /// The text is compressed (old layout).
     pub const COMPRESSED: u32 = 0x1;
-    /// The connection is proxied: everything is answered as an event.
+    /// The client's connection is proxied, so all replies to it are sent as events.
     pub const PROXIED: u32 = 0x100;
     /// The client waits for a response.
     pub const RESPONSE_WANTED: u32 = 0x200;
@@ -51,7 +51,7 @@ pub enum FrameError {
     Length {
         /// The actual length, in bytes.
         has: usize,
-        /// Bytes that the header announces.
+        /// The frame length that the header declares, in bytes.
         says: i64,
     },
     /// The header fits neither of the two layouts.
@@ -59,18 +59,19 @@ pub enum FrameError {
     Version,
 }
 
-/// One message, or a part of it.
+/// One IPC frame: a header and a payload, which is a whole message or one part of a multipart message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Frame<'b> {
     /// The id of the request; a response repeats it.
     pub id: i32,
-    /// See the module [`flag`].
+    /// The frame's flag bits, as defined in the module [`flag`].
     pub flags: u32,
     /// The layout in which the header is written.
     pub layout: Layout,
-    /// Number of the part, from 0.
+    /// The index of this frame within a multipart message, from 0.
     pub part: u16,
-    /// Length of the text with its NUL once decompressed (old layout).
+    /// The length of a compressed payload after decompression, in bytes including the final NUL. Only the old header
+    /// layout has it.
     pub expanded: u32,
     /// The bytes after the header.
     pub payload: &'b [u8],
@@ -83,7 +84,7 @@ fn u32_at(bytes: &[u8], at: usize) -> u32 {
 }
 
 impl<'b> Frame<'b> {
-    /// The id of a message, even one that has no full header.
+    /// Reads the message id from the start of a frame, even if the header is incomplete.
     pub fn id_of(bytes: &[u8]) -> Option<i32> {
         (bytes.len() >= 4).then(|| u32_at(bytes, 0) as i32)
     }
@@ -124,7 +125,7 @@ impl<'b> Frame<'b> {
         Ok(frame)
     }
 
-    /// Header and text, as they are sent.
+    /// Encodes the frame's header and payload in wire format.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = vec![0; HEADER_LENGTH];
         let mut put = |at: usize, bytes: &[u8]| out[at..at + bytes.len()].copy_from_slice(bytes);

@@ -1,4 +1,4 @@
-//! The handshake of a connection.
+//! The libqb-compatible handshake with which a client opens an IPC connection.
 
 use thiserror::Error;
 
@@ -8,7 +8,7 @@ pub const REQUEST_LENGTH: usize = 24;
 /// The length of the server's handshake answer, in bytes.
 pub const ANSWER_LENGTH: usize = 12_328;
 
-/// The lowest message size limit that a server agrees to, in bytes. It equals Pacemaker's buffer size.
+/// The smallest maximum message size that a server negotiates, in bytes. It equals Pacemaker's IPC buffer size.
 pub const MESSAGE_SIZE: u32 = 131_072;
 
 /// Largest message size a client can ask for.
@@ -35,7 +35,7 @@ pub enum HandshakeError {
     /// The server offers a transport that the client does not support.
     #[error("the server offers IPC transport {0}, which this client does not support")]
     Transport(i32),
-    /// A name is not NUL-terminated text.
+    /// A file or socket name in the handshake answer is not NUL-terminated text.
     #[error("a name in the handshake is not NUL-terminated text")]
     Name,
 }
@@ -54,7 +54,7 @@ pub struct Request {
 }
 
 impl Request {
-    /// The request as it is sent.
+    /// Encodes the handshake request in wire format.
     pub fn encode(self) -> [u8; REQUEST_LENGTH] {
         let mut out = [0; REQUEST_LENGTH];
         out[0..4].copy_from_slice(&AUTHENTICATE.to_ne_bytes());
@@ -86,7 +86,7 @@ impl Request {
 /// The handshake answer of a server that accepts the client and uses datagram sockets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Answer {
-    /// Bytes of the largest message that the server takes.
+    /// The maximum message size that the server accepts, in bytes.
     pub message_size: u32,
     /// Identifies the connection; clients ignore it.
     pub token: u64,
@@ -97,7 +97,7 @@ pub struct Answer {
 }
 
 impl Answer {
-    /// The answer as it is sent.
+    /// Encodes the handshake answer in wire format.
     pub fn encode(&self) -> Vec<u8> {
         accepted(self.message_size, self.token, &[self.control.clone(), self.base.clone()])
     }
@@ -117,10 +117,10 @@ impl Answer {
     }
 }
 
-/// The answer of a server that shares memory with its clients.
+/// The handshake answer of a server that accepts the client and uses shared-memory ring buffers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemoryAnswer {
-    /// Bytes of the largest message that the server takes.
+    /// The maximum message size that the server accepts, in bytes.
     pub message_size: u32,
     /// Identifies the connection; clients ignore it.
     pub token: u64,
@@ -129,7 +129,7 @@ pub struct MemoryAnswer {
 }
 
 impl MemoryAnswer {
-    /// The answer as it is sent.
+    /// Encodes the handshake answer in wire format.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = accepted(self.message_size, self.token, &self.names);
         out[24..28].copy_from_slice(&SHARED_MEMORY.to_ne_bytes());

@@ -3,18 +3,18 @@
 /// The credentials of a connection's peer, as the kernel reports them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Credentials {
-    /// Id of the process.
+    /// The process id of the connection's peer.
     pub pid: i32,
-    /// Id of its user.
+    /// The user id of the peer process.
     pub uid: u32,
-    /// Id of its group.
+    /// The group id of the peer process.
     pub gid: u32,
 }
 
 /// The identity and access rights of a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Access {
-    /// Id of the process.
+    /// The process id of the connection's peer.
     pub pid: i32,
     /// The user's name, or a placeholder if the user has none.
     pub user: String,

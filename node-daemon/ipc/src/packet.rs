@@ -2,17 +2,18 @@
 
 use bytes::Bytes;
 
-/// A message in two pieces, so that many clients can get the same long body without copies of it.
+/// An IPC message split into a per-client head and a shared body, so that many clients can be sent the same large body
+/// without copying it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Packet {
-    /// The first bytes, made for one client.
+    /// The start of the message, which is specific to one client.
     pub head: Vec<u8>,
-    /// The bytes that follow, which many packets can share.
+    /// The rest of the message, which packets for many clients can share.
     pub body: Bytes,
 }
 
 impl Packet {
-    /// The length of both pieces together, in bytes.
+    /// The length of the whole message, head and body, in bytes.
     pub fn len(&self) -> usize {
         self.head.len() + self.body.len()
     }

@@ -39,7 +39,7 @@ pub enum MessageError {
         /// The size limit, in bytes.
         limit: usize,
     },
-    /// Not UTF-8, or no NUL at the end.
+    /// The message text is not valid UTF-8, or lacks the terminating NUL.
     #[error("IPC message is not NUL-terminated UTF-8 text")]
     NotText,
     /// Decompression failed, or did not yield the declared length.
@@ -52,11 +52,11 @@ pub enum MessageError {
 pub struct Message {
     /// The message id that the client assigned.
     pub id: i32,
-    /// Flags of the last frame.
+    /// The header flags of the message's last frame.
     pub flags: u32,
-    /// The layout of its frames; an answer has the same.
+    /// The header layout of the message's frames. The response uses the same layout.
     pub layout: Layout,
-    /// Text, without the NUL.
+    /// The message text, without the terminating NUL.
     pub text: String,
 }
 
@@ -81,7 +81,7 @@ impl Assembly {
         taken
     }
 
-    /// Bytes of the message that is not complete yet.
+    /// The number of bytes buffered for the multipart message that is still incomplete.
     pub fn held(&self) -> usize {
         self.text.len()
     }

@@ -57,7 +57,7 @@ impl From<RingError> for io::Error {
     }
 }
 
-/// One end of a ring.
+/// The reading or writing end of a shared-memory ring buffer.
 #[derive(Debug)]
 pub struct Ring {
     header: Mapping,
@@ -85,7 +85,7 @@ fn names(name: &str) -> [String; 2] {
 
 impl Ring {
     /// Creates a ring buffer as two new files with the path prefix `name`. Their memory is allocated up front, because
-    /// a client would crash on a failed page fault. `own` sets their ownership.
+    /// a client would crash if a page could not be allocated later. The callback `own` sets the files' ownership.
     ///
     /// # Errors
     /// When the files cannot be created, or there is not enough memory.

@@ -1,4 +1,4 @@
-//! A client of services that share memory with their clients, as those of corosync do.
+//! An IPC client for servers that use shared-memory ring buffers, as corosync's services do.
 
 use std::io::{Read, Write};
 use std::os::unix::net::UnixStream;

@@ -1,4 +1,4 @@
-//! Senders and recipients of envelopes.
+//! The addresses of subsystems: the senders and recipients of messages.
 
 use std::fmt;
 
@@ -9,15 +9,15 @@ use serde::{Deserialize, Serialize};
 #[doc(alias = "subsystem")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Room {
-    /// Ordered messages, membership and quorum.
+    /// The messaging subsystem, which provides totally ordered messages, membership and quorum.
     Messaging,
-    /// This node's replica of the CIB.
+    /// The CIB manager, which holds this node's replica of the CIB.
     Cib,
-    /// Transient node attributes.
+    /// The attribute manager, which holds transient node attributes.
     Attributes,
-    /// Runs the agents of resources.
+    /// The executor, which runs resource agents.
     Executor,
-    /// Fences nodes.
+    /// The fencer, which fences nodes.
     Fencer,
     /// The scheduler, which calculates transitions from the CIB.
     Scheduler,
@@ -88,16 +88,16 @@ impl fmt::Display for Room {
 pub struct Address {
     /// Id of the node.
     pub node: NodeId,
-    /// Subsystem of that node.
+    /// The subsystem on the addressed node.
     pub room: Room,
 }
 
-/// Where an envelope goes.
+/// The recipient of a message between subsystems: a subsystem on this node, on one given node, or on all nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Target {
     /// A subsystem of the sender's node.
     Here(Room),
-    /// A subsystem of one node. The message is ordered with the messages sent to all nodes.
+    /// A subsystem of one given node. The message is delivered in the same total order as messages to all nodes.
     Node(NodeId, Room),
     /// A subsystem of all nodes, the sender's included, in total order.
     All(Room),

@@ -1,4 +1,5 @@
-//! Counts running resources. The client that starts a trial and the DC that ends it must count alike.
+//! Counts the running resources in a CIB, for trial changes (`apply --try`), which are reverted if resources fail to
+//! run. The client that starts a trial and the DC that evaluates it share this code, so that their counts agree.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +41,7 @@ pub fn census(cib: &Document, now: DateTime) -> Census {
     }
 }
 
-/// The primitives that a resource consists of.
+/// All primitive resources in `resource`, which may be a group, a clone, a bundle or itself a primitive.
 pub fn primitives(resource: &ResourceStatus) -> Vec<&PrimitiveStatus> {
     match resource {
         ResourceStatus::Primitive(primitive) => vec![primitive],

@@ -1,10 +1,10 @@
-//! The binary encoding of envelopes and their parts.
+//! The binary encoding of envelopes (addressed messages between subsystems) and their parts.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// Longest encoded envelope. A CIB of tens of megabytes fits; a length beyond it is an error of the
-/// sender.
+/// The maximum size of an encoded message between subsystems, in bytes. It is enough for a CIB of tens of megabytes; a
+/// longer message is a sender error.
 pub const MAX_FRAME: usize = 64 << 20;
 
 /// Why an envelope could not be encoded or decoded.
@@ -16,7 +16,7 @@ pub enum FrameError {
     /// Decoding failed.
     #[error("undecodable message of {length} bytes: {source}")]
     Undecodable {
-        /// Bytes of the envelope.
+        /// The size of the envelope that could not be decoded, in bytes.
         length: usize,
         /// The decoder's error.
         source: postcard::Error,

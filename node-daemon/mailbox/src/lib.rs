@@ -81,12 +81,12 @@ pub const PACEMAKER: &str = "3.0.1";
 /// storing operation history.
 pub const SMALL_CLUSTER: usize = 16;
 
-/// A message between subsystems, with its sender and recipient.
+/// A message between subsystems, with its sender and recipient addresses.
 #[derive(Debug, Clone, serde::Serialize, serde::Deserialize)]
 pub struct Envelope {
-    /// The subsystem that sends it.
+    /// The node and subsystem that sent the message.
     pub from: Address,
-    /// The subsystem that gets it, at one node or at several.
+    /// The subsystem that receives the message, on one node or on several.
     pub to: Target,
     /// The message itself.
     pub body: Body,
@@ -95,7 +95,7 @@ pub struct Envelope {
 /// The effects that a subsystem requests: envelopes to send, and possibly its own exit.
 #[derive(Debug, Default)]
 pub struct Outputs {
-    /// Envelopes to be delivered, in order.
+    /// The messages that the subsystem wants sent, each with its recipient, in order.
     pub envelopes: VecDeque<(Target, Body)>,
     /// The exit reason, if the subsystem has exited.
     pub ended: Option<Ending>,
@@ -116,22 +116,22 @@ pub enum Ending {
 }
 
 impl Outputs {
-    /// Sends to a subsystem of this node.
+    /// Sends a message to a subsystem of this node.
     pub fn here(&mut self, room: Room, body: impl Into<Body>) {
         self.envelopes.push_back((Target::Here(room), body.into()));
     }
 
-    /// Sends to a subsystem of one node.
+    /// Sends a message to a subsystem of the given node.
     pub fn node(&mut self, node: NodeId, room: Room, body: impl Into<Body>) {
         self.envelopes.push_back((Target::Node(node, room), body.into()));
     }
 
-    /// Sends to a subsystem of all nodes, this one included, in total order.
+    /// Sends a message to a subsystem on all nodes, including this one, in total order.
     pub fn all(&mut self, room: Room, body: impl Into<Body>) {
         self.envelopes.push_back((Target::All(room), body.into()));
     }
 
-    /// Answers an envelope's sender.
+    /// Sends a message to the subsystem at `to`, usually the sender of the message being handled.
     pub fn reply(&mut self, to: Address, body: impl Into<Body>) {
         self.envelopes.push_back((Target::Node(to.node, to.room), body.into()));
     }
@@ -142,7 +142,8 @@ impl Outputs {
     }
 }
 
-/// A state machine with a mailbox. See the [crate](self) for the drain contract.
+/// One component of a cluster node, such as the fencer: a state machine that receives and sends messages. The
+/// [crate](self) documentation describes how the caller must drive it and execute its outputs.
 pub trait Subsystem {
     /// Identifies this subsystem.
     fn room(&self) -> Room;

@@ -1,22 +1,22 @@
 //! Mutation testing: deliberate bugs that the simulation must detect. They exist only with the feature `mutations`. One
 //! is active at a time, and only in the thread that enables it.
 
-/// A deliberate bug that mutation tests enable, to verify that the simulation detects it.
+/// A deliberate bug that mutation tests enable, to verify that the cluster simulation detects it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mutation {
     /// The DC keeps scheduling and executing actions after a membership change, before quorum is recalculated.
     ActBeforeVerdict,
-    /// Fencing that failed counts as success.
+    /// Deliberate bug: failed fencing counts as successful.
     TrustFailedFencing,
-    /// The CIB chosen in a join replaces a node's CIB only if its version is not lower.
+    /// Deliberate bug: the CIB that the DC chooses in a join replaces a node's CIB only if its version is not lower.
     JoinByVersion,
-    /// A restarted node forgets the last quorate version of its CIB.
+    /// Deliberate bug: a restarted node forgets the last quorate version of its CIB.
     ForgetCertificate,
-    /// A DC does not detect other DCs.
+    /// Deliberate bug: a DC does not detect other DCs.
     IgnoreOtherDc,
     /// A lost node is treated as if it had shut down cleanly.
     ExpectLossOfAll,
-    /// A change that is delivered during a CIB sync is missing from the synced CIB.
+    /// Deliberate bug: a CIB change that is delivered during a CIB sync is missing from the synced CIB.
     ForgetOvertaken,
     /// A change of the CIB is acknowledged before the other nodes have it.
     AcknowledgeEarly,
@@ -70,17 +70,18 @@ pub const fn planted(_: Mutation) -> bool {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Mistake {
-    /// A new CIB file takes the place of the old one before it is synced.
+    /// Deliberate bug: a new CIB file replaces the old one before it is synced to disk.
     RenameBeforeSync,
-    /// The CIB is replaced before its journal exists.
+    /// Deliberate bug: the CIB file is replaced before the change journal for the new file exists.
     ReplaceBeforeJournal,
-    /// A record of the journal counts as durable before it is synced.
+    /// Deliberate bug: a record of the CIB journal counts as durable before it is synced to disk.
     JournalNotSynced,
-    /// A new CIB file counts as durable before its name is synced.
+    /// Deliberate bug: a new CIB file counts as durable before its directory entry is synced to disk.
     DirectoryNotSynced,
     /// A journal record is applied without verifying its digest.
     TrustTornRecord,
-    /// The result of an earlier transition confirms the action of the same number.
+    /// Deliberate bug: a result from an earlier transition confirms the current transition's action with the same
+    /// number.
     ConfirmByOldResult,
     /// A transition abort has too low a priority to block any action.
     AbortTooLow,
@@ -88,7 +89,7 @@ pub enum Mistake {
     KeepFencingTokens,
     /// A stop counts as complete as soon as it is sent.
     ConfirmWhenSent,
-    /// A join leaves the operation history from before the node's restart in the CIB.
+    /// Deliberate bug: when a restarted node joins, its operation history from before the restart stays in the CIB.
     JoinWithoutRemoval,
     /// A guest node counts as fenced before its VM or container was probed.
     GuestFencedUnseen,

@@ -11,7 +11,8 @@ use lrm::operation::{Action, Interval, Parameters, Request, RequestError, Resour
 
 use crate::{Acceptance, AgentName, Now, Operation};
 
-/// The history entry of a pending operation on a node; `None` for actions that the history omits.
+/// Builds the history entry that represents an operation while it is pending on a node; `None` for actions that are not
+/// recorded in the operation history.
 pub fn acceptance(
     now: Now,
     node: &str,
@@ -28,7 +29,7 @@ pub fn acceptance(
     })
 }
 
-/// The agent that an operation runs.
+/// The resource agent that an operation runs.
 ///
 /// # Errors
 /// When the agent name is invalid.
@@ -47,7 +48,7 @@ pub fn context<'c>(node: &'c str, metadata: Option<&'c AgentMetadata>) -> Histor
     }
 }
 
-/// The attributes of a history entry in their order.
+/// The XML attributes of an operation history entry, as ordered name-value pairs.
 pub fn attributes(entry: &HistoryEntry) -> Vec<(String, String)> {
     entry.attributes().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }

@@ -2,18 +2,18 @@
 
 use super::{Address, Envelope, FrameError, MAX_FRAME, Target, decode};
 
-/// An envelope whose body is still encoded.
+/// A message between subsystems whose addresses are decoded, but whose body is still encoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sealed {
-    /// The subsystem that sends it.
+    /// The node and subsystem that sent the message.
     pub from: Address,
-    /// The subsystem that gets it, at one node or at several.
+    /// The subsystem that receives the message, on one node or on several.
     pub to: Target,
-    /// The content, encoded.
+    /// The encoded message body.
     pub body: Vec<u8>,
 }
 
-/// An envelope in transit, whose body may or may not be decoded.
+/// A message in transit between subsystems, whose body may or may not be decoded.
 #[derive(Debug)]
 pub enum Parcel {
     /// The body is decoded, or was never encoded.
@@ -64,7 +64,7 @@ impl Sealed {
         bytes
     }
 
-    /// The bytes of the whole envelope.
+    /// Returns the whole encoded envelope: the addresses and the body.
     pub fn bytes(&self) -> Vec<u8> {
         self.after(Vec::new())
     }

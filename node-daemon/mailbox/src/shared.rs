@@ -1,4 +1,4 @@
-//! Transitions in envelopes: shared within a process, XML between processes.
+//! Passes transition graphs between subsystems: by reference within a process, and as XML between processes.
 
 use std::fmt;
 use std::ops::Deref;

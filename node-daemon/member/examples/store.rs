@@ -1,7 +1,8 @@
-//! Names and values that three processes share in memory, as written for release 0.1.0. `kv.rs` keeps them on disk.
+//! An in-memory key-value store that three processes share, using the API of release 0.1.0. `kv.rs` is the durable
+//! equivalent.
 //!
-//! `cargo run -p cluster-member --example store -- 1`, and 2 and 3 in other terminals. Type `colour=green` into one and
-//! `colour` into another.
+//! Run `cargo run -p cluster-member --example store -- 1`, and 2 and 3 in other terminals. Type `colour=green` into one
+//! and `colour` into another.
 #![allow(deprecated)]
 
 use std::collections::BTreeMap;

@@ -39,7 +39,7 @@ pub struct Standing {
     pub ring: u64,
     /// The members, ascending.
     pub members: Vec<NodeId>,
-    /// Whether the members are a majority, and all of them know that.
+    /// Whether the members form a majority of the nodes, and every member has learned that they do.
     pub quorate: bool,
     /// The leader; `None` without quorum.
     pub leader: Option<NodeId>,
@@ -165,7 +165,7 @@ impl Assembly {
         self.words.extend(postcard::to_stdvec(word).map(Bytes::from));
     }
 
-    /// The next protocol message to multicast to the group.
+    /// The next protocol message that the caller must multicast to the process group of all members.
     pub fn poll_word(&mut self) -> Option<Bytes> {
         self.words.pop_front()
     }
@@ -195,7 +195,8 @@ impl Assembly {
         }
     }
 
-    /// Handles an event of the CPG node, whose only connection must be the one to the members' group.
+    /// Handles an event from the underlying CPG (closed process group) node. That node must have only one connection:
+    /// the one to the process group of all members.
     pub fn handle(&mut self, now: Duration, event: &NodeEvent) {
         match event {
             NodeEvent::Configuration(configuration) => self.configure(now, configuration),

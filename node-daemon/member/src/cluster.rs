@@ -27,7 +27,7 @@ pub enum Unusable {
     /// Two nodes have the same address.
     #[error("nodes {0} and {1} have the same address, {2}")]
     SameAddress(NodeId, NodeId, SocketAddr),
-    /// An id is given to two nodes.
+    /// Two nodes have the same id.
     #[error("node {0} is listed twice")]
     SameId(NodeId),
     /// A node's address is not one that other nodes can send to.
@@ -38,7 +38,7 @@ pub enum Unusable {
     /// A ring setting, such as the token timeout, is out of range.
     #[error(transparent)]
     Ring(#[from] cpg::UnusableValue),
-    /// The key is too short or too long.
+    /// The cluster's shared authentication key is too short or too long.
     #[error("invalid cluster key: {0}")]
     Key(String),
     /// The quorum configuration is invalid.
@@ -46,7 +46,7 @@ pub enum Unusable {
     Votes(String),
 }
 
-/// The nodes of a cluster, with one vote each. The same on all of them.
+/// The cluster configuration: its nodes, with one vote each, and the shared key. It must be the same on all nodes.
 #[derive(Clone)]
 pub struct Cluster {
     secret: Vec<u8>,
@@ -83,12 +83,12 @@ impl Cluster {
         self
     }
 
-    /// The ids of its nodes.
+    /// The ids of the cluster's nodes.
     pub fn ids(&self) -> impl Iterator<Item = u32> {
         self.nodes.iter().map(|(id, _)| *id)
     }
 
-    /// How many nodes it has.
+    /// The number of nodes in the cluster.
     pub fn size(&self) -> usize {
         self.nodes.len()
     }

@@ -1,4 +1,5 @@
-//! The file `node-lists` in a member's state directory: the line `node-lists 1`, then one list of ids per line.
+//! Persists the node lists under which a member had quorum, in the file `node-lists` in its state directory. The file
+//! has the header line `node-lists 1`, then one list of node ids per line.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};

@@ -103,7 +103,7 @@ impl Member {
         self.me
     }
 
-    /// Waits until something happens or `longest` has passed, and handles it.
+    /// Runs one event loop iteration: waits up to `longest` for network input or a timer, and handles it.
     ///
     /// # Errors
     /// When the ring protocol fails.
@@ -152,7 +152,8 @@ impl Member {
         }
     }
 
-    /// The longest time to wait for the descriptor before the next [`Member::turn`].
+    /// How long an event loop may wait for this member's file descriptor to become readable before it must call
+    /// [`Member::turn`].
     pub fn timeout(&self) -> Option<Duration> {
         // Sending can deliver at once, and the descriptor does not show that.
         if self.assembly.has_events() {

@@ -1,8 +1,10 @@
-//! Quorum of a ring whose members were started with different node lists. No I/O.
+//! Calculates quorum when the members were started with different node lists, as while nodes are added or removed. No
+//! I/O.
 //!
-//! A member remembers each list under which it had quorum. Its vote counts only beside a majority of every list that it
-//! remembers or is configured with, so two partitions with an old and a new list cannot both have quorum. The old list
-//! is forgotten once a majority of it has stored the new one. A new node takes over the lists of those it meets.
+//! A member remembers each list under which it had quorum. Its vote counts only if a majority of every list that it
+//! remembers or is configured with is present, so two partitions with an old and a new list cannot both have quorum. An
+//! old list is forgotten once a majority of its nodes has stored the new one. A new node adopts the lists of the
+//! members that it meets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,9 +16,10 @@ pub(crate) type List = BTreeSet<u32>;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Lists {
     pub configured: List,
-    /// What it has on disk. Empty until it first has quorum or meets a node that had.
+    /// The node lists that the member has stored on disk. Empty until it first has quorum, or meets a node that has had
+    /// quorum.
     pub stored: BTreeSet<List>,
-    /// It has just started, and may not have found an existing cluster yet.
+    /// Whether the member has just started, and so may not have found an existing cluster yet.
     pub is_starting: bool,
 }
 
@@ -43,7 +46,7 @@ impl Ring {
         self.remembered(node).into_iter().chain([&self.0[&node].configured])
     }
 
-    /// The members whose votes count; empty without quorum.
+    /// The ids of the members whose votes count towards quorum; empty if the partition has no quorum.
     pub fn voters(&self) -> BTreeSet<u32> {
         let mut voters: BTreeSet<u32> = self.0.keys().copied().collect();
         let is_complete = |own: &Lists| own.configured.iter().all(|n| self.0.contains_key(n));
@@ -59,12 +62,12 @@ impl Ring {
         voters
     }
 
-    /// The lists of which the voters are a majority.
+    /// The node lists on which the current quorum rests: those in which the voting members are a majority.
     pub fn in_force(&self) -> BTreeSet<List> {
         self.voters().into_iter().flat_map(|node| self.required(node)).cloned().collect()
     }
 
-    /// What a member must store now.
+    /// The node lists that member `node` must now store on disk.
     pub fn to_store(&self, node: u32) -> BTreeSet<List> {
         let new = &self.0[&node].configured;
         let mut lists = self.remembered(node);
@@ -84,7 +87,7 @@ impl Ring {
         lists.into_iter().cloned().collect()
     }
 
-    /// What an operator must know about the lists, from the view of one member.
+    /// A warning for the operator if the members' node lists conflict, as member `node` sees them.
     pub fn fault(&self, node: u32) -> Option<String> {
         let own = &self.0[&node].configured;
         let is_present = |node| self.0.contains_key(&node);

@@ -1,6 +1,8 @@
-//! The file `progress` in a replica's state directory: the byte 1, then a [`Progress`] as two little-endian `u64`.
+//! Persists how far a replica's state has advanced, in the file `progress` in its state directory: the version byte 1,
+//! then a [`Progress`] as two little-endian `u64`.
 //!
-//! It only ranks the nodes' own copies after a restart of all, so it is not synced and an unreadable one counts as zero.
+//! The file only decides whose copy of the state is newest after all nodes have restarted. It is therefore not synced
+//! to disk, and an unreadable file counts as zero.
 
 use std::fs::{File, OpenOptions};
 use std::io;

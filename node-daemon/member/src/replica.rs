@@ -53,10 +53,11 @@ pub struct Replica<S> {
 }
 
 impl<S: State> Replica<S> {
-    /// Starts node `me` with the state in which a new cluster begins; see [`Member::start`].
+    /// Starts node `me`, with `state` as the initial state of a new cluster; see [`Member::start`].
     ///
-    /// After a restart of all nodes, the cluster takes the `state` of the node that had got furthest. A program that
-    /// saves its state can therefore pass what it saved; a power cut can still lose acknowledged changes.
+    /// After a restart of all nodes, the cluster adopts the `state` of the node that had applied the most changes. A
+    /// program that saves its state can therefore pass the saved state; a power cut can still lose acknowledged
+    /// changes.
     ///
     /// # Errors
     /// As [`Member::start`].
@@ -75,7 +76,8 @@ impl<S: State> Replica<S> {
         Ok(replica)
     }
 
-    /// For a state that is never saved: after a restart of all nodes, the cluster takes that of the lowest id.
+    /// Like [`Replica::start`], for a program that never saves its state. After a restart of all nodes, the cluster
+    /// adopts the state of the node with the lowest id.
     #[doc(hidden)]
     pub fn start_unsaved(
         cluster: &Cluster,
@@ -90,7 +92,7 @@ impl<S: State> Replica<S> {
         Ok(replica)
     }
 
-    /// Waits until something happens or `longest` has passed, and handles it.
+    /// Runs one event loop iteration: waits up to `longest` for network input or a timer, and handles it.
     ///
     /// # Errors
     /// When the ring protocol fails.
@@ -99,13 +101,15 @@ impl<S: State> Replica<S> {
         self.pump()
     }
 
-    /// The longest time to wait for the descriptor before the next [`Replica::turn`].
+    /// How long an event loop may wait for this replica's file descriptor to become readable before it must call
+    /// [`Replica::turn`].
     pub fn timeout(&self) -> Option<Duration> {
         self.member.timeout()
     }
 
-    /// The state as this member has it. Even while [`Replica::is_current`], it can lack a change that another member has
-    /// just seen done. To read the latest, propose a change that does nothing and wait for it.
+    /// This member's copy of the replicated state. Even while [`Replica::is_current`] is true, it can lack a change
+    /// that another member has just seen committed. To read the latest state, propose a no-op change and wait for it to
+    /// commit.
     pub fn state(&self) -> &S {
         self.replication.state()
     }
@@ -133,7 +137,7 @@ impl<S: State> Replica<S> {
         self.replication.is_done(ticket)
     }
 
-    /// The latest [`Event::Trouble`] since the last call, such as a node with another key.
+    /// Takes the latest operator warning ([`Event::Trouble`]) since the last call, such as a node with a different key.
     pub fn take_trouble(&mut self) -> Option<String> {
         self.trouble.take()
     }

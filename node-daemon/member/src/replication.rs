@@ -137,7 +137,7 @@ impl<S: State> Replication<S> {
         }
     }
 
-    /// The state as this member has it.
+    /// This member's copy of the replicated state.
     pub fn state(&self) -> &S {
         &self.state
     }
@@ -177,7 +177,7 @@ impl<S: State> Replication<S> {
         self.words.extend(postcard::to_stdvec(word));
     }
 
-    /// The next message for all members.
+    /// The next replication message that the caller must multicast to all members.
     pub fn poll_word(&mut self) -> Option<Vec<u8>> {
         self.words.pop_front()
     }

@@ -46,9 +46,9 @@ pub enum AccessError {
     /// A file of certificates or keys cannot be used.
     #[error("{path}: {reason}")]
     Pem {
-        /// The file.
+        /// The path of the certificate or key file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// Why the certificate or key file cannot be used.
         reason: String,
     },
     /// The address is not a loopback address, and the token or TLS is missing.
@@ -70,7 +70,7 @@ pub enum Refusal {
         "Host header not allowed; use the server's IP address, localhost, or a name in its certificate"
     )]
     Host,
-    /// The request comes from another origin.
+    /// The request is a cross-origin request from another website.
     #[error("cross-origin request rejected")]
     Origin,
     /// The client is not an allowed user and has no valid token.
@@ -247,7 +247,8 @@ fn name_of(host: &str) -> &str {
     }
 }
 
-/// The name of the cookie that has the token. Cookies are shared by all ports of a host.
+/// The name of the cookie that holds the access token. It includes the port, because browsers share cookies between all
+/// ports of a host.
 pub fn cookie(port: u16) -> String {
     format!("cluster-page-{port}")
 }

@@ -37,7 +37,7 @@ pub struct Seen {
     pub cib: Document,
     /// The time for which rules and expiries are evaluated.
     pub now: DateTime,
-    /// The view model of this CIB.
+    /// The view model that the web UI renders for this CIB snapshot.
     pub picture: Picture,
     explained: OnceLock<Plan>,
 }
@@ -48,7 +48,7 @@ impl Seen {
         Seen { number, cib, now, picture, explained: OnceLock::new() }
     }
 
-    /// The scheduler's result with explanations, calculated on first use.
+    /// The scheduler's result for this CIB snapshot, with the reasons for its decisions. Calculated on first use.
     pub fn explained(&self) -> &Plan {
         self.explained.get_or_init(|| {
             let options =
@@ -58,8 +58,8 @@ impl Seen {
     }
 }
 
-/// The cluster state that the web UI serves. Its owner updates it with [`show`](Board::show); connections wait for
-/// changes.
+/// The cache of the cluster state that the web UI serves. The embedding program updates it with [`show`](Board::show),
+/// and HTTP connections can wait for changes.
 #[doc(alias = "StateCache")]
 pub struct Board {
     title: String,
@@ -142,7 +142,7 @@ impl Board {
         &self.title
     }
 
-    /// The state of the ring, if this is a live node.
+    /// The current ring membership, quorum and link state, if the web UI serves a live node.
     pub fn ring(&self) -> Option<Ring> {
         self.ring.as_ref()?()
     }

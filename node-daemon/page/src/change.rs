@@ -35,32 +35,32 @@ pub enum Change {
     },
     /// A ticket is granted to this site, or withdrawn.
     Ticket {
-        /// Its id.
+        /// The id of the ticket.
         ticket: String,
         /// True to grant the ticket to this site, false to revoke it.
         granted: bool,
     },
     /// A cluster option is set, or removed if there is no value.
     Option {
-        /// Name, such as `stop-all-resources`.
+        /// The name of the cluster option, such as `stop-all-resources`.
         name: String,
-        /// New value.
+        /// The new value of the option or meta attribute; `None` removes it.
         value: Option<String>,
     },
     /// A meta attribute of a resource is set, or removed.
     Meta {
         /// Id of the resource.
         resource: String,
-        /// Name, such as `target-role`.
+        /// The name of the meta attribute, such as `target-role`.
         name: String,
-        /// New value.
+        /// The new value of the option or meta attribute; `None` removes it.
         value: Option<String>,
     },
-    /// An attribute of a constraint is set; without a name the constraint is removed.
+    /// An attribute of a constraint is set, or the constraint is removed if `set` is `None`.
     Constraint {
-        /// Its id.
+        /// The id of the constraint.
         id: String,
-        /// The attribute and its new value.
+        /// The name and new value of the constraint attribute to set; `None` removes the constraint.
         set: Option<(String, String)>,
     },
 }
@@ -74,7 +74,7 @@ pub enum ChangeError {
     Unknown {
         /// The kind of object: node, resource or constraint.
         kind: &'static str,
-        /// The id as given.
+        /// The id or name that was not found in the configuration.
         id: String,
     },
     /// The name is not a valid XML name, or is reserved.

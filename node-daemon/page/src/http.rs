@@ -10,7 +10,7 @@ const MOST_HEADERS: usize = 64;
 /// The maximum size of a request body, in bytes.
 pub const LARGEST_BODY: usize = 256 << 10;
 
-/// A request.
+/// A parsed HTTP request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
     /// `GET`, `HEAD` or `POST`.
@@ -183,21 +183,21 @@ fn decoded(text: &str) -> String {
     String::from_utf8_lossy(&out).into_owned()
 }
 
-/// A response.
+/// An HTTP response.
 #[derive(Debug, Clone)]
 pub struct Response {
     /// Status code.
     pub status: u16,
     /// Media type of the body.
     pub media_type: &'static str,
-    /// Further headers.
+    /// Additional response headers, as name-value pairs.
     pub headers: Vec<(&'static str, String)>,
-    /// The body.
+    /// The response body.
     pub body: Cow<'static, str>,
 }
 
 impl Response {
-    /// A body with status 200.
+    /// Creates a response with status 200 and this body.
     pub fn new(media_type: &'static str, body: impl Into<Cow<'static, str>>) -> Response {
         Response { status: 200, media_type, headers: Vec::new(), body: body.into() }
     }

@@ -15,10 +15,10 @@ const KEPT: usize = 3;
 /// Lines of news for one transition.
 const MOST_NEWS: usize = 30;
 
-/// The input of one transition.
+/// One recorded scheduler input, from which one transition was calculated.
 #[derive(Debug, Clone, Serialize)]
 pub struct Input {
-    /// Its path within the report or folder.
+    /// The path of the scheduler input file, relative to the report or directory that contains it.
     pub name: String,
     /// When the transition was calculated; rules and expiries are evaluated for this time.
     #[serde(serialize_with = "as_text")]
@@ -32,15 +32,16 @@ fn as_text<S: serde::Serializer>(time: &DateTime, to: S) -> Result<S::Ok, S::Err
 /// The causes and the outcome of one transition.
 #[derive(Debug, Clone, Serialize)]
 pub struct Step {
-    /// How its input differs from the one before: nodes, quorum, failures, configuration.
+    /// Descriptions of how this transition's scheduler input differs from the previous one, in nodes, quorum, failures
+    /// and configuration.
     pub news: Vec<String>,
-    /// The cluster if every action succeeds.
+    /// The predicted cluster state after the transition, if every action succeeds.
     pub after: Picture,
 }
 
 type Load = Box<dyn Fn(usize) -> Result<Document, String> + Send + Sync>;
 
-/// The inputs of a series of transitions. Each is read when it is asked for.
+/// A recorded series of scheduler inputs, one per transition, for replay in the web UI. Each input is loaded on demand.
 pub struct Incident {
     inputs: Vec<Input>,
     load: Load,
@@ -48,7 +49,8 @@ pub struct Incident {
 }
 
 impl Incident {
-    /// `inputs` are in the order of time. `load` gives the CIB at an index in the current schema, or says why not.
+    /// Creates an incident from scheduler `inputs` in chronological order. `load` returns the CIB of the input at an
+    /// index, upgraded to the current schema, or an error message.
     pub fn new(
         inputs: Vec<Input>,
         load: impl Fn(usize) -> Result<Document, String> + Send + Sync + 'static,
@@ -56,7 +58,7 @@ impl Incident {
         Incident { inputs, load: Box::new(load), kept: Mutex::default() }
     }
 
-    /// All inputs, in the order of time.
+    /// All scheduler inputs of the incident, in chronological order.
     pub fn inputs(&self) -> &[Input] {
         &self.inputs
     }

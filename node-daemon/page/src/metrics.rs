@@ -1,5 +1,5 @@
-//! The state for monitoring, as [OpenMetrics](https://prometheus.io/docs/specs/om/open_metrics_spec/), with the names and
-//! labels of `ha_cluster_exporter`, so that dashboards and alerts made for that one go on working.
+//! Exports the cluster state as [OpenMetrics](https://prometheus.io/docs/specs/om/open_metrics_spec/). Metric names and
+//! labels are those of `ha_cluster_exporter`, so that its dashboards and alerts keep working.
 
 use crate::board::{Board, Contact, Glance};
 use crate::secrets::mask_value;
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::{Duration, Instant};
 
-/// Media type of the text.
+/// The HTTP content type of the OpenMetrics output.
 pub const MEDIA_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 /// The ring membership, quorum and link state, as one node sees them.
@@ -23,7 +23,7 @@ pub struct Ring {
     pub quorate: bool,
     /// The expected votes of the whole cluster.
     pub expected: u32,
-    /// Votes of the partition.
+    /// The total votes of the nodes in this partition.
     pub total: u32,
     /// The votes needed for quorum.
     pub quorum: u32,
@@ -31,7 +31,7 @@ pub struct Ring {
     pub members: Vec<(u32, String, u32)>,
     /// The ring id, such as `1.2a`.
     pub ring: String,
-    /// Links: number, the node's own address, whether all members answer on it.
+    /// One entry per ring link: its number, this node's address on it, and whether all members respond on it.
     pub links: Vec<(u8, String, bool)>,
 }
 
@@ -90,8 +90,8 @@ fn score(score: Score) -> f64 {
     }
 }
 
-/// Renders all metrics. Those of an unreachable cluster are omitted, so that stale values are not taken for current
-/// ones.
+/// Renders all metrics as OpenMetrics text. Cluster metrics are omitted while the cluster is unreachable, so that stale
+/// values are not mistaken for current ones.
 pub fn text(glance: &Glance, ring: Option<&Ring>) -> String {
     render(glance, ring.map(|ring| (Some(ring), Duration::ZERO)))
 }

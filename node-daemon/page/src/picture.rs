@@ -40,23 +40,23 @@ pub struct Picture {
     pub findings: Vec<Finding>,
 }
 
-/// A node, which is one column of the table.
+/// A node, shown as one column of the web UI's table of resources and nodes.
 #[derive(Debug, Clone, Serialize)]
 pub struct Column {
-    /// Its name.
+    /// The name of the node.
     pub name: String,
-    /// `online`, `standby`, `maintenance`, `joining`, `leaving`, `offline` or `unclean`.
+    /// The node's state: `online`, `standby`, `maintenance`, `joining`, `leaving`, `offline` or `unclean`.
     pub state: &'static str,
-    /// `member` or `remote`.
+    /// The node's type: `member` for a cluster node, `remote` for a Pacemaker Remote node.
     pub kind: &'static str,
-    /// `green`, `yellow` or `red`.
+    /// The node's health: `green`, `yellow` or `red`.
     pub health: &'static str,
 }
 
-/// A resource with its children, which is one row of the table.
+/// A resource with its children, shown as one row of the web UI's table of resources and nodes.
 #[derive(Debug, Clone, Serialize)]
 pub struct Row {
-    /// Id with the instance number.
+    /// The resource id, including the instance number for a clone instance.
     pub id: String,
     /// The id that is displayed to users.
     pub name: String,
@@ -67,41 +67,41 @@ pub struct Row {
     pub agent: Option<String>,
     /// Status flags: `failed`, `blocked`, `disabled`, `unmanaged`, `removed`.
     pub signs: Vec<&'static str>,
-    /// Where it is active, by name of the node.
+    /// The resource's state on each node where it is active, by node name.
     pub on: BTreeMap<String, Cell>,
     /// The child resources: group members, clone instances or the parts of bundle replicas.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub parts: Vec<Row>,
 }
 
-/// A resource on a node.
+/// The state of one resource on one node: a cell of the web UI's table of resources and nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Cell {
-    /// The highest role, or the pending action, such as `Starting`.
+    /// The highest role that the resource has on this node, or its pending action, such as `Starting`.
     pub role: &'static str,
-    /// Active primitives; 1 for a primitive.
+    /// The number of the resource's primitives that are active on this node; 1 if the resource is itself a primitive.
     pub count: usize,
 }
 
-/// A constraint.
+/// A configured constraint, as the web UI lists it.
 #[derive(Debug, Clone, Serialize)]
 pub struct Constraint {
-    /// Its id.
+    /// The id of the constraint.
     pub id: String,
     /// `location`, `colocation`, `order` or `ticket`.
     pub kind: &'static str,
     /// A readable description of the constraint.
     pub text: String,
-    /// Resources it names.
+    /// The ids of the resources that the constraint refers to.
     pub resources: Vec<String>,
     /// The attribute that sets the constraint's strength, such as `score`, with its value, if there is one.
     pub weight: Option<Setting>,
 }
 
-/// A name with a value.
+/// A configured name-value pair, such as a cluster option or a constraint's score.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Setting {
-    /// The name.
+    /// The name of the cluster option or constraint attribute.
     pub name: String,
     /// The value as configured.
     pub value: String,
@@ -172,7 +172,7 @@ impl Picture {
         }
     }
 
-    /// All rows, flattened, with each parent before its children.
+    /// All resource rows of the view model as a flat list, with each parent before its children.
     pub fn rows(&self) -> Vec<&Row> {
         let mut out = Vec::new();
         let mut left: Vec<&Row> = self.resources.iter().rev().collect();

@@ -22,8 +22,9 @@ pub(crate) fn mask_value(name: &str, value: &str) -> String {
     if is_secret_name(name) { MASK.to_owned() } else { mask(value) }
 }
 
-/// Masks the secrets that have the usual names, or one that `is_also_secret` accepts. It recognises XML with `name` and
-/// `value` in any order and quoting, `name=value`, `--name value`, lines with `name: value`, and passwords in URLs.
+/// Masks secret values in `text`: those with a well-known name, and those whose name `is_also_secret` accepts. It
+/// recognises XML with `name` and `value` attributes in any order and quoting, `name=value`, `--name value`, lines with
+/// `name: value`, and passwords in URLs.
 pub fn mask_with(text: &str, is_also_secret: &dyn Fn(&str) -> bool) -> String {
     let is_secret = |name: &str| is_secret_name(name) || is_also_secret(name);
     let mut masker = Masker { out: String::with_capacity(text.len()), is_secret: &is_secret };

@@ -32,14 +32,14 @@ pub enum ServeError {
     /// Listening on the address failed.
     #[error("cannot listen on {address}: {reason}")]
     Listen {
-        /// The address.
+        /// The address on which the server tried to listen.
         address: SocketAddr,
         /// The I/O error.
         reason: io::Error,
     },
 }
 
-/// A server that is ready to run.
+/// The web UI's HTTP server, bound to its address and ready to run.
 #[derive(Debug)]
 pub struct Server {
     listener: TcpListener,
@@ -96,7 +96,7 @@ impl Server {
         self.address
     }
 
-    /// Serves for ever.
+    /// Accepts and serves HTTP connections; never returns.
     pub fn run(self) {
         loop {
             let accepted = self

@@ -1,5 +1,5 @@
-//! Limits the number of connections. One that has not authenticated gives way to a new one, so that idle connections
-//! cannot lock anybody out.
+//! Limits the number of HTTP connections. At the limit, a new connection evicts an unauthenticated one, so that idle
+//! connections cannot lock users out.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -30,7 +30,8 @@ impl Slots {
         Arc::new(Slots { capacity, table: Mutex::default() })
     }
 
-    /// A slot for a new connection; none if authenticated connections hold all.
+    /// Reserves one of the limited connection slots for a new connection; `None` if authenticated connections hold all
+    /// of them.
     pub fn take(self: &Arc<Slots>, stream: &TcpStream) -> io::Result<Option<Slot>> {
         let stream = stream.try_clone()?;
         let mut table = self.table();
@@ -54,7 +55,7 @@ impl Slots {
 }
 
 impl Slot {
-    /// The connection has authenticated, and keeps its slot.
+    /// Marks the connection as authenticated, so that new connections cannot evict it.
     pub fn keep(&self) {
         self.slots.table().taken.entry(self.number).and_modify(|stream| *stream = None);
     }

@@ -20,40 +20,40 @@ pub const MOST_CHANGES: usize = 64;
 /// A simulation ends there: what has not come to rest by then is told as such.
 const BOUNDS: Bounds = Bounds { transitions: 16, actions: 200_000 };
 
-/// The maximum number of failure scenarios in one survey.
+/// The maximum number of failure scenarios that one simulation of all single and double node failures may have.
 pub const MOST_FAILURES: usize = 5_000;
 
 /// The simulated outcome of a set of changes.
 #[derive(Debug, Clone, Serialize)]
 pub struct Answer {
-    /// A readable description of how the simulation ended.
+    /// A readable description of how the simulation ended, for example whether the cluster became stable.
     pub ending: String,
     /// Whether the cluster reaches a stable state.
     pub stable: bool,
     /// Whether the node failures cause a loss of quorum.
     pub quorum_lost: bool,
-    /// The cluster's actions, by transition.
+    /// The actions that the cluster would execute, grouped by transition.
     pub plan: Vec<Summary>,
     /// The total number of resource operations.
     pub actions: usize,
-    /// Resources that are elsewhere at the end, or in another role.
+    /// The resources that end up on another node or in another role after the simulation.
     pub moved: Vec<Moved>,
     /// The events that could not be simulated, each with the reason.
     pub skipped: Vec<String>,
     /// The commands that make these changes to the running cluster.
     pub commands: Vec<String>,
-    /// The cluster at the end.
+    /// The cluster state at the end of the simulation.
     pub after: Picture,
 }
 
 /// A resource whose location or role changes in the simulation.
 #[derive(Debug, Clone, Serialize)]
 pub struct Moved {
-    /// Its id, without number for instances of an anonymous clone.
+    /// The resource id, without the instance number for instances of an anonymous clone.
     pub resource: String,
-    /// Its current locations.
+    /// Where the resource runs before the simulated changes.
     pub before: Vec<Place>,
-    /// Its locations after the simulation.
+    /// Where the resource runs after the simulation.
     pub after: Vec<Place>,
 }
 
@@ -70,17 +70,18 @@ pub enum WhatIfError {
     /// The changed configuration would be refused by a cluster.
     #[error("a cluster would refuse this: {0}")]
     Invalid(String),
-    /// There are too many failures to try.
+    /// The number of node failure scenarios to simulate exceeds [`MOST_FAILURES`].
     #[error(
         "too many failures to simulate: {0} (the web UI's limit is {MOST_FAILURES}); 'node-daemon survey' has no limit"
     )]
     TooManyFailures(usize),
 }
 
-/// A copy of the CIB with the changes made, and the events among them.
+/// Returns a copy of the CIB with the configuration changes applied, and the changes that are events to simulate, such
+/// as node failures.
 ///
 /// # Errors
-/// When a change names what is not configured, or the result is no valid configuration.
+/// When a change names an object that is not configured, or the resulting configuration is invalid.
 pub fn changed(cib: &Document, changes: &[Change]) -> Result<(Document, Vec<Event>), WhatIfError> {
     if changes.len() > MOST_CHANGES {
         return Err(WhatIfError::TooMany(changes.len()));
@@ -193,15 +194,15 @@ fn ending(ending: &Ending) -> String {
 pub struct Failure {
     /// A description of the failure.
     pub failure: String,
-    /// A readable description of how the simulation ended.
+    /// A readable description of how the simulation ended, for example whether the cluster became stable.
     pub ending: String,
     /// Whether every resource ends up with as many running instances as before.
     pub harmless: bool,
     /// Whether the failure causes a loss of quorum.
     pub quorum_lost: bool,
-    /// Resources that run nowhere any more.
+    /// The resources that no longer run on any node after the failure.
     pub lost: Vec<String>,
-    /// Resources of which fewer instances run.
+    /// The resources that run with fewer instances after the failure.
     pub fewer: Vec<String>,
     /// The number of resources that move.
     pub moved: usize,

@@ -16,7 +16,7 @@ pub struct Why {
     pub id: String,
     /// The kind of object: `node`, `primitive`, `group`, `clone` or `bundle`.
     pub kind: &'static str,
-    /// A one-sentence summary of its state.
+    /// A one-sentence summary of the state of the queried resource or node.
     pub summary: String,
     /// Failures and other unusual conditions.
     pub points: Vec<String>,
@@ -31,49 +31,49 @@ pub struct Why {
 /// The placement of one resource, with its node scores.
 #[derive(Debug, Clone, Serialize)]
 pub struct Placed {
-    /// Id with the instance number.
+    /// The resource id, including the instance number for a clone instance.
     pub id: String,
     /// Where the resource runs now, and where it will run.
     pub summary: String,
     /// Factors other than scores that affect the placement.
     pub remarks: Vec<String>,
-    /// The nodes, best first.
+    /// The candidate nodes for the resource, best placement score first.
     pub nodes: Vec<Ranked>,
 }
 
 /// A candidate node for a resource, with its score.
 #[derive(Debug, Clone, Serialize)]
 pub struct Ranked {
-    /// Its name.
+    /// The name of the node.
     pub node: String,
-    /// The score, a number or `INFINITY`.
+    /// The node's placement score for the resource: a number or `INFINITY`.
     pub score: String,
-    /// Whether the node was chosen, or why it was not.
+    /// Text that says whether the scheduler chose this node for the resource, or why it did not.
     pub verdict: String,
-    /// The contributions that make up the score.
+    /// The individual contributions that add up to this node's placement score for the resource.
     pub parts: Vec<Part>,
 }
 
-/// One contribution to a node's score.
+/// One contribution, such as a constraint or stickiness, to a node's placement score for a resource.
 #[derive(Debug, Clone, Serialize)]
 pub struct Part {
-    /// The amount that it adds to the score.
+    /// The amount that this contribution adds to the node's placement score.
     pub change: String,
-    /// A description of its source.
+    /// A description of where this contribution to the placement score comes from, such as a constraint or stickiness.
     pub text: String,
-    /// Id of the constraint it comes from.
+    /// The id of the constraint that causes this contribution to the placement score, if a constraint does.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub constraint: Option<String>,
 }
 
-/// Actions with the same cause.
+/// A group of pending or blocked actions that have the same cause.
 #[derive(Debug, Clone, Serialize)]
 pub struct Step {
-    /// The actions.
+    /// A description of the pending or blocked actions in this group.
     pub actions: String,
     /// Whether the actions are required but cannot run.
     pub blocked: bool,
-    /// The chain of causes, starting with the immediate one.
+    /// The chain of causes for these actions, starting with the immediate one.
     pub because: Vec<String>,
 }
 
@@ -82,7 +82,7 @@ pub struct Step {
 pub struct Remedy {
     /// A description of the fix.
     pub text: String,
-    /// The command line for it.
+    /// The shell command that applies the suggested fix.
     pub command: String,
 }
 

@@ -1,4 +1,4 @@
-//! Commits a plan.
+//! Applies a planned configuration change to a cluster's CIB.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -15,7 +15,7 @@ use crate::{Applied, Error, Plan};
 /// A patch names the exact version that it applies to, and every operation result raises that.
 const COMMIT_ATTEMPTS: usize = 50;
 
-/// Where a CIB is stored.
+/// Read and write access to the CIB to which a policy is applied.
 pub trait Store {
     /// The whole CIB.
     ///
@@ -23,7 +23,7 @@ pub trait Store {
     /// When it cannot be read.
     fn query(&mut self) -> Result<Document, CibError>;
 
-    /// Applies a patch, unless the CIB has another version than the patch names.
+    /// Applies a patch to the CIB, unless the CIB's version differs from the one that the patch was made for.
     ///
     /// # Errors
     /// When the patch is refused.
@@ -41,10 +41,12 @@ impl Store for Cib {
 }
 
 impl Plan {
-    /// Fails where [`Plan::apply`] would before it sends anything.
+    /// Runs the checks that [`Plan::apply`] makes before it changes anything. `is_trial` is whether the change is to be
+    /// reverted automatically if resources fail to run.
     ///
     /// # Errors
-    /// When a secret is missing, an earlier trial is pending, or the cluster could not revert a trial.
+    /// When a secret is missing, an earlier trial change is pending, or the cluster would be unable to revert a trial
+    /// change.
     pub fn check_applicable(&self, is_trial: bool) -> Result<(), Error> {
         if self.has_pending_trial() {
             return Err(Error::TrialPending);
@@ -57,8 +59,9 @@ impl Plan {
         if is_trial && self.has_changes() { self.trial(0).map(drop) } else { Ok(()) }
     }
 
-    /// Commits the plan as one change, whatever its expectations and findings say. With `trial`, the DC reverts the
-    /// change after that time unless everything is running. `utc_offset` is that of local time in rules, in seconds.
+    /// Commits the planned configuration as one CIB change, even if expectations are broken or lint findings exist. If
+    /// `trial` is set, the DC reverts the change after that time unless all required resources are running.
+    /// `utc_offset` is the local time zone's offset for date-based rules, in seconds.
     ///
     /// # Errors
     /// [`Error::Outdated`] when the configuration has changed since the plan was made; see also

@@ -1,4 +1,4 @@
-//! From the tables `expect`, `assume` and `suppress` to the types of the policy engine.
+//! Converts a policy file's TOML tables `expect`, `assume` and `suppress` to the types of the policy engine.
 
 use cib_model::configuration::{self, Configuration, KeyPath};
 use policy_engine::expect::{Expectation, Failures};

@@ -18,7 +18,7 @@ pub struct Context<'c> {
 }
 
 impl<'c> Context<'c> {
-    /// Evaluates rules at this time, knows no agents, and reads no secrets.
+    /// Creates a context that evaluates date-based rules at `now`, has no agent metadata, and reads no secrets.
     pub fn at(now: DateTime) -> Context<'c> {
         Context { now, agents: &NoAgents, progress: &|_, _| {}, directory: None }
     }
@@ -29,7 +29,7 @@ impl<'c> Context<'c> {
         Context { agents, ..self }
     }
 
-    /// Reports how many failure scenarios are done, and their total.
+    /// Sets a callback that receives the number of failure scenarios simulated so far, and their total.
     #[must_use]
     pub fn progress(self, progress: &'c dyn Fn(usize, usize)) -> Context<'c> {
         Context { progress, ..self }

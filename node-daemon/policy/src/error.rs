@@ -22,17 +22,18 @@ pub enum Error {
     /// The configuration is no longer the one that the plan was made for.
     #[error("the configuration has changed since the plan was made; nothing was applied")]
     Outdated,
-    /// The status changed between every query and the commit that followed.
+    /// The commit failed on every attempt, because the CIB's status changed each time between reading the CIB and
+    /// committing.
     #[error("the cluster's status keeps changing; nothing was applied")]
     Busy,
-    /// An earlier change is still on trial.
+    /// An earlier trial change (`apply --try`) has not yet been kept or reverted.
     #[error(
         "an earlier change is still on trial; wait for its deadline, or keep it with: \
          cibadmin --delete --xpath \"//cluster_property_set[@id='{}']\"",
         trial::ID
     )]
     TrialPending,
-    /// The change could not be reverted safely.
+    /// The change cannot be applied as a trial, because the cluster could not safely revert it, for this reason.
     #[error("cannot try this change: {0}; nothing was applied")]
     NoTrial(&'static str),
 }

@@ -32,15 +32,16 @@ pub struct Applied {
 #[serde(tag = "outcome", content = "cause", rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Outcome {
-    /// The change stays, and everything runs that was predicted to.
+    /// The change was kept, and all resources that were predicted to run are running.
     Running,
-    /// The change stays, but these resources do not run as predicted.
+    /// The change was kept, but the resources named in the text are not running as predicted.
     Degraded(String),
-    /// The DC has reverted the trial, for this cause.
+    /// The DC has reverted the trial change; the text gives the reason.
     Reverted(String),
-    /// The trial has failed and could not be reverted, for these causes.
+    /// The trial change failed and could not be reverted; the text gives the reasons.
     RevertFailed(String),
-    /// The cluster is still busy with these operations, or has not ended the trial.
+    /// The wait timed out: the operations named in the text are still pending, or the DC has not yet kept or reverted
+    /// the trial change.
     TimedOut(String),
 }
 
@@ -49,10 +50,11 @@ impl Applied {
         DateTime::from_epoch(epoch(Duration::ZERO), self.utc_offset)
     }
 
-    /// Waits for the end of the trial, if there is one, and then up to `timeout` until the cluster is idle.
+    /// Waits until the DC has kept or reverted the change, if it was applied as a trial, and then up to `timeout` until
+    /// the cluster is idle.
     ///
     /// # Errors
-    /// When the CIB cannot be read. The change stays committed, and the DC still ends its trial.
+    /// When the CIB cannot be read. The change stays committed, and the DC still keeps or reverts a trial change.
     pub fn wait(&self, store: &mut dyn Store, timeout: Duration) -> Result<Outcome, Error> {
         let trial_left =
             self.deadline.and_then(|deadline| u64::try_from(deadline - epoch(Duration::ZERO)).ok());

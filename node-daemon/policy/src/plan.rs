@@ -1,4 +1,4 @@
-//! What applying a policy to a cluster would do.
+//! Predicts the effects of applying a policy (a declarative cluster configuration) to a cluster.
 
 use cib_model::Document;
 use cib_model::configuration::trial::{self, Census, Instances};
@@ -18,13 +18,13 @@ use crate::{Context, Error, Policy, Verification, checks};
 pub struct Plan {
     /// The changes to the configuration. Secrets are masked.
     pub differences: Vec<Difference>,
-    /// What the cluster will do; `None` if nothing differs.
+    /// The predicted reaction of the cluster to the change; `None` if the configuration does not change.
     pub forecast: Option<Forecast>,
     /// Resources that run now or are new, and will not run although they are enabled.
     pub stranded: Vec<Stranded>,
     /// Descriptions of the run-time state that the change preserves.
     pub kept: Vec<String>,
-    /// The expectations after the change, and the findings that the change introduces.
+    /// The results of the policy's expectations after the change, and the lint findings that the change introduces.
     #[serde(flatten)]
     pub verification: Verification,
     #[serde(skip)]
@@ -36,20 +36,21 @@ pub struct Plan {
     pub(crate) expected: Census,
 }
 
-/// A resource that will not run.
+/// An enabled resource that is predicted not to run after the configuration change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Stranded {
-    /// Its id.
+    /// The id of the resource.
     pub resource: String,
-    /// The deciding reason.
+    /// The main reason why the resource will not run, if it is known.
     pub reason: Option<String>,
 }
 
-/// Plans the change from the CIB `current` to a policy.
+/// Calculates the changes, and their predicted effects, of applying `policy` to the cluster whose CIB is `current`.
 ///
 /// # Errors
-/// When either is invalid, or a secret cannot be read. Broken expectations are part of the result.
+/// When the policy or the CIB is invalid, or a secret cannot be read. Broken expectations are not errors, but part of
+/// the result.
 pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Result<Plan, Error> {
     let rendered = policy.configuration.render(Some(current), &|source| context.secret(source));
     let rendered = rendered.map_err(|error| policy.locate(error))?;
@@ -83,12 +84,12 @@ pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Resul
 }
 
 impl Plan {
-    /// Whether the configuration differs.
+    /// Whether the policy differs from the cluster's current configuration.
     pub fn has_changes(&self) -> bool {
         !self.differences.is_empty()
     }
 
-    /// The CIB with the new configuration and the current status. It holds the secrets.
+    /// The CIB with the new configuration and the current status. It contains secrets unmasked.
     pub fn cib(&self) -> &Document {
         &self.rendered.cib
     }

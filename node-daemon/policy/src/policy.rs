@@ -6,7 +6,7 @@ use policy_engine::forecast::settle;
 
 use crate::{Context, Error, checks};
 
-/// A configuration, with the text that it was read from.
+/// A declarative cluster configuration, together with the source text from which it was parsed.
 #[derive(Debug, Clone)]
 pub struct Policy {
     pub(crate) configuration: Configuration,
@@ -52,10 +52,10 @@ impl Policy {
         Ok(policy)
     }
 
-    /// The policy of a CIB, or of its `configuration` element.
+    /// Creates a policy from a CIB, or from its `configuration` element.
     ///
     /// # Errors
-    /// When it is invalid.
+    /// When the configuration is invalid.
     pub fn from_cib(mut cib: Document) -> Result<Policy, Error> {
         if cib.root().name() == "configuration" {
             // The root of the same document, so that findings keep their lines.
@@ -79,7 +79,7 @@ impl Policy {
         })
     }
 
-    /// The configuration.
+    /// The cluster configuration that this policy describes.
     pub fn configuration(&self) -> &Configuration {
         &self.configuration
     }
@@ -95,8 +95,8 @@ impl Policy {
         }
     }
 
-    /// The CIB of a cluster that has started everything. Where no status is recorded, all nodes are up and the
-    /// policy's assumptions hold.
+    /// Simulates the CIB of a cluster that runs this policy and has started all its resources. If the policy has no
+    /// status section, all nodes are taken to be up and the policy's `assume` table applies.
     ///
     /// # Errors
     /// When the policy is invalid.
@@ -105,7 +105,7 @@ impl Policy {
         Ok(settle(&cib, context.now, &checks::assumptions(&self.configuration))?.cib().clone())
     }
 
-    /// The CIB as written, without secrets.
+    /// Converts the policy to a CIB as it is written, without filling in secrets.
     ///
     /// # Errors
     /// When the policy is invalid.

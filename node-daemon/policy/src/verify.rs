@@ -15,10 +15,10 @@ use crate::{Context, Error, Policy, checks};
 #[derive(Debug, Clone, Serialize)]
 #[non_exhaustive]
 pub struct Finding {
-    /// Code, severity, subject and message.
+    /// The lint finding's code, severity, subject and message.
     #[serde(flatten)]
     pub lint: lint::Finding,
-    /// Line and column in the policy's file. For XML the column is always 1.
+    /// The line and column in the policy file where the finding's subject is defined. For XML the column is always 1.
     #[serde(flatten)]
     pub position: Option<Position>,
 }
@@ -112,7 +112,8 @@ impl Verification {
     }
 }
 
-/// Lints a policy and checks its expectations. All nodes are assumed up, unless it is a CIB with a status.
+/// Lints a policy and checks its expectations. All nodes are assumed to be up, unless the policy is a CIB with a status
+/// section.
 ///
 /// # Errors
 /// When the policy is invalid. Findings and broken expectations are part of the result.

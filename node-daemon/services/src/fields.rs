@@ -47,20 +47,21 @@ impl<'b> Fields<'b> {
         self.number(at).map(u64::from_ne_bytes)
     }
 
-    /// The name of a group: its length, then up to 128 bytes of any kind.
+    /// Reads a process group name at byte offset `at`: a length, followed by up to 128 arbitrary bytes.
     pub fn group(self, at: usize) -> Result<GroupName, Malformed> {
         let length = self.u32(at)? as usize;
         let name = self.bytes(at + 8, MAX_NAME)?.get(..length).ok_or(Malformed(at))?;
         GroupName::new(name).map_err(|_| Malformed(at))
     }
 
-    /// The name of a key: its length, then up to 255 bytes.
+    /// Reads a cmap key name at byte offset `at`: a length, followed by up to 255 bytes.
     pub fn key(self, at: usize) -> Result<&'b [u8], Malformed> {
         let length = usize::from(self.u16(at)?);
         self.bytes(at + 8, 256)?.get(..length).ok_or(Malformed(at))
     }
 
-    /// Text that ends with a NUL, or with the field.
+    /// Reads a string from the field of `length` bytes at offset `at`. The string ends at the first NUL, or at the end
+    /// of the field.
     pub fn text(self, at: usize, length: usize) -> Result<&'b str, Malformed> {
         let field = self.bytes(at, length)?;
         let end = field.iter().position(|byte| *byte == 0).unwrap_or(length);
@@ -115,12 +116,13 @@ impl Layout {
         self.bytes(at, &(name.len() as u16).to_ne_bytes()).bytes(at + 8, name)
     }
 
-    /// Text of at most one byte less than the field, which ends with a NUL.
+    /// Writes `text` as a NUL-terminated string into the field of `length` bytes at offset `at`, so at most `length -
+    /// 1` bytes of it.
     pub fn text(self, at: usize, length: usize, text: &str) -> Layout {
         self.bytes(at, &text.as_bytes()[..text.len().min(length - 1)])
     }
 
-    /// The message, followed by a body that is not copied.
+    /// Builds a packet from this message followed by `body`, without copying `body`.
     pub fn before(mut self, body: Bytes) -> Packet {
         let length = (self.0.len() + body.len()) as i32;
         self.0[8..12].copy_from_slice(&length.to_ne_bytes());

@@ -1,4 +1,5 @@
-//! The outputs of the services, which their owner must execute.
+//! The outputs of the corosync-compatible IPC services: messages for clients and commands for the daemon that embeds
+//! the services.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -17,12 +18,13 @@ pub enum Order {
     Key {
         /// The name of the key, not yet validated.
         key: String,
-        /// The value it gets; `None` deletes the key.
+        /// The new value of the cmap key; `None` deletes the key.
         value: Option<Value>,
     },
     /// A votequorum request for the quorum service to decide.
     Votes(VotesRequest),
-    /// Report the nodes and their links with [`Services::show`](crate::Services::show).
+    /// A client asks for the configured nodes and their link status. Answer with
+    /// [`Services::show`](crate::Services::show).
     Nodes,
     /// Make a node exit immediately.
     Kill {
@@ -39,7 +41,7 @@ pub enum Order {
     Stop,
 }
 
-/// An action that the owner of the services must perform.
+/// An action that the daemon embedding the IPC services must perform.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Output {
     /// A message for a client.
@@ -65,7 +67,7 @@ pub enum Output {
 #[derive(Debug, Default)]
 pub(crate) struct Outputs {
     pub queue: VecDeque<Output>,
-    /// Clients that are waiting for the result of a command.
+    /// The clients that are waiting for the daemon to execute a command on their behalf.
     pub ordering: BTreeSet<Client>,
 }
 

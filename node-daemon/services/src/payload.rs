@@ -1,4 +1,4 @@
-//! A client's message bytes, with headroom for a header.
+//! A buffer for a CPG client's message, with spare space in front for a header.
 
 use bytes::Bytes;
 

@@ -10,10 +10,10 @@ use crate::{Client, Code, Outputs};
 /// The notification model that a quorum client supports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Model {
-    /// Only the quorum state, with the sequence number of the ring.
+    /// The client is notified only of the quorum state, with the sequence number of the ring.
     #[default]
     Verdict,
-    /// The members of each ring and then the quorum state, both with the full ring id.
+    /// The client is notified of each ring's members and then of its quorum state, both with the full ring id.
     Members,
 }
 
@@ -68,10 +68,10 @@ impl Request {
     }
 }
 
-/// The members of a ring, and what has changed.
+/// The members of a ring, and the nodes that joined or left since the previous ring.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Members {
-    /// The ring, `None` before the first.
+    /// The ring id; `None` until the first ring has formed.
     pub ring: Option<RingId>,
     /// All nodes of the ring.
     pub members: Vec<NodeId>,
@@ -87,7 +87,7 @@ pub struct Members {
 pub struct Verdict {
     /// Whether the ring has quorum.
     pub quorate: bool,
-    /// The ring, `None` before the first.
+    /// The ring id; `None` until the first ring has formed.
     pub ring: Option<RingId>,
     /// All nodes of the ring.
     pub members: Vec<NodeId>,

@@ -1,4 +1,4 @@
-//! The five services as one state machine.
+//! One state machine that serves all five corosync IPC services: cpg, cmap, cfg, quorum and votequorum.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,7 +24,7 @@ const DISCONNECT: u32 = -3_i32 as u32;
 /// How long those who follow may take to say whether this node may stop, unless `cfg.shutdown_timeout` says otherwise.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// Identifies a client. The owner assigns the numbers, and must not reuse them.
+/// Identifies a client of the IPC services. The embedding daemon assigns the numbers, and must not reuse them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Client(pub u64);
 
@@ -48,11 +48,11 @@ pub enum Service {
 }
 
 impl Service {
-    /// Every service, in the order of this list.
+    /// All five corosync IPC services, in declaration order.
     pub const ALL: [Service; 5] =
         [Service::Map, Service::Configuration, Service::Groups, Service::Quorum, Service::Votes];
 
-    /// The name of the endpoint.
+    /// The name of the service's IPC endpoint, such as `cpg`.
     pub const fn name(self) -> &'static str {
         match self {
             Service::Map => "cmap",
@@ -63,7 +63,7 @@ impl Service {
         }
     }
 
-    /// The service with this endpoint.
+    /// The service whose IPC endpoint has this name.
     pub fn from_name(name: &str) -> Option<Service> {
         Service::ALL.into_iter().find(|service| service.name() == name)
     }
@@ -83,7 +83,8 @@ pub struct Services {
 }
 
 impl Services {
-    /// The services of a node. `hidden` are the groups of the daemon itself, which clients neither see nor join.
+    /// Creates the IPC services of node `me`. `hidden` lists the daemon's own process groups, which clients can neither
+    /// see nor join.
     pub fn new(me: NodeId, hidden: impl IntoIterator<Item = GroupName>) -> Services {
         Services {
             clients: BTreeMap::new(),
@@ -212,19 +213,20 @@ impl Services {
         }
     }
 
-    /// Delivers a process group event to its client. Returns the event if it belongs to none of these clients.
+    /// Delivers a process group event to the IPC client that it is for. Returns the event if it is for another
+    /// connection, such as the daemon's own.
     pub fn group_event(&mut self, me: NodeId, event: (ClientId, cpg::Event)) -> Option<cpg::Event> {
         self.groups.event(me, event, &mut self.outputs)
     }
 
-    /// Reports a new membership after synchronisation; its quorum state follows.
+    /// Notifies quorum clients of a new ring membership, once it is synchronised. Report its quorum state afterwards.
     pub fn members(&mut self, members: Members) {
         self.quorum.take_members(members.clone(), &mut self.outputs);
         self.votes.take_members(members, &mut self.outputs);
     }
 
-    /// Reports the quorum state of the current ring. `nodes` lists every node ever seen, and 0 for a registered quorum
-    /// device.
+    /// Notifies clients of the quorum state of the current ring. `nodes` has the id and state of every node ever seen;
+    /// id 0 stands for a registered quorum device.
     pub fn verdict(&mut self, verdict: Verdict, nodes: Vec<(u32, NodeState)>) {
         self.quorum.take_verdict(verdict.clone(), &mut self.outputs);
         self.votes.take_verdict(verdict, nodes, &mut self.outputs);
@@ -246,7 +248,7 @@ impl Services {
         self.map.configure(entries, &mut self.outputs);
     }
 
-    /// Whether any client is using the statistics map, which the owner must then refresh every second.
+    /// Whether any client is using the cmap statistics map. If so, the daemon must refresh that map every second.
     pub fn is_counted(&self) -> bool {
         self.map.is_counted()
     }

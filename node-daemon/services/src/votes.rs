@@ -22,7 +22,7 @@ pub enum Request {
     Track(Tracking, u64),
     /// Unsubscribe from changes.
     StopTracking,
-    /// A request that the quorum service must decide.
+    /// A request that changes votes or the quorum device, which is passed on to the daemon's quorum service.
     Ask(VotesRequest),
 }
 

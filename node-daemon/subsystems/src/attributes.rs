@@ -48,7 +48,7 @@ pub struct Attributes {
 }
 
 impl Attributes {
-    /// The attribute manager of a node.
+    /// Creates the attribute manager of node `me`.
     pub fn new(me: NodeId, name: &str) -> Attributes {
         Attributes {
             me,
@@ -68,7 +68,8 @@ impl Attributes {
         .large_above(SMALL_CLUSTER)
     }
 
-    /// Sets the cluster size above which a lost writer is replaced by a procedure that needs fewer messages.
+    /// Sets the cluster size above which a lost attribute writer (the node that writes attributes to the CIB) is
+    /// replaced by a procedure that needs fewer messages than a full election.
     #[must_use]
     pub fn large_above(mut self, nodes: usize) -> Attributes {
         self.election = self.election.with_successor_above(nodes);

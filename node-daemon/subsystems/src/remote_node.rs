@@ -21,7 +21,7 @@ const CIB_SHARED: &str = "cib_shm";
 /// An action that the caller must perform.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Output {
-    /// Send a text to a cluster node.
+    /// Send a message to the connected cluster node with this connection id.
     Send(u64, String),
     /// Answer a local client.
     Answer(RelayAnswer),
@@ -112,7 +112,8 @@ impl<E: LocalExecutor> RemoteNode<E> {
         self.settle(now);
     }
 
-    /// Handles the disconnection of a cluster node, which also cuts off the local clients that it proxied.
+    /// Handles the disconnection of a cluster node. Local clients whose requests were proxied through that node are
+    /// disconnected too.
     pub fn closed(&mut self, now: Now, peer: u64) {
         let peer = ClientId(peer);
         let service = &mut self.service;

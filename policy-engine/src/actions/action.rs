@@ -1,4 +1,4 @@
-//! Actions, the relations between them, and the store that owns both.
+//! Scheduler actions, the ordering relations between them, and the container that owns both.
 
 use super::flags::Flags;
 use crate::actions::order::Order;
@@ -9,49 +9,51 @@ use foldhash::HashMap;
 use smallvec::SmallVec;
 use std::borrow::Cow;
 
-/// One entry of an action's list of earlier or of later actions.
+/// An ordering relation with another action, as stored in an action's `before` or `after` list.
 #[derive(Debug, Clone, Copy)]
 pub struct Relation {
-    /// The action at the other end.
+    /// The other action in this ordering relation.
     pub other: ActionId,
-    /// Kinds of the relation. Propagation may clear them in `before` lists, never in `after` lists.
+    /// The ordering flags. Propagation may clear them in an action's `before` list, but never in its `after` list.
     pub flags: Order,
     /// Whether the other action is an input of this one in the transition graph.
     pub in_graph: bool,
-    /// The other action does not belong to a collective.
+    /// Whether the other action does not belong to a group, clone or bundle.
     pub other_is_plain: bool,
 }
 
 impl Relation {
-    /// Keeps the sequence and has no other effect, provided that the action with this entry does not
-    /// belong to a collective. Most relations of a new cluster are like this: a start waits for the
-    /// probes of its resource on all nodes. Skipping them saves 2 %
-    /// of the instructions for a new cluster of 32 nodes and 1000 resources.
+    /// Whether this ordering at most sequences two actions, without making either one required or unrunnable. Valid
+    /// only if the action that holds this relation does not belong to a group, clone or bundle.
+    ///
+    /// Most orderings in a new cluster are of this kind, because a start waits for its resource's probes on all nodes.
+    /// Skipping them saves 2 % of the instructions for a new cluster of 32 nodes and 1000 resources.
     pub fn is_mere_sequence(&self) -> bool {
         self.flags.is_empty() || (self.flags == Order::ORDER && self.other_is_plain)
     }
 }
 
-/// A before or after list. Most actions of a large cluster are probes, which have one relation or two.
+/// The orderings of an action with earlier or with later actions. Two are stored inline, because most actions of a
+/// large cluster are probes, which have one or two.
 pub type Relations = SmallVec<[Relation; 2]>;
 
-/// The precondition for a start or promotion. Other actions have none.
+/// The precondition for a start or promote action: quorum, fencing, or nothing. Other actions have no precondition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Needs {
     #[default]
     Nothing,
-    /// The partition has quorum.
+    /// The action requires the partition to have quorum.
     Quorum,
-    /// Nodes that were lost have been fenced.
+    /// The action requires lost nodes to have been fenced.
     Fencing,
 }
 
 #[derive(Debug, Clone)]
 pub struct Action<'d> {
-    /// The number shown in the graph: order of creation from 1. Optional actions count, and so do
-    /// the probes kept in [`Sweeps`](super::sweeps::Sweeps).
+    /// The action number in the transition graph, assigned from 1 in order of creation. Optional actions and the
+    /// initial probes stored in [`Sweeps`](super::sweeps::Sweeps) also use up numbers.
     pub number: u32,
-    /// Identity among the resource's actions.
+    /// The operation key, which identifies the action among the actions of its resource.
     pub key: Key,
     /// The operation to perform; differs from the key's task for cancel and notify.
     pub task: Task,
@@ -60,33 +62,35 @@ pub struct Action<'d> {
     /// The node on which the action runs; `None` until that is known.
     pub node: Option<NodeId>,
     pub(super) flags: Flags,
-    /// Stop on the source of a migration that succeeded there and was not completed on the target.
+    /// Whether this is the stop on the source node of a dangling migration: one that succeeded on the source but was
+    /// not completed on the target.
     pub migration_abort: bool,
     /// Whether this recurring action must be rescheduled because its parameters changed.
     pub reschedule: bool,
     pub needs: Needs,
     /// Why the action is required or unrunnable, for the transition summary.
     pub reason: Option<Cow<'d, str>>,
-    /// 0, or INFINITY for actions that mark the completion of a collective's actions.
+    /// The action's priority: INFINITY if it marks the completion of a group's, clone's or bundle's actions, otherwise
+    /// 0.
     pub priority: Score,
-    /// Earlier actions, oldest entry first (walk in reverse for "newest first").
+    /// The orderings with actions that come before this action, in order of creation.
     pub before: Relations,
-    /// Later actions, oldest entry first.
+    /// The orderings with actions that come after this action, in order of creation.
     pub after: Relations,
-    /// How many earlier actions must be able to run (`one-or-more` pseudo-actions); 0 for all
-    /// others.
+    /// For a `one-or-more` pseudo-action, the minimum number of earlier actions that must be runnable; 0 for all other
+    /// actions.
     pub min_inputs: u32,
-    /// The exit code that confirms a monitor, where that is not 0 (`op_target_rc`).
+    /// The exit code that a monitor is expected to return (`op_target_rc`), if it is not 0.
     pub target_rc: Option<i32>,
-    /// Values that override the meta-attributes of the operation's definition. The others are taken
-    /// from the definition when the graph is written.
+    /// Meta-attributes that override those configured for the operation. All other meta-attributes are read from the
+    /// configuration when the transition graph is written.
     pub meta: Vec<(Cow<'static, str>, Cow<'d, str>)>,
-    /// The task under which the operation's definition is looked up (a cancel that took over a
-    /// monitor keeps `Monitor`).
+    /// The operation name used to look up the configured `op` element. A monitor action that was turned into a
+    /// cancellation keeps `Monitor` here.
     pub definition_task: Task,
     /// Whether the action does not belong to a group, clone or bundle.
     pub plain: bool,
-    /// Selected for the transition.
+    /// Whether the action is included in the transition graph.
     pub in_graph: bool,
 }
 
@@ -119,12 +123,12 @@ impl Action<'_> {
         self.flags.forced()
     }
 
-    /// Executed by the designated controller itself, so the state of the node does not matter.
+    /// Whether the DC executes the action itself, so that the state of the action's node does not matter.
     pub fn on_dc(&self) -> bool {
         self.task == Task::LrmDelete
     }
 
-    /// A value that was set explicitly.
+    /// The value of a meta-attribute that was set on this action, ignoring the operation's configuration.
     pub fn meta(&self, name: &str) -> Option<&str> {
         self.meta.iter().find(|(n, _)| n == name).map(|(_, v)| &**v)
     }
@@ -205,13 +209,13 @@ impl OfResource {
     }
 }
 
-/// All actions of a run, in creation order, with their relations and look-ups.
+/// All actions of a scheduler run in order of creation, with their orderings and lookup indexes.
 #[derive(Debug, Clone, Default)]
 pub struct Actions<'d> {
-    /// The actions by their id.
+    /// All actions, indexed by action id.
     pub list: Vec<Action<'d>>,
     by_resource: Vec<OfResource>,
-    /// Actions without resource, by key.
+    /// The actions that belong to no resource, by operation key.
     pub global: HashMap<Key, ActionId>,
     changes: u64,
     /// By resource: the last of the changes that was one of its own actions.
@@ -221,7 +225,7 @@ pub struct Actions<'d> {
 }
 
 impl<'d> Actions<'d> {
-    /// Ids in creation order.
+    /// The ids of all actions, in order of creation.
     pub fn ids(&self) -> impl DoubleEndedIterator<Item = ActionId> + use<> {
         (0..self.list.len()).map(ActionId::from)
     }
@@ -253,7 +257,7 @@ impl<'d> Actions<'d> {
         self.arrangements
     }
 
-    /// Takes the next number, for an action or for something that counts as one.
+    /// Allocates the next action number, for an action or for an initial probe that is stored only as a number.
     pub fn take_number(&mut self) -> u32 {
         self.numbers += 1;
         self.numbers
@@ -292,7 +296,7 @@ impl<'d> Actions<'d> {
         self.by_resource.get(resource.index()).map_or(&[], |of| &of.probes)
     }
 
-    /// Actions of a resource that are no probes, in creation order.
+    /// The actions of a resource other than its probes, in order of creation.
     pub fn besides_probes(&self, resource: ResourceId) -> &[ActionId] {
         self.by_resource.get(resource.index()).map_or(&[], |of| &of.others)
     }
@@ -302,13 +306,13 @@ impl<'d> Actions<'d> {
         if key.is_op(Task::Monitor) { self.probes(resource) } else { self.besides_probes(resource) }
     }
 
-    /// All actions of a resource with a key, in creation order.
+    /// All actions of a resource that have the given operation key, in order of creation.
     pub fn with_key(&self, resource: ResourceId, key: Key) -> impl Iterator<Item = ActionId> {
         self.candidates(resource, key).iter().copied().filter(move |id| self[*id].key == key)
     }
 
-    /// The **newest** action of a resource with this task. With a node: only actions on that node,
-    /// not those that have none yet.
+    /// The most recently created action of a resource with the given task. If a node is given, only actions already
+    /// assigned to that node match.
     pub fn newest(
         &self,
         resource: ResourceId,
@@ -327,12 +331,14 @@ impl<'d> Actions<'d> {
         ids.iter().rev().copied().filter(move |id| self[*id].task == task)
     }
 
-    /// The **oldest** action of a resource with this key; with a node, exactly on it.
+    /// The earliest created action of a resource with the given operation key. If `node` is given, the action must be
+    /// assigned to that node.
     pub fn oldest(&self, resource: ResourceId, key: Key, node: Option<NodeId>) -> Option<ActionId> {
         self.with_key(resource, key).find(|id| node.is_none() || self[*id].node == node)
     }
 
-    /// The oldest action of the key that is on the node, or on none yet.
+    /// The earliest created action with the given operation key that is either assigned to the given node or not yet
+    /// assigned to any node.
     pub fn oldest_adoptable(
         &self,
         resource: ResourceId,
@@ -372,8 +378,8 @@ impl<'d> Actions<'d> {
         self[id].task = task;
     }
 
-    /// Relates `first` before `then`. Returns false if nothing was added: `flags` is empty, both
-    /// are the same action, or they have a relation that shares a bit.
+    /// Orders `first` before `then`. Returns `false` and adds nothing if `flags` is empty, both are the same action, or
+    /// an existing ordering between them already has one of `flags`.
     pub fn relate(&mut self, first: ActionId, then: ActionId, flags: Order) -> bool {
         if flags.is_empty() || first == then {
             return false;

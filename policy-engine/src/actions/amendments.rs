@@ -1,7 +1,7 @@
-//! Corrections to the placement that become necessary while actions are created.
+//! Corrections to resource placement that become necessary while actions are created.
 //!
-//! Examples are a stop that no node can execute, or an instance without an interleaved partner. Each correction has one
-//! method here.
+//! For example, no node may be able to execute a stop, or an interleaved clone instance may have no instance of the
+//! other clone on its node. Each correction has one method here.
 
 use crate::actions::Graph;
 use crate::cluster::Cluster;
@@ -78,7 +78,8 @@ impl Graph<'_, '_> {
         }
     }
 
-    /// Unassigns a primitive because the clone that it is interleaved with does not run on its node.
+    /// Unassigns a clone instance from its node, because the clone that it is interleaved with has no instance on that
+    /// node.
     pub fn withdraw(&mut self, r: ResourceId) {
         if let Some(node) = self.assigned(r) {
             let load = &mut self.amendments.loads[node.index()];
@@ -134,12 +135,12 @@ impl Graph<'_, '_> {
         self.amended(r).migration_abandoned
     }
 
-    /// Does its failure mean that the resource has to be stopped?
+    /// Whether the resource must be stopped because it has failed.
     pub fn must_stop(&self, r: ResourceId) -> bool {
         self.resource(r).flags.stop_if_failed || self.amended(r).failed
     }
 
-    /// The nodes in a resource's table, best first.
+    /// The resource's allowed nodes, most preferred first.
     pub fn node_preference(&self, r: ResourceId) -> Vec<NodeId> {
         placement::node_preference(self, &self.amendments.loads, self.table(r), None)
     }

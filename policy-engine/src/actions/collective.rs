@@ -1,5 +1,5 @@
-//! Actions of groups, clones and bundles: first those of their parts, then pseudo-actions for the
-//! whole, to which orderings of the collective refer.
+//! Creates the actions of groups, clones and bundles: first the actions of their members, then pseudo-actions for the
+//! whole resource, to which its ordering constraints apply.
 
 use super::notify;
 use crate::actions::Graph;

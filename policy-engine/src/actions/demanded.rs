@@ -1,4 +1,5 @@
-//! The actions and relations that history and constraints ask for, and the clearing of fail counts.
+//! Creates the actions and orderings that operation history and constraints require, and the actions that clear fail
+//! counts.
 
 use super::relations::{anti_colocation, configured};
 use crate::actions::Graph;
@@ -10,7 +11,8 @@ use crate::cluster::situation::Situation;
 use crate::model::ids::ActionId;
 use crate::model::task::{Key, Task};
 
-/// Creates the actions that history and constraints require, in the order of the cluster's demands.
+/// Creates the actions that operation history and constraints require, in the order in which the requirements were
+/// found in the CIB.
 pub fn create(graph: &mut Graph<'_, '_>) {
     let cluster = graph.cluster;
     for demand in &cluster.demands {

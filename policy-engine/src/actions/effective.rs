@@ -1,4 +1,5 @@
-//! The state of a collective's action, which follows from the actions of its members or instances.
+//! Derives whether an action of a group, clone or bundle is optional and runnable from the actions of its members or
+//! instances.
 
 use crate::actions::Graph;
 use crate::actions::flags::Event;
@@ -15,9 +16,11 @@ pub struct Effective {
     pub migratable: bool,
 }
 
-/// The last results of [`effective`] for each action of a collective, one without node and one for
-/// a node. Many orderings ask for the same before anything changes. Saves 18 %
-/// of the instructions for a new cluster of 32 nodes and 1000 resources.
+/// A cache of the results of [`effective`] for the actions of groups, clones and bundles. Each action has one cached
+/// result for all nodes and one for a single node.
+///
+/// Many orderings query the same action before it changes. The cache saves 18 % of the instructions for a new cluster
+/// of 32 nodes and 1000 resources.
 #[derive(Debug, Default)]
 pub struct Known {
     found: HashMap<ActionId, [Option<Found>; 2]>,
@@ -60,8 +63,8 @@ impl Known {
     }
 }
 
-/// The state of an action, for all nodes or for one. For a collective it is computed from its
-/// parts, and "required" and "not runnable" are stored in the collective's own action as well.
+/// Whether an action is optional and runnable, on all nodes or only on `node`. For a group, clone or bundle, this is
+/// derived from its members' actions; if the result is required or unrunnable, the action itself is also marked so.
 pub fn effective(graph: &mut Graph<'_, '_>, id: ActionId, node: Option<NodeId>) -> Effective {
     let Some(r) = graph.actions[id].resource else {
         return stored(graph, id);
@@ -94,7 +97,8 @@ fn is_unchanged(graph: &Graph<'_, '_>, r: ResourceId, since: u64) -> bool {
     primitives && !res.is_bundle() && unchanged(&r) && graph.children(r).iter().all(unchanged)
 }
 
-/// The state of an action as an ordering sees it from the node of the other action.
+/// Whether an action is optional and runnable for the purpose of an ordering. `node` is the node of the other action in
+/// that ordering.
 pub fn seen_from(graph: &mut Graph<'_, '_>, id: ActionId, node: Option<NodeId>) -> Effective {
     let clone = graph.actions[id].resource.is_some_and(|r| graph.resource(r).is_clone());
     let whole = effective(graph, id, None);
@@ -111,14 +115,14 @@ fn stored(graph: &Graph<'_, '_>, id: ActionId) -> Effective {
     Effective { optional: f.optional(), runnable: f.runnable(), migratable: f.migratable() }
 }
 
-/// The task of a child that belongs to a task of its parent: `start` for `running` if the child is
-/// a primitive.
+/// Maps a task of a group, clone or bundle to the corresponding task of its member `child`. For example, `running` maps
+/// to `start` if the member is a primitive.
 pub fn child_task(graph: &Graph<'_, '_>, child: ResourceId, task: Task) -> Task {
     if graph.resource(child).is_primitive() { task.plain() } else { task }
 }
 
-/// The task on which a collective's action depends. For a notification, that is the operation that
-/// it is about.
+/// The task that an action of a group, clone or bundle depends on. For a notification, this is the operation being
+/// notified.
 pub fn collective_task(graph: &Graph<'_, '_>, id: ActionId) -> Task {
     match graph.actions[id].key {
         Key::Notify { task, .. } => task,
@@ -154,8 +158,8 @@ fn of_group(
     out
 }
 
-/// The children whose actions decide about a collective's task. For a bundle these are the
-/// containers, or the inner instances for promotions and notifications.
+/// The members whose actions determine the state of a group's, clone's or bundle's action. For a bundle these are its
+/// containers or, for promotions and notifications, the instances of the bundled resource.
 pub fn instances_for(
     graph: &Graph<'_, '_>,
     r: ResourceId,

@@ -12,8 +12,7 @@ use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::notes::Level;
 use crate::model::task::Task;
 
-/// Fences unclean nodes and shuts down those that asked for it. The node of the designated
-/// controller comes last.
+/// Schedules fencing for unclean nodes and shutdown for nodes that requested it. The DC is fenced or shut down last.
 pub fn create(graph: &mut Graph<'_, '_>) {
     let have_managed = (0..graph.cluster.resources.len()).any(|r| graph.is_managed(r.into()));
     let mut dc_action = None;

@@ -1,9 +1,10 @@
-//! Third stage, first half: what could be done.
+//! The first half of the scheduler's third stage: creates all candidate actions, both required and optional.
 //!
-//! - In: `&`[`Placement`], and through it `&`[`Cluster`].
-//! - Out: a [`Graph`] of actions with their [`relations`], for `ordering` to settle.
-//! - Not here: no score changes and no node is chosen. Where actions show that a placement cannot
-//!   be carried out, that is one of the graph's [`amendments`]. Only [`flags`] changes a flag.
+//! - Input: `&`[`Placement`], and through it `&`[`Cluster`].
+//! - Output: a [`Graph`] of actions with their orderings ([`relations`]), which the `ordering` module then applies.
+//!
+//! This stage changes no scores and chooses no nodes. If the actions show that a placement cannot be carried out, the
+//! correction is recorded in the graph's [`amendments`]. Only [`flags`] changes an action's flags.
 
 pub mod action;
 mod amendments;
@@ -41,7 +42,7 @@ use crate::model::task::Names;
 use crate::placement::Placement;
 use std::collections::BTreeMap;
 
-/// All actions of a run, needed or not, and the relations between them.
+/// The action graph: all actions of a scheduler run, required or optional, and the orderings between them.
 #[derive(Debug)]
 pub struct Graph<'c, 'd> {
     pub cluster: &'c Cluster<'d>,
@@ -49,9 +50,9 @@ pub struct Graph<'c, 'd> {
     pub actions: Actions<'d>,
     /// Initial probes, stored as a table instead of as individual actions.
     pub sweeps: Sweeps,
-    /// Relations that are declared and not applied yet, in order of creation.
+    /// Orderings that have been declared but not yet applied to actions, in order of creation.
     pub deferred: Vec<Deferred>,
-    /// The cluster's names, and those of further actions.
+    /// Interned task names and operation keys: those read from the CIB, plus those added while creating actions.
     pub names: Names,
     pub trace: trace::Trace,
     pub notes: Notes,
@@ -61,8 +62,8 @@ pub struct Graph<'c, 'd> {
     amendments: amendments::Amendments<'d>,
 }
 
-/// Makes all actions. They are numbered as they are made, so the order of the steps is part of the
-/// result.
+/// Creates all actions for a placement. Actions are numbered as they are created, so reordering the steps of this
+/// function changes the transition.
 pub fn create<'c, 'd>(placement: &'c Placement<'c, 'd>) -> Graph<'c, 'd> {
     let cluster = placement.cluster;
     let mut graph = Graph::new(placement);
@@ -114,7 +115,7 @@ impl<'c, 'd> Graph<'c, 'd> {
         answer
     }
 
-    /// The notes of all stages up to this one.
+    /// The log messages and recheck time of all scheduler stages up to and including action creation.
     pub fn all_notes(&self) -> Notes {
         let mut notes = self.cluster.notes.clone();
         notes.extend(&self.placement.notes);

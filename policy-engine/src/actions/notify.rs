@@ -10,17 +10,17 @@ use crate::model::role::Role;
 use crate::model::task::{Key, NotifyPhase, Task};
 use cib_model::Score;
 
-/// The pseudo-actions around one operation.
+/// The pseudo-actions that begin and confirm the clone notifications before and after one operation, such as a start.
 #[derive(Debug, Clone, Copy)]
 pub struct NotifySet {
-    /// Begins the notifications before the operation. None after fencing, when the operation is
-    /// over.
+    /// The pseudo-action that begins the pre-operation notifications. `None` for a stop implied by fencing, which has
+    /// only post-operation notifications.
     pub pre: Option<ActionId>,
-    /// All notifications before the operation are done.
+    /// The pseudo-action that marks the completion of all pre-operation notifications.
     pub confirmed_pre: Option<ActionId>,
-    /// Begins the notifications after the operation.
+    /// The pseudo-action that begins the post-operation notifications.
     pub post: ActionId,
-    /// All notifications after the operation are done.
+    /// The pseudo-action that marks the completion of all post-operation notifications.
     pub confirmed_post: ActionId,
 }
 
@@ -43,7 +43,7 @@ impl NotifySet {
     }
 }
 
-/// A clone's notification sets by operation.
+/// A clone's notification pseudo-actions for each operation: start, stop, promote and demote.
 #[derive(Debug, Clone, Copy)]
 pub struct Notifications {
     start: NotifySet,
@@ -53,7 +53,8 @@ pub struct Notifications {
 }
 
 impl Notifications {
-    /// Notifications of a clone; those of promotions and demotions are added if it is promotable.
+    /// Creates a clone's notification record for start and stop. Notifications for promote and demote are added later
+    /// if the clone is promotable.
     pub fn new(start: NotifySet, stop: NotifySet) -> Notifications {
         Notifications { start, stop, promote: None, demote: None }
     }
@@ -68,8 +69,8 @@ impl Notifications {
     }
 }
 
-/// Creates the four pseudo-actions around an operation. Without `action` (after fencing) there are
-/// only the last two.
+/// Creates the pseudo-actions that begin and confirm the notifications before and after an operation. Without `action`
+/// (a stop implied by fencing), only the two post-operation pseudo-actions are created.
 pub fn pseudo_actions(
     graph: &mut Graph<'_, '_>,
     r: ResourceId,
@@ -127,8 +128,8 @@ fn pseudo(
     id
 }
 
-/// Orders the notifications of promotions and demotions relative to those of starts and stops, and
-/// stores them.
+/// Orders a clone's promote and demote notifications relative to its start and stop notifications, and records their
+/// pseudo-actions.
 pub fn order_role_changes(
     graph: &mut Graph<'_, '_>,
     r: ResourceId,
@@ -317,8 +318,8 @@ fn texts(graph: &Graph<'_, '_>, items: &[Item], with_nodes: bool) -> (String, St
     (join(&resources), join(&nodes))
 }
 
-/// Creates the notify actions of a clone's instances. This happens once the graph is settled, because
-/// the variables list what will really be done.
+/// Creates the notify actions of a clone's instances. Call it after all orderings have been applied, because the
+/// notification variables list the actions that will actually be executed.
 pub fn create_for_graph(graph: &mut Graph<'_, '_>, clone: ResourceId) {
     let Some(known) = graph.notifications.get(&clone).copied() else {
         return;
@@ -473,7 +474,7 @@ fn real(
     }
 }
 
-/// Notifies the other instances that fencing has stopped one.
+/// Schedules notifications to a clone's remaining instances that fencing has stopped instance `r`.
 pub fn after_fencing(graph: &mut Graph<'_, '_>, r: ResourceId, stop: ActionId, fencing: ActionId) {
     let set = pseudo_actions(graph, r, Task::Stop, None, fencing);
     let item = Item { resource: r, node: graph.actions[stop].node };

@@ -1,8 +1,8 @@
-//! What a relation between two actions can mean. The rules are in [`flags`](crate::actions::flags).
+//! The flags that define the effect of an ordering between two actions. They are applied in
+//! [`flags`](crate::actions::flags).
 
 bitflags::bitflags! {
-    /// Kinds of relation between a first action and a later ("then") action. A relation without any
-    /// is disabled.
+    /// The flags of an ordering between a `first` action and a `then` action. An ordering without any flag is disabled.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub struct Order: u32 {
         /// Keeps the sequence and has no other effect.
@@ -61,7 +61,7 @@ bitflags::bitflags! {
 }
 
 impl Order {
-    /// Names of the kinds, for explanations.
+    /// The names of the ordering flags that are set, for explanations.
     pub fn names(self) -> Vec<&'static str> {
         self.iter_names().map(|(name, _)| name).collect()
     }

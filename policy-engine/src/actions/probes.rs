@@ -242,8 +242,8 @@ fn waits_for_launcher(graph: &mut Graph<'_, '_>, node: NodeId, top: ResourceId) 
     false
 }
 
-/// Primitives below a resource. Those of a bundle are sorted by replica: address, container,
-/// connection, inner instance.
+/// The primitives within a resource, in the order in which they are probed. For a bundle, this is replica by replica:
+/// IP address, container, remote connection, bundled resource.
 pub fn parts_in_probe_order(graph: &Graph<'_, '_>, r: ResourceId) -> Vec<ResourceId> {
     let res = graph.resource(r);
     match &res.variant {

@@ -1,4 +1,5 @@
-//! Restarts, reloads, cancellations and clean-ups where history no longer fits the configuration.
+//! Schedules restarts, reloads, cancellations and clean-ups for resources whose configuration has changed since their
+//! operations were recorded.
 
 use super::demanded::clear_failcount;
 use crate::actions::Graph;
@@ -13,7 +14,8 @@ use crate::model::task::{Key, Task};
 
 const CHANGED: &str = "resource definition change";
 
-/// Makes the actions. `at` is the situation in which the redefinitions were found.
+/// Creates the actions that the detected resource definition changes require. `at` is the cluster state in which the
+/// changes were detected.
 pub fn create<'d>(graph: &mut Graph<'_, 'd>, at: &impl Situation<'d>, found: &[Redefinition<'d>]) {
     for &Redefinition { resource: r, node, element, remedy } in found {
         let (site, entry) = (Site::of(at, r, node), Entry::read(element));

@@ -1,5 +1,5 @@
-//! Pacemaker Remote nodes: the state of their connections, and how actions are ordered around
-//! starts and stops of these.
+//! Determines the state of Pacemaker Remote connections, and orders actions on remote nodes relative to the start and
+//! stop of their connection.
 
 use crate::actions::Graph;
 use crate::actions::action::Action;
@@ -13,15 +13,15 @@ use crate::model::task::Task;
 /// State of the connection to a remote node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum State {
-    /// No host, or the node has been fenced and is not connected again yet.
+    /// No cluster node hosts the connection, or the remote node has been fenced and has not reconnected yet.
     Unknown,
-    /// Active on a host that is online and clean.
+    /// The connection is active on a cluster node that is online and not unclean.
     Alive,
-    /// Its host is lost; another node will establish it.
+    /// The cluster node that hosted the connection is lost, and another node will re-establish the connection.
     Resting,
-    /// Will be stopped, without a failure.
+    /// The connection has not failed, and will be stopped.
     Stopped,
-    /// Lost, and no node can establish it again.
+    /// The connection is lost, and no cluster node can re-establish it.
     Failed,
 }
 

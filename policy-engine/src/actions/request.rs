@@ -11,8 +11,8 @@ use crate::model::task::{Key, Task};
 use std::borrow::Cow;
 
 impl<'d> Graph<'_, 'd> {
-    /// Requests an operation of a resource. If there is one on that node already, it is returned;
-    /// it becomes required if asked for.
+    /// Finds or creates the action for an operation of a resource on a node. An existing optional action becomes
+    /// required if the request is not optional.
     pub fn request(
         &mut self,
         resource: ResourceId,
@@ -24,7 +24,7 @@ impl<'d> Graph<'_, 'd> {
         self.request_key(resource, Key::Op { task, interval_ms }, task, node, optional)
     }
 
-    /// Requests an action by key. `task` is used only if the action is created.
+    /// Finds or creates an action by operation key. `task` is used only if the action is created.
     pub fn request_key(
         &mut self,
         resource: ResourceId,
@@ -88,8 +88,8 @@ impl<'d> Graph<'_, 'd> {
         }
     }
 
-    /// The oldest action with the key that is on the node, or that has no node yet and now gets
-    /// this one.
+    /// Finds the earliest created action with the given operation key that is on the given node or has no node yet. An
+    /// action without a node is assigned to the given node.
     pub fn find_adopting(
         &mut self,
         resource: ResourceId,
@@ -131,8 +131,8 @@ impl<'d> Graph<'_, 'd> {
         self.actions.push(action)
     }
 
-    /// An action that does not belong to a resource. There is one for each name. It is created
-    /// optional and without meta-attributes.
+    /// Finds or creates the action with the given name that belongs to no resource. A new action is optional and has no
+    /// meta-attributes.
     pub fn named_action(
         &mut self,
         task: Task,
@@ -155,8 +155,8 @@ impl<'d> Graph<'_, 'd> {
         }
     }
 
-    /// Requests the cancellation of a recurring operation. The operation's own action becomes the
-    /// cancel and keeps its number.
+    /// Schedules the cancellation of a recurring operation. The recurring action is converted into the cancel action
+    /// and keeps its action number.
     pub fn cancel(
         &mut self,
         resource: ResourceId,

@@ -284,8 +284,8 @@ fn demote(graph: &mut Graph<'_, '_>, r: ResourceId, manner: Manner) {
     }
 }
 
-/// Gives actions without node the node on which the summary shows them. The graph and notifications
-/// depend on it, so this is done even if no summary is printed.
+/// Assigns each action that has no node to the node shown for it in the transition summary. The transition graph and
+/// clone notifications depend on these assignments, so this runs even if no summary is printed.
 pub fn adopt_for_summary(graph: &mut Graph<'_, '_>) {
     for &top in graph.placement.order() {
         for leaf in super::probes::parts_in_probe_order(graph, top) {

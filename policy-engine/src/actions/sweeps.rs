@@ -31,7 +31,7 @@ pub struct Sweeps {
 }
 
 impl Sweeps {
-    /// Adds a column; all have to be there before the first row.
+    /// Adds a column for a resource to the table of initial probes. All resources must be added before the first node.
     pub fn add_resource(&mut self, resource: ResourceId) {
         if self.columns.len() <= resource.index() {
             self.columns.resize(resource.index() + 1, None);
@@ -40,43 +40,43 @@ impl Sweeps {
         self.after.push(SmallVec::new());
     }
 
-    /// Begins a row; a number for each column has to follow.
+    /// Begins a row for a node in the table of initial probes. The caller must then add one action number per resource.
     pub fn add_node(&mut self, node: NodeId) {
         self.nodes.push(node);
         self.numbers.reserve(self.after.len());
     }
 
-    /// Adds the number of the next probe of the row.
+    /// Appends the action number of the next probe to the current node's row in the table of initial probes.
     pub fn add_number(&mut self, number: u32) {
         self.numbers.push(number);
     }
 
-    /// The column of a resource whose probes are kept together.
+    /// The resource's column in the table of initial probes; `None` if its probes are stored as ordinary actions.
     pub fn column(&self, resource: ResourceId) -> Option<usize> {
         self.columns.get(resource.index()).copied().flatten().map(|column| column as usize)
     }
 
-    /// Nodes by row, in order of numbers.
+    /// The node of each row in the table of initial probes, in order of action number.
     pub fn nodes(&self) -> &[NodeId] {
         &self.nodes
     }
 
-    /// The number of a probe in the graph.
+    /// The action number of the initial probe for the given resource (`column`) and node (`row`).
     pub fn number(&self, column: usize, row: usize) -> u32 {
         self.numbers[row * self.after.len() + column]
     }
 
-    /// How many resources there are.
+    /// The number of resources (columns) in the table of initial probes.
     pub fn columns(&self) -> usize {
         self.after.len()
     }
 
-    /// The numbers, row by row.
+    /// The action numbers of all initial probes, grouped by node and then by resource.
     pub fn numbers(&self) -> &[u32] {
         &self.numbers
     }
 
-    /// One of the probes, as an action.
+    /// Builds a full action for the initial probe of the given resource (`column`) on the given node (`row`).
     pub fn probe<'d>(&self, resource: ResourceId, column: usize, row: usize) -> Action<'d> {
         let probe =
             Action::new(Key::op(Task::Monitor), Task::Monitor, Some(self.nodes[row]), false);
@@ -93,13 +93,13 @@ impl Sweeps {
         self.column(resource).map_or(&[], |column| &self.after[column])
     }
 
-    /// The resources whose tabled probes are ordered before an action, sorted by resource.
+    /// The resources whose initial probes are ordered before `then`, each with its ordering flags, sorted by resource.
     pub fn before(&self, then: ActionId) -> &[(ResourceId, Order)] {
         self.before.get(&then).map_or(&[], |before| before)
     }
 
-    /// Relates the probes of a resource, if they are kept together, to a later action, as
-    /// [`Actions::relate`](super::action::Actions::relate) would relate each.
+    /// Orders all initial probes of `resource` before `then`, as [`Actions::relate`](super::action::Actions::relate)
+    /// would for each probe. Applies only to resources in the table of initial probes.
     pub fn relate(&mut self, resource: ResourceId, then: ActionId, flags: Order) {
         let Some(column) = self.column(resource) else {
             return;

@@ -18,22 +18,22 @@ pub enum Became {
     Runnable,
     /// The action became unrunnable.
     Unrunnable,
-    /// Part of the graph though not needed.
+    /// The action was included in the transition graph although it is optional.
     Forced,
 }
 
 /// The cause of a change of an action's flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum By {
-    /// A relation with another action.
+    /// An ordering with the given action, with these ordering flags.
     Relation(ActionId, Order),
-    /// An action of a part of the collective.
+    /// The given action of a member of the group, clone or bundle.
     Part(ActionId),
     /// A mandatory colocation with a resource that cannot start.
     Colocation(ResourceId),
 }
 
-/// One change of an action.
+/// One change of an action's flags, with its cause.
 #[derive(Debug, Clone, Copy)]
 pub struct Change {
     /// The action that changes.
@@ -48,20 +48,20 @@ pub struct Change {
 #[derive(Debug, Default)]
 pub struct Trace {
     pub enabled: bool,
-    /// Changes of actions.
+    /// The recorded changes of action flags.
     pub changes: Vec<Change>,
-    /// Deferred relations made by a configured ordering, with its id.
+    /// For each `rsc_order` constraint, the index range of the deferred orderings that it created, and its id.
     pub orderings: Vec<(Range<usize>, String)>,
     /// Resources whose definition has changed, with the id of the history entry that shows it.
     pub redefined: HashMap<ResourceId, String>,
-    /// The deferred relation a relation was made from.
+    /// For each ordered pair of actions, the index of the deferred ordering that created it.
     pub relations: HashMap<(ActionId, ActionId), usize>,
-    /// Instances that an ordering took off their nodes.
+    /// Clone instances that were unassigned from their nodes because of an interleaved ordering.
     pub withdrawn: Vec<Placed>,
 }
 
 impl Trace {
-    /// Notes what changed at an action.
+    /// Records how an action's flags changed from `before` to `after`, and the cause.
     pub fn acted(&mut self, action: ActionId, before: Flags, after: Flags, by: By) {
         if !self.enabled || before == after {
             return;
@@ -82,14 +82,15 @@ impl Trace {
         }
     }
 
-    /// Notes which deferred relations a configured ordering made.
+    /// Records the index range of the deferred orderings that an `rsc_order` constraint created.
     pub fn ordered(&mut self, deferred: Range<usize>, constraint: &str) {
         if self.enabled && !deferred.is_empty() {
             self.orderings.push((deferred, constraint.to_owned()));
         }
     }
 
-    /// Notes that a resource runs with another definition than the configured one.
+    /// Records that an active resource's definition has changed. `entry` is the id of the history entry that shows the
+    /// change.
     pub fn redefines(&mut self, resource: ResourceId, entry: Option<&str>) {
         if self.enabled {
             let entry = entry.unwrap_or_default().to_owned();
@@ -97,7 +98,7 @@ impl Trace {
         }
     }
 
-    /// Notes which deferred relation a relation was made from.
+    /// Records the index of the deferred ordering that caused `first` to be ordered before `then`.
     pub fn related(&mut self, first: ActionId, then: ActionId, deferred: usize) {
         if self.enabled {
             self.relations.entry((first, then)).or_insert(deferred);

@@ -9,7 +9,8 @@ use crate::model::table::ProbeMode;
 use crate::model::task::{Key, Task};
 use foldhash::{HashSet, HashSetExt};
 
-/// Decides whose probes are kept together, before there are any: for each top-level resource how many.
+/// Selects the resources whose initial probes are stored in a compact table. Call it before any probe is created.
+/// Returns the number of selected primitives for each top-level resource.
 pub fn choose(graph: &mut Graph<'_, '_>) -> Vec<usize> {
     // Rules have each operation looked at when it is created.
     let none = graph.cluster.switches.all_actions || graph.cluster.operation_rules;
@@ -80,7 +81,8 @@ fn is_unseen(graph: &mut Graph<'_, '_>, r: ResourceId) -> bool {
             .any(|(name, _)| name.starts_with("CRM_meta_"))
 }
 
-/// Is there nothing special about probing on the node?
+/// Whether probes on the node need no special handling: it is a cluster node, is not pending, and always allows
+/// resource discovery.
 pub fn is_plain(graph: &Graph<'_, '_>, node: NodeId) -> bool {
     let n = graph.node(node);
     !n.pending && !n.is_pacemaker_remote() && n.probe == ProbeMode::Always

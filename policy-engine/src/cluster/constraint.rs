@@ -1,4 +1,4 @@
-//! Constraints as placement and ordering use them.
+//! Location, colocation, ordering and ticket constraints in the scheduler's internal form.
 
 use crate::cluster::Cluster;
 use crate::cluster::situation::Situation;
@@ -11,46 +11,49 @@ pub use cib_model::elements::OrderKind as Kind;
 use std::borrow::Cow;
 use std::cmp;
 
-/// A location constraint: scores of nodes for one resource.
+/// A location constraint: one resource's scores on a list of nodes.
 #[derive(Debug, Clone)]
 pub struct Location<'d> {
-    /// Constraint id, or the rule's id, or the health strategy.
+    /// The id of the constraint or its rule; for an implicit node health constraint, the name of the health strategy.
     pub id: Cow<'d, str>,
     pub resource: ResourceId,
-    /// Role filter: `Unknown` (none), `Stopped` or `Promoted`.
+    /// The role that the constraint is limited to: `Stopped`, `Promoted`, or `Unknown` for all roles.
     pub role: Role,
     /// Whether the resource is probed on these nodes.
     pub probe: ProbeMode,
-    /// Nodes and scores, in the order in which they are applied.
+    /// The nodes that the location constraint selects, each with its score, in the order in which the scores are
+    /// applied.
     pub nodes: Vec<(NodeId, Score)>,
 }
 
 /// Placement of one resource relative to another.
 #[derive(Debug, Clone)]
 pub struct Colocation<'d> {
-    /// Constraint or set id, or the name of an implicit rule (`#group-members`, ...).
+    /// The id of the constraint or resource set; for an implicit colocation, a name such as `#group-members`.
     pub id: Cow<'d, str>,
-    /// The resource that is placed relative to the other.
+    /// The dependent resource (`rsc`), which is placed relative to the primary.
     pub dependent: ResourceId,
-    /// The resource by whose node the dependent is placed.
+    /// The primary resource (`with-rsc`), whose node determines where the dependent is placed.
     pub primary: ResourceId,
     /// Positive: together; negative: apart; ±INFINITY: mandatory.
     pub score: Score,
-    /// Filter on the dependent's role; `Unknown` none.
+    /// The dependent's role that the colocation is limited to; `Unknown` for all roles.
     pub dependent_role: Role,
-    /// Filter on the primary's role; `Unknown` none.
+    /// The primary's role that the colocation is limited to; `Unknown` for all roles.
     pub primary_role: Role,
-    /// Node attribute; `#uname` by default.
+    /// The node attribute whose values are compared to decide whether two nodes count as the same location; `#uname` by
+    /// default.
     pub node_attribute: Cow<'d, str>,
-    /// The dependent's preferences count where the primary is placed, even while the primary is
-    /// active (`influence`, by default the dependent's `critical`).
+    /// Whether the dependent's location preferences affect the primary's placement even while the primary is active
+    /// (`influence`; defaults to the dependent's `critical` meta-attribute).
     pub influence: bool,
-    /// Configured by the user, not made by a group, bundle or launcher.
+    /// Whether the user configured the colocation, as opposed to one implied by a group, bundle or container resource.
     pub explicit: bool,
 }
 
 impl Colocation<'_> {
-    /// A colocation that follows from the kinds of two resources: by node name, in all roles.
+    /// Creates an implicit colocation, such as one between group members. It compares nodes by name and applies to all
+    /// roles.
     pub fn implicit(
         id: &'static str,
         dependent: ResourceId,
@@ -70,7 +73,7 @@ impl Colocation<'_> {
         }
     }
 
-    /// Score of at least +INFINITY or at most -INFINITY.
+    /// Whether the colocation's score is INFINITY or −INFINITY.
     pub fn is_mandatory(&self) -> bool {
         self.score >= Score::INFINITY || self.score <= Score::MINUS_INFINITY
     }
@@ -82,23 +85,23 @@ impl Colocation<'_> {
 pub struct Ticket<'d> {
     pub id: &'d str,
     pub granted: bool,
-    /// The site gives the ticket up: its resources are stopped although it is still granted.
+    /// Whether the ticket is in standby: its dependent resources are stopped although it is still granted.
     pub standby: bool,
     /// Epoch seconds of the last grant; −1 if there was none.
     pub last_granted: i64,
-    /// All attributes of the state entry, in document order, for listings.
+    /// All attributes of the `ticket_state` element in document order, for status output.
     pub attributes: Vec<(&'d str, &'d str)>,
 }
 
-/// On which side of its colocations a resource is.
+/// Whether a resource is the dependent or the primary in a colocation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Direction {
     WithThis,
     ThisWith,
 }
 
-/// The order in which a resource's colocations count, by the resources at their other ends:
-/// priority, kind of resource, promotable clones first, then id.
+/// The sort order of a resource's colocations. Compares the other resources `a` and `b` of two colocations by priority,
+/// resource type, promotable clones first, and then id.
 pub fn precedence<'d>(at: &impl Situation<'d>, a: ResourceId, b: ResourceId) -> cmp::Ordering {
     let rank = |id| {
         let r = at.resource(id);
@@ -148,13 +151,14 @@ pub struct Ordering<'d> {
     pub ordered: Ordered<'d>,
 }
 
-/// What an ordering is between.
+/// The resources or resource sets that an ordering constraint applies to.
 #[derive(Debug, Clone)]
 pub enum Ordered<'d> {
     Pair {
         first: (ResourceId, Task),
         then: (ResourceId, Task),
-        /// How many instances of the first resource are enough (`clone-min`); 0 for no such rule.
+        /// The minimum number of instances of the `first` clone that satisfies the ordering (`clone-min`); 0 if there
+        /// is no minimum.
         minimum: u32,
     },
     Sets(Vec<OrderedSet<'d>>),
@@ -166,18 +170,19 @@ pub struct OrderedSet<'d> {
     pub id: &'d str,
     pub members: Vec<ResourceId>,
     pub task: Task,
-    /// Of the relations within the set.
+    /// The `kind` (mandatory, optional or serialize) of the orderings between the members of the set.
     pub kind: Kind,
-    /// Of the relations within the set.
+    /// Whether the orderings between the members of the set are symmetrical.
     pub symmetry: Symmetry,
     pub sequential: bool,
-    /// `sequential` is written out. Only then one member stands for the set towards other sets.
+    /// Whether `sequential=true` is set explicitly. Only then does an ordering with an adjacent set use a single member
+    /// of this set instead of all members.
     pub explicitly_sequential: bool,
     pub require_all: bool,
 }
 
-/// The direction of a relation: an ordering that is symmetrical has an inverse for the opposite
-/// actions (stop for start).
+/// Whether an ordering is symmetrical, and in which direction it applies. A symmetrical ordering also orders the
+/// opposite actions (stop instead of start) in reverse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Symmetry {
     Asymmetric,

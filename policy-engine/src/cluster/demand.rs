@@ -10,7 +10,8 @@ use crate::model::notes::Notes;
 use crate::model::task::Task;
 use std::ops::Range;
 
-/// An action or ordering that is required regardless of placement. Actions are numbered in the order of the demands.
+/// An action or ordering that history or constraints require regardless of placement. The resulting actions are
+/// numbered in the order in which these requirements were found.
 #[derive(Debug, Clone)]
 pub enum Demand<'d> {
     /// An operation that has to be done once, such as the stop after a failure.
@@ -19,7 +20,7 @@ pub enum Demand<'d> {
         task: Task,
         site: Option<Site>,
     },
-    /// A recurring operation runs, and need not be started again.
+    /// A recurring operation that is already active and need not be scheduled again.
     Recurs {
         resource: ResourceId,
         task: Task,
@@ -28,34 +29,36 @@ pub enum Demand<'d> {
     },
 
     Clearing(Box<Clearing>),
-    /// The resource turned out not to run on a node: a stop there is not needed after all.
+    /// The history shows that the resource is inactive on a node, so a stop requested there earlier is no longer
+    /// needed.
     NoStop {
         resource: ResourceId,
         node: NodeId,
     },
     Fencing(Box<Fencing>),
     Ordering(Box<Ordering<'d>>),
-    /// The colocations of one constraint, by index. Those that keep resources apart order them, too.
+    /// The index range of the colocations created by one constraint. Anti-colocations among them also imply orderings.
     Colocations(Range<usize>),
 }
 
-/// A node has to be fenced.
+/// A request to fence a node.
 #[derive(Debug, Clone)]
 pub struct Fencing {
     pub node: NodeId,
     pub reason: String,
-    /// `priority-fencing-delay` applies.
+    /// Whether `priority-fencing-delay` applies to this fencing request.
     pub delayed: bool,
     pub devices: Option<DeviceDigests>,
 }
 
-/// The fail counts of a resource on a node have to be cleared.
+/// A request to clear the fail counts of a resource on a node.
 #[derive(Debug, Clone)]
 pub struct Clearing {
     pub resource: ResourceId,
     pub site: Site,
     pub reason: &'static str,
-    /// For a connection with `reconnect_interval`: its node, whose fencing comes first if there is one.
+    /// For a remote connection with `reconnect_interval`: the remote node. If that node is to be fenced, the fail count
+    /// is cleared after the fencing.
     pub after_fencing: Option<(NodeId, Option<DeviceDigests>)>,
 }
 
@@ -75,12 +78,12 @@ impl Clearing {
     }
 }
 
-/// The node of an operation, and its state when the operation is requested.
+/// The node on which a requested operation runs, and the node's state at the time of the request.
 #[derive(Debug, Clone, Copy)]
 pub struct Site {
     pub node: NodeId,
     pub reach: Reach,
-    /// The cluster may act on the resource.
+    /// Whether the resource was managed when the operation was requested.
     pub managed: bool,
 }
 

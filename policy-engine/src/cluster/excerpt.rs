@@ -1,4 +1,4 @@
-//! A part of a cluster, for listings.
+//! A subset of a cluster's nodes and resources, for filtered status output.
 
 use super::node_index::NodeIndex;
 use crate::cluster::constraint::Location;
@@ -9,9 +9,9 @@ use std::collections::BTreeSet;
 /// The effect of a filter on status listings.
 #[derive(Debug, Clone, Default)]
 pub struct Filtered {
-    /// Parts of listed resources that are left out themselves.
+    /// Members of listed groups, clones or bundles that the filter hides.
     pub unlisted: BTreeSet<ResourceId>,
-    /// Resources that are listed even when they are not active.
+    /// Resources that the filter names, which are listed even if they are inactive.
     pub named: BTreeSet<ResourceId>,
 }
 
@@ -19,7 +19,7 @@ pub struct Filtered {
 #[derive(Debug)]
 pub struct Excerpt<'d> {
     pub nodes: Vec<NodeId>,
-    /// Top-level resources.
+    /// The top-level resources that the filter selects.
     pub resources: Vec<ResourceId>,
     pub filtered: Filtered,
     pub failed_operations: Vec<FailedOperation<'d>>,
@@ -27,7 +27,7 @@ pub struct Excerpt<'d> {
 }
 
 impl<'d> Cluster<'d> {
-    /// Limits the cluster to an excerpt, for listings. The result cannot be scheduled.
+    /// Reduces the cluster to the nodes and resources in `excerpt`, for status output. The result cannot be scheduled.
     pub fn limited_to(self, excerpt: Excerpt<'d>) -> Cluster<'d> {
         let Excerpt { nodes, resources, filtered, failed_operations, locations } = excerpt;
         let node_index = NodeIndex::of(&self.nodes, &nodes);

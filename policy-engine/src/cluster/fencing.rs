@@ -1,4 +1,4 @@
-//! Whether a node can be fenced, and what it means for each kind of node that it has to be.
+//! Decides whether a node can be fenced, and how a cluster, remote or guest node is recovered when it needs fencing.
 
 use super::demand::Fencing;
 use crate::cluster::Cluster;
@@ -10,8 +10,8 @@ use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::{Level, Notes};
 use std::collections::BTreeSet;
 
-/// Can the node be fenced? That needs a fence device and, unless the node is online, quorum. A
-/// guest node can if its host is online or can be fenced.
+/// Whether the node can be fenced. This requires a fence device and, unless the node is online, quorum. A guest node
+/// can be fenced if its host is online or can itself be fenced.
 pub fn can_fence<'d>(at: &impl Situation<'d>, node: NodeId) -> bool {
     let cluster = at.cluster();
     if cluster.is_guest(node) {
@@ -56,15 +56,17 @@ fn lost_hosts<'d>(at: &impl Situation<'d>, guest: NodeId) -> impl Iterator<Item 
 pub struct Recovery {
     /// The node is unclean, and is to be fenced.
     pub unclean: bool,
-    /// The Pacemaker Remote node has to be reset.
+    /// Whether the Pacemaker Remote node must be recovered: a remote node by fencing, a guest node by restarting its VM
+    /// or container.
     pub remote_reset: bool,
-    /// This launcher or connection counts as failed, and is stopped.
+    /// The guest node's VM or container resource, or the remote connection, that is marked as failed and must be
+    /// stopped.
     pub failed: Option<ResourceId>,
 }
 
 impl Recovery {
-    /// Decides by the kind of node. A guest node is recovered by a restart of its launcher and does
-    /// not become unclean.
+    /// Determines how to recover a node that needs fencing, depending on the node type. A guest node is recovered by
+    /// restarting its VM or container resource, and does not become unclean.
     pub fn of<'d>(
         at: &impl Situation<'d>,
         node: NodeId,

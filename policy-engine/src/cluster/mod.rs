@@ -1,10 +1,11 @@
-//! First stage: what is there.
+//! The scheduler's first stage: reads the cluster's configuration and current state from the CIB.
 //!
-//! - In: a CIB and a time ([`read`]).
-//! - Out: a [`Cluster`]: nodes, resources and constraints, the state that history tells, and the
-//!   scores that hold before anything is placed.
-//! - Not here: no node is chosen and no action is made. What history and constraints call for is
-//!   listed as [`Demand`]s and [`Redefinition`]s.
+//! - Input: a CIB and the current time ([`read`]).
+//! - Output: a [`Cluster`] with nodes, resources and constraints, the state derived from the operation history, and the
+//!   node scores before placement.
+//!
+//! This stage chooses no nodes and creates no actions. Actions that history and constraints require are listed as
+//! [`Demand`]s, and changed resource definitions as [`Redefinition`]s.
 //!
 //! All methods that change a cluster are private to this module.
 
@@ -46,23 +47,23 @@ use std::collections::BTreeMap;
 /// A failed operation, as listed under "Failed Resource Actions".
 #[derive(Debug, Clone, Copy)]
 pub struct FailedOperation<'d> {
-    /// The `lrm_rsc_op` that records it.
+    /// The `lrm_rsc_op` element that records the failed operation.
     pub element: Element<'d>,
-    /// The node on which it failed.
+    /// The node on which the operation failed.
     pub node: NodeId,
-    /// The resource of which it is an operation.
+    /// The resource whose operation failed.
     pub resource: ResourceId,
 }
 
 /// Options from the caller that affect how the cluster is read.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Switches {
-    /// Values of private parameters may be masked in the input, so a digest that differs only in
-    /// these is no change.
+    /// Whether private parameters may be masked in the input CIB. If so, a digest that differs only in private
+    /// parameters counts as unchanged.
     pub sanitized: bool,
-    /// Collect score lines.
+    /// Whether to collect allocation and promotion scores for output.
     pub scores: bool,
-    /// Collect utilization lines.
+    /// Whether to collect node capacity and resource utilization for output.
     pub utilization: bool,
     /// Record score changes for explanations.
     pub trace: bool,
@@ -71,8 +72,9 @@ pub struct Switches {
 }
 
 impl Switches {
-    /// For a CIB of unknown origin. Private parameters count as masked only if a value is a row of
-    /// asterisks, as in reports: otherwise a new password would not be seen to restart its resource.
+    /// The options for a CIB of unknown origin. Private parameters are treated as masked only if some value consists of
+    /// asterisks, as in `crm_report` output. Always treating them as masked would hide the restart that a changed
+    /// password causes.
     pub fn for_document(document: &Document) -> Switches {
         let is_mask = |value: &str| value.len() >= 3 && value.bytes().all(|byte| byte == b'*');
         let configuration = document.root().child("configuration");
@@ -89,7 +91,7 @@ pub struct Cluster<'d> {
     pub document: &'d Document,
     /// Elements that the CIB only implies: connections of guest nodes, and the parts of bundles.
     pub generated: &'d Document,
-    /// What the caller wants to be recorded or ignored.
+    /// The caller's options for reading the cluster, such as whether to record scores.
     pub switches: Switches,
     /// The instant for which everything is evaluated: rules, timeouts, expiry.
     pub now: DateTime,
@@ -101,10 +103,10 @@ pub struct Cluster<'d> {
     pub unfencing: bool,
     /// A fence device (or watchdog) exists.
     pub fence_device_exists: bool,
-    /// By [`NodeId`].
+    /// All nodes, indexed by [`NodeId`].
     pub nodes: Vec<Node<'d>>,
-    /// Nodes in natural order of their names (`n2` before `n10`), the order in which all stages
-    /// walk them.
+    /// The nodes in natural order of their names (`n2` before `n10`). All scheduler stages iterate over nodes in this
+    /// order.
     pub node_order: Vec<NodeId>,
     /// Nodes by id and name.
     node_index: NodeIndex,
@@ -112,39 +114,39 @@ pub struct Cluster<'d> {
     remote_nodes: bool,
     /// The designated controller, if listed.
     pub dc: Option<NodeId>,
-    /// By [`ResourceId`].
+    /// All resources, indexed by [`ResourceId`].
     pub resources: Vec<Resource<'d>>,
-    /// By [`DefinitionId`].
+    /// The configured resource definitions, indexed by [`DefinitionId`].
     pub definitions: Vec<Definition<'d>>,
     /// Top-level resources in scheduling order.
     pub order: Vec<ResourceId>,
-    /// Template id to users, in unpack order.
+    /// Maps each template id to the ids of the resources that use the template, in the order in which they were read.
     pub templates: BTreeMap<&'d str, Vec<Box<str>>>,
-    /// Tag id to member ids.
+    /// Maps each tag id to the ids of the tagged objects.
     pub tags: BTreeMap<&'d str, Vec<&'d str>>,
     /// Tickets, in order of first mention.
     pub tickets: Vec<Ticket<'d>>,
-    /// Ticket index by id.
+    /// Maps each ticket id to its index in `tickets`.
     pub ticket_index: HashMap<&'d str, TicketId>,
     /// Location constraints in order of creation.
     pub locations: Vec<Location<'d>>,
     /// Colocations in order of creation.
     pub colocations: Vec<Colocation<'d>>,
-    /// What has to be done wherever resources are placed, in the order in which it was found.
+    /// The actions and orderings that are required regardless of placement, in the order in which they were found.
     pub demands: Vec<Demand<'d>>,
-    /// Where history no longer fits the configuration.
+    /// The differences between resources' recorded operations and their current configuration.
     pub redefinitions: Vec<Redefinition<'d>>,
-    /// Names of the tasks that demands mention.
+    /// Interned names of the non-standard operations that `demands` refers to.
     pub names: Names,
     pub notes: Notes,
     pub failed_operations: Vec<FailedOperation<'d>>,
     /// Checks of bundle connections' history that wait until placement tells the host's address.
     deferred_checks: Vec<DeferredCheck<'d>>,
-    /// Why scores changed; kept only for explanations.
+    /// The recorded causes of node score changes; empty unless explanations are enabled.
     pub trace: ScoreTrace,
-    /// The `rsc_defaults` element, if exactly one.
+    /// The `rsc_defaults` element, if the CIB has exactly one.
     pub resource_defaults: Option<Element<'d>>,
-    /// The `op_defaults` element, if exactly one.
+    /// The `op_defaults` element, if the CIB has exactly one.
     pub operation_defaults: Option<Element<'d>>,
     pub counts: Counts,
     /// What reading history leaves for later steps.
@@ -161,16 +163,16 @@ pub struct Cluster<'d> {
 /// Instance counts for the summary header.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Instances of primitives, without removed ones that do not run.
+    /// The number of primitive instances, excluding inactive orphans.
     pub instances: u32,
     /// Instances that `target-role` keeps from starting (or from promotion).
     pub disabled: u32,
-    /// Instances with which nothing may be done, for example after a failed stop with
-    /// `on-fail=block`.
+    /// The number of instances on which all actions are blocked, for example after a failed stop with `on-fail=block`.
     pub blocked: u32,
 }
 
-/// A history check put off until addresses of bundle connections are known.
+/// A parameter digest check of a history entry, deferred until placement has determined the addresses of bundle
+/// connections.
 #[derive(Debug, Clone, Copy)]
 pub struct DeferredCheck<'d> {
     pub resource: ResourceId,
@@ -178,11 +180,12 @@ pub struct DeferredCheck<'d> {
     pub node: NodeId,
     /// The `lrm_rsc_op` element.
     pub element: Element<'d>,
-    /// Of an active resource (else: of a "last failure").
+    /// `true` if the history entry belongs to an active resource; `false` if it is a `last_failure` entry.
     pub active: bool,
 }
 
-/// Primitives of a resource: most are one themselves, or have a few.
+/// The primitives within a resource. The list is stored inline, because most resources are a single primitive or
+/// contain only a few.
 pub type Leaves = SmallVec<[ResourceId; 6]>;
 
 impl<'d> Cluster<'d> {
@@ -286,8 +289,7 @@ impl<'d> Cluster<'d> {
         answer
     }
 
-    /// The outermost ancestor inside a bundle, or of all: the parent chain is followed up to, but
-    /// not into, a bundle.
+    /// The outermost ancestor of a resource that is not a bundle; the resource itself if it has no such ancestor.
     pub fn top(&self, id: ResourceId) -> ResourceId {
         let mut r = id;
         while let Some(parent) = self.resource(r).parent {
@@ -299,7 +301,7 @@ impl<'d> Cluster<'d> {
         r
     }
 
-    /// End of the parent chain, bundles included.
+    /// The top-level resource that contains `id`, which may be a bundle; `id` itself if it has no parent.
     pub fn outermost(&self, id: ResourceId) -> ResourceId {
         let mut r = id;
         while let Some(parent) = self.resource(r).parent {
@@ -308,7 +310,7 @@ impl<'d> Cluster<'d> {
         r
     }
 
-    /// Is `ancestor` on the parent chain of `id` (not `id` itself)?
+    /// Whether `ancestor` contains resource `id`, directly or indirectly. A resource is not its own ancestor.
     pub fn is_ancestor(&self, ancestor: ResourceId, id: ResourceId) -> bool {
         let mut r = id;
         while let Some(parent) = self.resource(r).parent {
@@ -320,14 +322,14 @@ impl<'d> Cluster<'d> {
         false
     }
 
-    /// The bundle a resource is (in), if any.
+    /// The bundle that contains the resource, or the resource itself if it is a bundle; otherwise `None`.
     pub fn bundle_of(&self, id: ResourceId) -> Option<ResourceId> {
         let top = self.outermost(id);
         self.resource(top).is_bundle().then_some(top)
     }
 
-    /// Is it the container, address or connection of a bundle's second or later replica? Like clone
-    /// instances there may be more of these than nodes, but each has an id of its own.
+    /// Whether the resource is the container, IP address or remote connection of a bundle replica other than the first.
+    /// As with clone instances, there may be more replicas than nodes, but each of these resources has its own id.
     pub fn is_further_replica(&self, id: ResourceId) -> bool {
         let bundle = self.resource(id).parent.and_then(|parent| self.resource(parent).as_bundle());
         bundle.is_some_and(|b| b.replicas.iter().skip(1).any(|r| r.parts().any(|part| part == id)))
@@ -338,13 +340,14 @@ impl<'d> Cluster<'d> {
         self.remote_nodes
     }
 
-    /// Is the node a guest or bundle node (its connection has a launcher)?
+    /// Whether the node is a guest or bundle node: a Pacemaker Remote node that runs in a cluster-managed VM or
+    /// container.
     pub fn is_guest(&self, node: NodeId) -> bool {
         let n = self.node(node);
         n.is_pacemaker_remote() && n.connection.is_some_and(|c| self.resource(c).launcher.is_some())
     }
 
-    /// Is the node a remote node (Pacemaker Remote without launcher)?
+    /// Whether the node is a remote node: a Pacemaker Remote node that is not a guest or bundle node.
     pub fn is_remote(&self, node: NodeId) -> bool {
         self.node(node).is_pacemaker_remote() && !self.is_guest(node)
     }
@@ -354,13 +357,13 @@ impl<'d> Cluster<'d> {
         self.resource(self.node(node).connection?).launcher
     }
 
-    /// Is the resource, or a part of it, blocked?
+    /// Whether actions on the resource, or on any of its members or instances, are blocked.
     pub fn is_blocked(&self, id: ResourceId) -> bool {
         let r = self.resource(id);
         r.flags.blocked || r.children.iter().any(|c| self.is_blocked(*c))
     }
 
-    /// Is it the node of a bundle replica?
+    /// Whether the node is the Pacemaker Remote node of a bundle replica.
     pub fn is_bundle_node(&self, node: NodeId) -> bool {
         self.is_guest(node)
             && self.node(node).connection.is_some_and(|c| self.bundle_of(c).is_some())
@@ -392,7 +395,7 @@ impl<'d> Cluster<'d> {
         }
     }
 
-    /// A fresh table entry for a node: its base score and probe mode.
+    /// The initial entry for a node in a resource's allowed nodes: the node's base score and resource discovery mode.
     pub fn base_entry(&self, node: NodeId) -> Entry {
         let n = self.node(node);
         Entry { score: n.score, probe: n.probe, count: 0 }

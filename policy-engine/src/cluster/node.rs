@@ -1,4 +1,4 @@
-//! What is known of a node.
+//! The scheduler's view of a node and its state.
 
 use crate::model::ids::ResourceId;
 use crate::model::table::ProbeMode;
@@ -6,12 +6,12 @@ use cib_model::Score;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// How a node takes part in the cluster.
+/// Whether a node is a full cluster node or a Pacemaker Remote node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NodeKind {
-    /// Is a member of the cluster and runs the whole stack.
+    /// A full cluster node, which runs the whole cluster stack.
     Cluster,
-    /// Pacemaker Remote: a remote, guest or bundle node; which one follows from its connection.
+    /// A Pacemaker Remote node. Its connection resource determines whether it is a remote, guest or bundle node.
     Remote,
 }
 
@@ -20,55 +20,54 @@ pub enum NodeKind {
 pub struct Node<'d> {
     /// `id` in the configuration; for Pacemaker Remote nodes the connection's name.
     pub id: Cow<'d, str>,
-    /// `uname`.
+    /// The node's name (`uname`).
     pub name: Cow<'d, str>,
     pub kind: NodeKind,
-    /// Base score: the score with which an entry for this node starts in a resource's node table.
+    /// The base score that every resource initially has on this node.
     pub score: Score,
-    /// Base probe mode: `Never` for bundle nodes.
+    /// The node's default resource discovery mode; `Never` for bundle nodes.
     pub probe: ProbeMode,
     /// Permanent and transient attributes, also those that start with `#` (`#uname`, `#kind`, ...),
     /// which the scheduler sets for rules.
     pub attributes: BTreeMap<Cow<'d, str>, Cow<'d, str>>,
     /// Utilization attributes as configured.
     pub utilization: BTreeMap<Cow<'d, str>, Cow<'d, str>>,
-    /// The same as numbers, clamped to 32 bits.
+    /// The node's utilization attributes parsed as numbers, clamped to 32 bits.
     pub capacity: BTreeMap<Cow<'d, str>, i32>,
     /// Whether the node's membership state allows it to run resources.
     pub online: bool,
-    /// Joining: membership seen, not yet a full member.
+    /// Whether the node is pending: it is in the cluster membership but has not finished joining.
     pub pending: bool,
     /// Whether the node is unclean: its resources' state is unknown until it is fenced.
     pub unclean: bool,
-    /// A state entry was read. Taken back for a remote node whose connection is lost while
-    /// resources are active on it: it is clean again, and not fenced, if the connection is assigned
-    /// to another node.
+    /// Whether the node has a `node_state` entry in the CIB. Cleared for a remote node that loses its connection while
+    /// resources are active on it; such a node is not fenced if its connection can be assigned to another cluster node.
     pub seen: bool,
     pub shutdown: bool,
-    /// The controller expects it to be up (`expected="member"`).
+    /// Whether the controller expects the node to be up (`expected="member"`).
     pub expected_up: bool,
-    /// In standby (by attribute, or by a failure: `standby_on_fail`).
+    /// Whether the node is in standby, because of its `standby` attribute or a failed operation with `on-fail=standby`.
     pub standby: bool,
     /// Standby comes from an operation's `on-fail="standby"`.
     pub standby_on_fail: bool,
     /// Whether the node is in maintenance mode, so that its resources are not managed.
     pub maintenance: bool,
-    /// Its `node_state` records that it was in maintenance (remote nodes).
+    /// For a remote node, whether its `node_state` records that it was in maintenance mode.
     pub was_in_maintenance: bool,
-    /// A Pacemaker Remote node that has to be recovered: a guest node by a restart of its launcher,
-    /// a remote node by fencing.
+    /// Whether this Pacemaker Remote node must be recovered: a guest node by restarting its VM or container, a remote
+    /// node by fencing.
     pub remote_reset: bool,
     /// A remote node that has been fenced since it was last connected (`node_fenced`).
     pub remote_fenced: bool,
-    /// Probes allowed (`resource-discovery-enabled`).
+    /// Whether resources may be probed on this node (`resource-discovery-enabled`).
     pub probes_allowed: bool,
-    /// The history of its resources was read.
+    /// Whether the node's resource history has been read.
     pub unpacked: bool,
     /// This node is the designated controller.
     pub is_dc: bool,
     /// Connection resource, for Pacemaker Remote nodes.
     pub connection: Option<ResourceId>,
-    /// Primitives active here, in order of discovery.
+    /// The primitives active on this node, in the order in which they were found in the history.
     pub active: Vec<ResourceId>,
     /// Sum of the priorities of the resources active here, for `priority-fencing-delay`.
     pub priority: i32,
@@ -125,13 +124,15 @@ impl<'d> Node<'d> {
         }
     }
 
-    /// Takes part through Pacemaker Remote: it exists because of a connection resource.
+    /// Whether this is a Pacemaker Remote node (remote, guest or bundle node), which is defined by a connection
+    /// resource.
     pub fn is_pacemaker_remote(&self) -> bool {
         self.kind == NodeKind::Remote
     }
 }
 
-/// Whether a node can be used, as one stage sees it. The fields are those of [`Node`].
+/// A node's availability (online, unclean and so on) at one scheduler stage. The fields have the same meaning as in
+/// [`Node`].
 #[derive(Debug, Clone, Copy)]
 pub struct Presence {
     pub online: bool,
@@ -143,17 +144,17 @@ pub struct Presence {
 }
 
 impl Presence {
-    /// Online and clean.
+    /// Whether the node is online and not unclean.
     pub fn is_sound(self) -> bool {
         self.online && !self.unclean
     }
 
-    /// Online, clean and not shutting down.
+    /// Whether the node is online, not unclean and not shutting down.
     pub fn stays(self) -> bool {
         self.is_sound() && !self.shutdown
     }
 
-    /// May resources be placed here?
+    /// Whether resources may be placed on the node.
     pub fn available(self) -> bool {
         self.online & !(self.shutdown | self.unclean | self.closed)
     }

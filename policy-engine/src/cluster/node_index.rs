@@ -6,7 +6,8 @@ use std::borrow::Cow;
 use super::node::Node;
 use crate::model::ids::NodeId;
 
-/// See the [module](self). Of several nodes of one id or name the first in the order of nodes counts.
+/// A case-insensitive index of nodes by id and by name. If several nodes share an id or name, the first in the
+/// cluster's node order is used.
 #[derive(Debug, Clone, Default)]
 pub struct NodeIndex {
     ids: HashMap<Box<str>, NodeId>,
@@ -14,7 +15,7 @@ pub struct NodeIndex {
 }
 
 impl NodeIndex {
-    /// The index of nodes in their order.
+    /// Builds the index of `nodes`. For duplicate ids or names, the node that comes first in `order` is used.
     pub fn of(nodes: &[Node<'_>], order: &[NodeId]) -> NodeIndex {
         let mut index = NodeIndex::default();
         for node in order {
@@ -25,7 +26,8 @@ impl NodeIndex {
         index
     }
 
-    /// Adds a node. Returns false if its id or name is already indexed, in which case node order decides.
+    /// Adds a node to the index. Returns `false` if another node has the same id or name; the index must then be
+    /// rebuilt, so that the first of them in node order is used.
     pub fn add(&mut self, node: NodeId, id: &str, name: &str) -> bool {
         let before = [
             self.ids.insert(folded(id).into(), node),

@@ -18,7 +18,7 @@ pub enum NoQuorumPolicy {
     Fence,
 }
 
-/// How node capacity counts.
+/// The `placement-strategy` option: how node capacity affects resource placement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum PlacementStrategy {
     /// Capacity is ignored.
@@ -32,7 +32,7 @@ pub enum PlacementStrategy {
     Balanced,
 }
 
-/// How node health counts.
+/// The `node-health-strategy` option: how node health attributes affect resource placement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum HealthStrategy {
     /// Node health is ignored.
@@ -62,13 +62,13 @@ pub struct Options {
     pub maintenance_mode: bool,
     /// `start-failure-is-fatal`: a resource that fails to start on a node is not tried there again.
     pub start_failure_is_fatal: bool,
-    /// `enable-startup-probes`: nodes that join are searched for resources that already run there.
+    /// `enable-startup-probes`: whether to probe joining nodes for resources that are already running.
     pub startup_probes: bool,
     /// `fencing-enabled`: nodes that fail are fenced.
     pub fencing_enabled: bool,
     /// `fencing-action`: `reboot` or `off`.
     pub fencing_action: String,
-    /// `fencing-timeout` text, copied to the graph.
+    /// The unparsed value of `fencing-timeout`, which is copied to the transition graph.
     pub fencing_timeout: String,
     /// `have-watchdog`: nodes have watchdogs with which they can fence themselves.
     pub have_watchdog: bool,
@@ -88,21 +88,21 @@ pub struct Options {
     pub batch_limit: String,
     /// `migration-limit` as configured.
     pub migration_limit: String,
-    /// `stop-removed-resources`: what runs and is no longer configured is stopped.
+    /// `stop-removed-resources`: whether to stop active resources that have been removed from the configuration.
     pub stop_removed_resources: bool,
     /// `cancel-removed-actions`: recurring operations that are no longer configured are cancelled.
     pub cancel_removed_actions: bool,
-    /// `node-health-strategy`: what health attributes mean for resources.
+    /// `node-health-strategy`: how node health attributes affect resource placement.
     pub health_strategy: HealthStrategy,
-    /// `node-health-base`: the health with which a node begins, with the strategy `progressive`.
+    /// `node-health-base`: the base health score of every node under the `progressive` strategy.
     pub health_base: Score,
-    /// Score of the word `red` in effect.
+    /// The effective score of the node health value `red`.
     pub health_red: Score,
-    /// Score of the word `yellow` in effect.
+    /// The effective score of the node health value `yellow`.
     pub health_yellow: Score,
-    /// Score of the word `green` in effect.
+    /// The effective score of the node health value `green`.
     pub health_green: Score,
-    /// `placement-strategy`: how the capacity of nodes counts.
+    /// `placement-strategy`: how node capacity affects resource placement.
     pub placement_strategy: PlacementStrategy,
     /// `shutdown-lock`: the resources of a cleanly shut down node stay stopped until it returns.
     pub shutdown_lock: bool,

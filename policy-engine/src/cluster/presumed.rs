@@ -1,4 +1,4 @@
-//! The status that is presumed for a configuration that has none.
+//! Supplies a default status section, with all cluster nodes online, for a CIB that has no status.
 
 use cib_model::{Document, Element};
 
@@ -14,12 +14,12 @@ pub fn has_status(document: &Document) -> bool {
     document.root().child("status").is_some_and(|status| status.child("node_state").is_some())
 }
 
-/// A copy of the CIB. If its status has no node, the copy has all cluster nodes up, and quorum.
+/// Returns a copy of the CIB. If the status section lists no nodes, the copy has quorum and all cluster nodes online.
 pub fn running(document: &Document) -> Document {
     if has_status(document) { document.clone() } else { all_up(document) }
 }
 
-/// The configuration with all cluster nodes online, quorum, its tickets, and no history.
+/// Returns a copy of the CIB with quorum and all cluster nodes online, keeping ticket states but no operation history.
 pub fn all_up(document: &Document) -> Document {
     let mut out = Document::new("cib");
     let root = out.root_id();

@@ -1,4 +1,4 @@
-//! The steps in which a cluster is read. Each caller takes as many as it needs.
+//! Reads a cluster from the CIB in stages, so that each caller reads only the sections that it needs.
 
 use super::history::{self, definition_changes};
 use super::{criteria, input};
@@ -49,15 +49,15 @@ impl<'d> Cluster<'d> {
         cluster
     }
 
-    /// Goes on from [`Cluster::read`] with the configured constraints, for listings of them.
+    /// Adds the configured constraints to a cluster from [`Cluster::read`], so that they can be listed.
     pub fn with_constraints(mut self) -> Cluster<'d> {
         input::constraints(&mut self);
         self.list_colocations();
         self
     }
 
-    /// Goes on from [`Cluster::read`] with all that planning needs: configured and implicit
-    /// constraints, the scores that they give, and what has changed in definitions.
+    /// Prepares a cluster from [`Cluster::read`] for scheduling: adds the configured and implicit constraints, applies
+    /// their scores, and detects changed resource definitions.
     pub fn for_planning(mut self) -> Cluster<'d> {
         input::constraints(&mut self);
         criteria::apply(&mut self);

@@ -1,4 +1,4 @@
-//! Resources of every variant, one record each.
+//! The scheduler's record of a resource: a primitive, group, clone or bundle.
 
 use crate::model::ids::{ColocationId, DefinitionId, LocationId, NodeId, ResourceId, TicketId};
 use crate::model::role::Role;
@@ -9,7 +9,7 @@ use cib_model::{Element, Score};
 use smallvec::SmallVec;
 use std::borrow::Cow;
 
-/// The kind of a resource, with what only that kind has.
+/// The type of a resource (primitive, group, clone or bundle), with its type-specific settings.
 #[derive(Debug, Clone)]
 pub enum Variant {
     /// A single resource with an agent.
@@ -22,12 +22,12 @@ pub enum Variant {
     Bundle(Box<BundleVariant>),
 }
 
-/// Group parameters (deprecated, both normally true).
+/// The deprecated group options `ordered` and `collocated`. Both are normally true.
 #[derive(Debug, Clone, Copy)]
 pub struct GroupVariant {
-    /// Members start in order.
+    /// Whether the group's members start in sequence.
     pub ordered: bool,
-    /// Members run together.
+    /// Whether the group's members must run on the same node.
     pub colocated: bool,
 }
 
@@ -47,7 +47,7 @@ pub struct CloneVariant {
     /// Colocations and orderings with other clones apply to instances on the same node instead of
     /// to the whole clone.
     pub interleave: bool,
-    /// The element that instances are made of (`primitive` or `group`), as a definition.
+    /// The definition of the cloned `primitive` or `group`, from which instances are created.
     pub child: DefinitionId,
     /// Number of the next instance to be created.
     pub next_instance: u32,
@@ -56,24 +56,24 @@ pub struct CloneVariant {
 /// One replica of a bundle.
 #[derive(Debug, Clone)]
 pub struct Replica {
-    /// Number from 0.
+    /// The replica's index within the bundle, starting at 0.
     pub offset: u32,
     /// The primitive that starts and stops the container.
     pub container: ResourceId,
-    /// The IP primitive, with an address range.
+    /// The replica's IP address resource, if the bundle has an IP address range.
     pub ip: Option<ResourceId>,
-    /// The connection primitive, with an inner resource.
+    /// The replica's Pacemaker Remote connection resource, if the bundle contains a primitive.
     pub connection: Option<ResourceId>,
-    /// The instance of the inner clone.
+    /// The replica's instance of the bundled primitive, if the bundle contains one.
     pub child: Option<ResourceId>,
-    /// The bundle node, with an inner resource.
+    /// The replica's bundle node, if the bundle contains a primitive.
     pub node: Option<NodeId>,
     /// Address of this replica, if addresses are used.
     pub address: Option<String>,
 }
 
 impl Replica {
-    /// Its parts as they are listed.
+    /// The resources that make up the replica, in display order.
     pub fn parts(&self) -> impl Iterator<Item = ResourceId> + use<> {
         [self.ip, self.child, Some(self.container), self.connection].into_iter().flatten()
     }
@@ -82,14 +82,14 @@ impl Replica {
 /// The tool that runs the containers of a bundle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ContainerAgent {
-    /// Ids of containers are like `web-docker-0`.
+    /// Docker. Container resources have ids such as `web-docker-0`.
     Docker,
-    /// Ids of containers are like `web-podman-0`.
+    /// Podman. Container resources have ids such as `web-podman-0`.
     Podman,
 }
 
 impl ContainerAgent {
-    /// Agent name in ids.
+    /// The container runtime's name as used in resource ids: `docker` or `podman`.
     pub fn name(self) -> &'static str {
         match self {
             ContainerAgent::Docker => "docker",
@@ -103,17 +103,17 @@ impl ContainerAgent {
 pub struct BundleVariant {
     /// The tool that runs the containers.
     pub agent: ContainerAgent,
-    /// Image text, for listings.
+    /// The container image name, for status output.
     pub image: String,
-    /// How many containers run in all.
+    /// The total number of replicas (containers) in the bundle.
     pub replicas_max: u32,
-    /// How many of them can run on one host.
+    /// The maximum number of replicas on one host.
     pub replicas_per_host: u32,
-    /// How many of them are promoted.
+    /// The maximum number of promoted replicas.
     pub promoted_max: u32,
-    /// Parts, one per replica.
+    /// The bundle's replicas, each with its container and related resources.
     pub replicas: Vec<Replica>,
-    /// The clone that the contained resource is made into.
+    /// The implicit clone of the bundled primitive, if the bundle contains one.
     pub inner: Option<ResourceId>,
 }
 
@@ -122,9 +122,9 @@ pub struct BundleVariant {
 pub enum MultipleActive {
     /// Leave all instances running, and block further actions.
     Block,
-    /// Stop all.
+    /// Stop the resource on all nodes and leave it stopped.
     StopOnly,
-    /// Stop all, start one.
+    /// Stop the resource on all nodes, then start it on one.
     #[default]
     StopStart,
     /// Stop all instances except the one on the assigned node.
@@ -134,15 +134,15 @@ pub enum MultipleActive {
 /// What a start or promotion needs (meta-attribute `requires`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Requires {
-    /// The partition has quorum.
+    /// Whether the resource may start only in a partition with quorum.
     pub quorum: bool,
-    /// Nodes that were lost have been fenced.
+    /// Whether the resource may start only after lost nodes have been fenced.
     pub fencing: bool,
-    /// The node where it starts has been unfenced.
+    /// Whether the resource may start only on a node that has been unfenced.
     pub unfencing: bool,
 }
 
-/// Yes/no facts of a resource, from its configuration and its history.
+/// The boolean properties of a resource, from its configuration and operation history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Flags {
     /// Whether the cluster manages the resource.
@@ -151,34 +151,35 @@ pub struct Flags {
     /// `on-fail=block`.
     pub blocked: bool,
     pub maintenance: bool,
-    /// Its failure needs recovery.
+    /// Whether the resource has failed and needs recovery.
     pub failed: bool,
-    /// The failure means it has to be stopped.
+    /// Whether recovery from a failure requires stopping the resource.
     pub stop_if_failed: bool,
-    /// Failures are ignored (`on-fail="ignore"` met).
+    /// Whether a failure of the resource is being ignored because of `on-fail="ignore"`.
     pub ignoring_failures: bool,
     /// Whether the resource is orphaned: it has history but is not configured, or is an instance beyond `clone-max`.
     pub removed: bool,
-    /// Connection of a guest node that was removed from the configuration, with a launcher in its
-    /// history.
+    /// Whether this is the orphaned connection of a guest node: it was removed from the configuration, and its history
+    /// names a container resource.
     pub removed_launched: bool,
-    /// Not an instance of an anonymous clone.
+    /// Whether the resource is globally unique, that is, not an instance of an anonymous clone.
     pub unique: bool,
-    /// In (or is) a promotable clone.
+    /// Whether the resource is a promotable clone or part of one.
     pub promotable: bool,
-    /// `critical`: default influence of its colocations.
+    /// The `critical` meta-attribute: the default `influence` of colocations in which this resource is the dependent.
     pub critical: bool,
     pub notify: bool,
     pub migratable: bool,
-    /// Its agent has the class `stonith`.
+    /// Whether the resource is a fence device (agent class `stonith`).
     pub fence_device: bool,
     /// Connection of a Pacemaker Remote node (`ocf:pacemaker:remote`).
     pub remote_connection: bool,
-    /// May run, and be probed, only on nodes of constraints with `resource-discovery=exclusive`.
+    /// Whether the resource may run and be probed only on nodes selected by a constraint with
+    /// `resource-discovery=exclusive`.
     pub exclusive_discovery: bool,
-    /// A start is pending in history, or the agent changed.
+    /// Whether the history shows a pending start of the resource, or its agent has changed.
     pub start_pending: bool,
-    /// Is part of a bundle.
+    /// Whether the resource is part of a bundle.
     pub in_bundle: bool,
 }
 
@@ -195,13 +196,13 @@ impl Flags {
     }
 }
 
-/// A ticket dependency remembered on a resource.
+/// A resource's dependency on a ticket, from an `rsc_ticket` constraint.
 #[derive(Debug, Clone, Copy)]
 pub struct TicketDependency<'d> {
     /// Id of the constraint, if it has one.
     pub constraint: Option<&'d str>,
     pub ticket: TicketId,
-    /// Role filter; `Unknown` for none.
+    /// The resource role that depends on the ticket; `Unknown` for all roles.
     pub role: Role,
 }
 
@@ -217,84 +218,86 @@ pub struct Migration {
 pub struct PendingAction<'d> {
     /// The name of the task as it was recorded.
     pub task: &'d str,
-    /// Milliseconds; 0 if it does not recur.
+    /// The operation's interval in milliseconds; 0 if it is not recurring.
     pub interval_ms: u64,
     pub node: NodeId,
 }
 
 #[derive(Debug, Clone)]
 pub struct Resource<'d> {
-    /// Full id: the configured id, with `:N` for what is (in) a clone instance.
+    /// The full resource id: the configured id, followed by `:N` for a clone instance or a member of one.
     pub id: Box<str>,
     /// The id without instance number.
     pub base_id: Cow<'d, str>,
-    /// Instance number of what is (in) a clone instance.
+    /// The instance number, if the resource is a clone instance or a member of one.
     pub instance: Option<u32>,
-    /// Where its description is (XML, operations); shared among instances.
+    /// The resource's configured definition (XML and operations), which all instances of a clone share.
     pub definition: DefinitionId,
     pub variant: Variant,
     pub parent: Option<ResourceId>,
-    /// Members, instances or parts in order; instances by number.
+    /// The members of a group in order, the instances of a clone by number, or the components of a bundle.
     pub children: Vec<ResourceId>,
-    /// Resource whose start creates the place where this runs.
+    /// The container resource, such as a VM, that this resource runs inside.
     pub launcher: Option<ResourceId>,
-    /// Resources this one launches.
+    /// The resources that run inside this container resource.
     pub launched: Vec<ResourceId>,
-    /// Agent standard; empty for collectives.
+    /// The resource agent's standard; empty for groups, clones and bundles.
     pub class: &'d str,
     /// Agent provider, if the standard has them.
     pub provider: Option<&'d str>,
-    /// Agent name; empty for collectives.
+    /// The resource agent's name; empty for groups, clones and bundles.
     pub agent: &'d str,
     /// Meta-attributes in effect: its own, then those of its ancestors, then `rsc_defaults`.
     pub meta: Texts<'d>,
     pub flags: Flags,
     /// `priority` as configured.
     pub priority: Score,
-    /// `resource-stickiness`: how much it prefers to stay where it is.
+    /// `resource-stickiness`: the score with which the resource prefers to stay on its current node.
     pub stickiness: Score,
-    /// `migration-threshold`; 0 means never.
+    /// `migration-threshold`: the number of failures that bans the resource from a node; 0 disables the limit.
     pub migration_threshold: Score,
-    /// `failure-timeout` in ms; 0 none. Reset to 0 when it conflicts with on-fail=block.
+    /// `failure-timeout` in milliseconds; 0 if failures never expire. Reset to 0 after a failure with `on-fail=block`.
     pub failure_timeout_ms: u64,
     /// `reconnect_interval` of a remote connection in ms.
     pub reconnect_interval_ms: u64,
-    /// `multiple-active`: what is done when it runs on more nodes than it should.
+    /// `multiple-active`: the recovery policy when the resource is active on more nodes than allowed.
     pub multiple_active: MultipleActive,
     /// `requires`: what the cluster needs before it starts the resource, such as quorum.
     pub requires: Requires,
-    /// Utilization attributes of its own.
+    /// The utilization attributes configured on the resource itself.
     pub utilization: Vec<(Cow<'d, str>, Cow<'d, str>)>,
     /// The current role, according to the history.
     pub current_role: Role,
-    /// The role to which `target-role` or a failure limits it; `Unknown` if nothing does.
+    /// The role that `target-role` or a failure limits the resource to; `Unknown` if there is no limit.
     pub next_role: Role,
-    /// Nodes where history says it is active, in order of discovery.
+    /// The nodes on which the history shows the resource as active, in the order in which they were found.
     pub active_on: Vec<NodeId>,
-    /// Nodes on which its state is known (no probe needed): bit per node id.
+    /// The nodes on which the resource's state is known, so that no probe is needed.
     pub known_on: NodeSet,
-    /// Id under which history was matched when it differs from `id`.
+    /// The resource's id in the operation history, if it differs from `id`.
     pub history_id: Option<Cow<'d, str>>,
-    /// Pending operation of history.
+    /// The resource's operation that the history records as pending, if any.
     pub pending: Option<PendingAction<'d>>,
-    /// Ends of a half-done migration.
+    /// The source and target nodes of a partially completed live migration, if any.
     pub partial_migration: Option<Migration>,
-    /// Sources that still have to be stopped (newest first).
+    /// The source nodes of dangling live migrations, on which the resource must still be stopped; newest first.
     pub dangling_sources: Vec<NodeId>,
-    /// Shutdown lock: node and time.
+    /// The node that `shutdown-lock` locks the resource to, and the time of locking.
     pub lock: Option<(NodeId, i64)>,
-    /// The nodes with the scores that they have before anything is placed.
+    /// The resource's allowed nodes, with their scores before placement begins.
     pub table: NodeTable,
-    /// Location constraints given to it, newest first.
+    /// The location constraints that apply to the resource, most recently added first.
     pub locations: Vec<LocationId>,
-    /// Colocations in which it is the dependent, sorted by the primary: higher priority, then
-    /// bundle, clone, group, primitive, then id.
+    /// The colocations in which this resource is the dependent, sorted by the primary's priority (highest first), type
+    /// (bundle, clone, group, primitive) and id.
     pub this_with: SmallVec<[ColocationId; 4]>,
-    /// Colocations in which it is the primary, sorted by the dependent in the same way.
+    /// The colocations in which this resource is the primary, sorted by the dependent's priority (highest first), type
+    /// (bundle, clone, group, primitive) and id.
     pub with_this: SmallVec<[ColocationId; 4]>,
     /// Ticket dependencies, newest first.
     pub tickets: Vec<TicketDependency<'d>>,
-    /// For the connection of a bundle whose `addr` is `#uname`: substitute when known.
+    /// Whether this is a bundle connection whose `addr` parameter is `#uname`, to be replaced by the name of the
+    /// container's host once that is known.
     pub address_from_host: bool,
 }
 
@@ -315,7 +318,7 @@ impl<'d> Resource<'d> {
         matches!(self.variant, Variant::Bundle(_))
     }
 
-    /// Clone parameters, if it is one.
+    /// The clone-specific settings; `None` if the resource is not a clone.
     pub fn as_clone(&self) -> Option<&CloneVariant> {
         match &self.variant {
             Variant::Clone(c) => Some(c),
@@ -331,7 +334,7 @@ impl<'d> Resource<'d> {
         }
     }
 
-    /// Bundle parameters, if it is one.
+    /// The bundle-specific settings; `None` if the resource is not a bundle.
     pub fn as_bundle(&self) -> Option<&BundleVariant> {
         match &self.variant {
             Variant::Bundle(b) => Some(b),
@@ -339,7 +342,7 @@ impl<'d> Resource<'d> {
         }
     }
 
-    /// Group parameters, if it is one.
+    /// The group-specific settings; `None` if the resource is not a group.
     pub fn as_group(&self) -> Option<GroupVariant> {
         match &self.variant {
             Variant::Group(g) => Some(*g),
@@ -357,12 +360,12 @@ impl<'d> Resource<'d> {
         }
     }
 
-    /// A meta-attribute in effect.
+    /// The effective value of one of the resource's meta-attributes.
     pub fn meta(&self, name: &str) -> Option<&str> {
         self.meta.get(name).map(|v| &**v)
     }
 
-    /// The id shown and matched in history: history id or own id.
+    /// The resource's id in the operation history: `history_id` if that is set, otherwise `id`.
     pub fn history_name(&self) -> &str {
         self.history_id.as_deref().unwrap_or(&self.id)
     }
@@ -382,12 +385,12 @@ impl NodeSet {
         self.0.grow_and_insert(node.index());
     }
 
-    /// Is the node in?
+    /// Whether the set contains `node`.
     pub fn contains(&self, node: NodeId) -> bool {
         self.0.contains(node.index())
     }
 
-    /// Is no node in?
+    /// Whether the set contains no nodes.
     pub fn is_empty(&self) -> bool {
         self.0.is_clear()
     }
@@ -400,7 +403,7 @@ pub struct OperationDefinition<'d> {
     pub name: &'d str,
     /// `interval` in ms; 0 when absent or invalid.
     pub interval_ms: u64,
-    /// XML attribute `enabled` is not false.
+    /// Whether the operation is enabled, that is, its `enabled` attribute is not false.
     pub enabled: bool,
 }
 
@@ -409,11 +412,11 @@ pub struct OperationDefinition<'d> {
 pub struct Definition<'d> {
     /// The resource's element (for a removed resource its `lrm_resource`).
     pub element: Element<'d>,
-    /// The template it is expanded from.
+    /// The `template` element that the resource is based on, if any.
     pub template: Option<Element<'d>>,
-    /// First the operations of the primitive itself, then those of its template that have another
-    /// name or role.
+    /// The resource's configured operations: first those of the primitive, then those inherited from its template that
+    /// differ in name or role.
     pub operations: Vec<OperationDefinition<'d>>,
-    /// Instance attributes, if no rule makes them depend on node or time (ancestors included).
+    /// The resource's parameters, including inherited ones; `None` if rules make them depend on the node or the time.
     pub plain_parameters: Option<NameValues<'d>>,
 }

@@ -12,28 +12,29 @@ use crate::model::role::Role;
 use crate::model::table::NodeTable;
 use cib_model::Score;
 
-/// Which host of a guest's launcher is asked for an attribute.
+/// Selects whether node attributes are read from a guest node's current host or its newly assigned host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HostKind {
-    /// Where the launcher is active: its first active node.
+    /// The node on which the guest's VM or container is currently active; the first if there are several.
     Current,
-    /// Where it is assigned.
+    /// The node that the guest's VM or container is assigned to.
     Assigned,
 }
 
-/// The cluster as one stage sees it. Rules that several stages need are written against this.
+/// A view of node and resource state at one scheduler stage. Logic that several stages share is written against this
+/// trait.
 pub trait Situation<'d> {
-    /// The cluster as it was found.
+    /// The cluster as read from the CIB, before any scheduling decisions.
     fn cluster(&self) -> &Cluster<'d>;
     fn presence(&self, node: NodeId) -> Presence;
     /// Top-level resources in scheduling order.
     fn order(&self) -> &[ResourceId];
-    /// Members, instances or parts in order.
+    /// The members of a group, instances of a clone or components of a bundle, in order.
     fn children(&self, id: ResourceId) -> &[ResourceId];
     fn table(&self, id: ResourceId) -> &NodeTable;
     fn priority(&self, id: ResourceId) -> Score;
     fn is_managed(&self, id: ResourceId) -> bool;
-    /// Has it a failure that needs recovery?
+    /// Whether the resource has failed and needs recovery.
     fn has_failed(&self, id: ResourceId) -> bool;
     fn current_role(&self, id: ResourceId) -> Role;
     fn next_role(&self, id: ResourceId) -> Role;
@@ -41,26 +42,26 @@ pub trait Situation<'d> {
     fn assigned(&self, id: ResourceId) -> Option<NodeId>;
     fn partial_migration(&self, id: ResourceId) -> Option<Migration>;
 
-    /// A node as it was found.
+    /// A node as read from the CIB, before any scheduling decisions.
     fn node(&self, id: NodeId) -> &Node<'d> {
         self.cluster().node(id)
     }
 
-    /// A resource as it was found.
+    /// A resource as read from the CIB, before any scheduling decisions.
     fn resource(&self, id: ResourceId) -> &Resource<'d> {
         self.cluster().resource(id)
     }
 
-    /// Primitives at or below a resource, depth first in child order.
+    /// The primitives within a resource in depth-first order; for a primitive, the resource itself.
     fn leaves(&self, id: ResourceId) -> Leaves {
         let mut out = Leaves::new();
         collect_leaves(self, id, &mut out);
         out
     }
 
-    /// The one active node that stands for the resource's location: the source of a partial
-    /// migration; else, if the resource does not require fencing, the first that is online and
-    /// clean; else the first.
+    /// The node that counts as the resource's current location. This is the source of a partial migration, if there is
+    /// one. Otherwise it is the first active node, preferring one that is online and clean if the resource does not
+    /// require fencing.
     fn current_node(&self, id: ResourceId) -> Option<NodeId> {
         self.current_node_and_counts(id).0
     }
@@ -99,8 +100,7 @@ pub trait Situation<'d> {
         (chosen, active.len(), clean_count)
     }
 
-    /// Highest current role of a collective's parts, or a primitive's own; a group's is its
-    /// members' highest.
+    /// The current role of a primitive, or the highest current role among the members of a group, clone or bundle.
     fn current_role_of(&self, id: ResourceId) -> Role {
         let r = self.resource(id);
         if r.is_primitive() {
@@ -109,7 +109,7 @@ pub trait Situation<'d> {
         r.children.iter().map(|c| self.current_role_of(*c)).max().unwrap_or(Role::Unknown)
     }
 
-    /// Highest next role of a collective's parts, or a primitive's own.
+    /// The next role of a primitive, or the highest next role among the members of a group, clone or bundle.
     fn next_role_of(&self, id: ResourceId) -> Role {
         let r = self.resource(id);
         if r.is_primitive() {
@@ -118,7 +118,7 @@ pub trait Situation<'d> {
         r.children.iter().map(|c| self.next_role_of(*c)).max().unwrap_or(Role::Unknown)
     }
 
-    /// The single node to which the parts of a resource are assigned; none if they have several.
+    /// The node that a resource, or all of its members, is assigned to; `None` if its members are on different nodes.
     fn assigned_node(&self, id: ResourceId) -> Option<NodeId> {
         let r = self.resource(id);
         if r.children.is_empty() {
@@ -137,8 +137,8 @@ pub trait Situation<'d> {
         found
     }
 
-    /// A node attribute, for a resource that may want the host's instead of the guest's
-    /// (`container-attribute-target=host`).
+    /// Looks up a node attribute for a resource. On a guest node, reads the host's attribute instead if the resource
+    /// has `container-attribute-target=host`.
     fn node_attribute<'s>(
         &'s self,
         node: NodeId,
@@ -165,7 +165,7 @@ pub trait Situation<'d> {
         self.node(from).attributes.get(name).map(|v| &**v)
     }
 
-    /// For the connection of a bundle whose address is that of its container's host: that host.
+    /// The node that hosts a bundle's container, if `id` is a bundle connection that uses its host's address.
     fn address_host(&self, id: ResourceId) -> Option<NodeId> {
         let r = self.resource(id);
         let container = r.launcher.filter(|_| r.address_from_host)?;

@@ -1,4 +1,4 @@
-//! Whether the devices that unfence a node are still those that unfenced it last.
+//! Detects whether unfencing devices or their parameters have changed since a node was last unfenced.
 
 use super::history::digest;
 use crate::cluster::situation::Situation;
@@ -9,14 +9,14 @@ use crate::model::notes::Notes;
 #[derive(Debug, Clone, Default)]
 pub struct DeviceDigests {
     pub all: String,
-    /// Without secret parameters.
+    /// The device digests computed without private (secret) parameters.
     pub secure: String,
-    /// Devices whose digests the node's attributes do not have.
+    /// The fence devices whose current digests differ from those recorded in the node's attributes.
     pub changed: Vec<ResourceId>,
 }
 
 impl DeviceDigests {
-    /// None if the cluster does not use unfencing.
+    /// Computes the digests of the devices that unfence a node; `None` if the cluster does not use unfencing.
     pub fn of<'d>(
         at: &impl Situation<'d>,
         node: NodeId,

@@ -30,7 +30,8 @@ pub(super) enum Evidence<'c> {
 }
 
 impl Condition {
-    /// Returns the result instead if it needs no scenario.
+    /// Resolves the resource and node names in an expectation. Returns the expectation's status as `Err` if it can be
+    /// determined without simulating a scenario, for example because a name is unknown.
     pub fn of(claim: &Claim, cluster: &Cluster<'_>, start: &Forecast) -> Result<Self, Status> {
         let unchecked = |cause| Status::Unchecked { cause };
         let find = |id: &str| Subject::find(cluster, id).map_err(unchecked);

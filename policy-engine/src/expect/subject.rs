@@ -1,4 +1,4 @@
-//! Where a resource of any kind is active.
+//! Determines the nodes on which a primitive, group, clone or bundle is active, for checking expectations.
 
 use crate::cluster::Cluster;
 use crate::cluster::situation::Situation;
@@ -76,7 +76,8 @@ impl Subject {
         }
     }
 
-    /// The member that keeps it from running, and what is the case with that member.
+    /// If the resource does not count as running, returns the id of the member responsible and a description of that
+    /// member's state.
     pub fn missing(&self, places: &Places) -> Option<(&str, &'static str)> {
         self.members.iter().find_map(|member| {
             let lacks = match member.places(places).next() {
@@ -90,12 +91,12 @@ impl Subject {
         })
     }
 
-    /// The nodes of all instances.
+    /// The nodes on which any instance of the resource is active.
     pub fn nodes<'p>(&self, places: &'p Places) -> BTreeSet<&'p str> {
         self.nodes_where(places, |_| true)
     }
 
-    /// The nodes on which it serves: of a promotable clone, those of the promoted instances.
+    /// The nodes on which the resource is active; for a promotable clone, only the nodes of promoted instances.
     pub fn serving<'p>(&self, places: &'p Places) -> BTreeSet<&'p str> {
         self.nodes_where(places, |place| !self.promotable || is_promoted(place))
     }

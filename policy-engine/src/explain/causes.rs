@@ -13,7 +13,7 @@ use crate::ordering::belongs;
 use foldhash::{HashMap, HashMapExt};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The explanation of one action: whether it is scheduled, why, and what it waits for.
+/// The explanation of one action: whether it is scheduled, why, and which actions must complete before it.
 #[doc(alias = "action explanation")]
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct ActionStory {
@@ -76,7 +76,7 @@ pub struct Because {
 /// The category of a cause. `Ordering`, `Part` and `Colocation` lead to a further cause; all others are root causes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
 pub enum Kind {
-    /// An ordering, configured or implicit, with another action.
+    /// The cause is a configured or implicit ordering with another action.
     Ordering,
     /// An action of a member or instance, which causes this action of the whole group, clone or bundle.
     Part,

@@ -51,36 +51,38 @@ impl<'t> Chains<'t> {
         Chains { by_resource, reports, choices }
     }
 
-    /// How many steps there were when the resource's table was reported last.
+    /// The position in the score trace at which the resource's allocation scores were last reported; `None` if they
+    /// never were.
     pub fn reported(&self, r: ResourceId) -> Option<usize> {
         self.reports[r.index()]
     }
 
-    /// The last choice of a node for the resource.
+    /// The most recent node assignment decision recorded for the resource.
     pub fn choice(&self, r: ResourceId) -> Option<&'t Placed> {
         self.choices[r.index()]
     }
 
-    /// The step that ruled a node out, as of a step.
+    /// The last score change before trace position `at` that banned the resource from the node by lowering its score to
+    /// −INFINITY.
     pub fn ban(&self, r: ResourceId, node: NodeId, at: usize) -> Option<&'t Step> {
         let bans =
             |step: &Step| step.after == Score::MINUS_INFINITY && step.before != Some(step.after);
         self.steps(r, node, at).into_iter().map(|(_, step)| step).rfind(|step| bans(step))
     }
 
-    /// Did a colocation change the resource's table as that of the dependent?
+    /// Whether the colocation changed any node score of resource `r` as the dependent.
     pub fn follows(&self, r: ResourceId, colocation: ColocationId) -> bool {
         let cause = Cause::ColocationWith(colocation);
         self.by_resource[r.index()].iter().any(|(_, step)| step.cause == cause)
     }
 
-    /// Was the node ever in the resource's table?
+    /// Whether the score trace has any entry for the resource on the node.
     pub fn has(&self, r: ResourceId, node: NodeId) -> bool {
         self.by_resource[r.index()].iter().any(|(_, step)| step.node == node)
     }
 
-    /// The steps of an entry in the range that matter: what was taken back is gone, what changed
-    /// nothing is told only where a ban could also have come from somewhere else.
+    /// The relevant changes to the resource's score on the node before trace position `upto`. Reverted changes are
+    /// omitted. So are changes without effect, unless they are an additional cause of a ban.
     pub fn steps(&self, r: ResourceId, node: NodeId, upto: usize) -> Vec<(usize, &'t Step)> {
         let mut out: Vec<(usize, &Step)> = Vec::new();
         for (at, step) in &self.by_resource[r.index()] {
@@ -111,7 +113,7 @@ impl<'t> Chains<'t> {
         out
     }
 
-    /// Contributions to an entry as of a step.
+    /// Lists the contributions to a resource's score on one node, up to a given position in the score trace.
     pub fn tell(
         &self,
         graph: &Graph<'_, '_>,

@@ -135,7 +135,7 @@ pub enum Loss {
     NotCurrent,
     /// All criteria are equal, and the node's name sorts after the chosen node's.
     LaterName,
-    /// The scheduler had a preferred node for this assignment, and that node's score is as high as the best.
+    /// Another node was preferred for this assignment, and was chosen because its score equals the best score.
     NotPreferred,
 }
 

@@ -14,7 +14,7 @@ pub struct Promotion {
     /// The node that the instance is assigned to, if any.
     pub node: Option<String>,
     /// The changes to the instance's promotion priority. The last entry's `after` is the reported promotion score,
-    /// unless that score comes from `clone`.
+    /// unless the `clone` field supplies that score.
     pub priority: Vec<RankContribution>,
     /// The changes to the clone's score on the instance's node, if that score decides the promotion. They include the
     /// instance's priority, and the last entry's `after` is the promotion score.

@@ -1,4 +1,4 @@
-//! Notes on influences on placement that are not part of any score.
+//! Describes factors that affect a resource's placement but do not appear in its scores.
 
 use super::chain::Chains;
 use super::reason::Decider;

@@ -93,7 +93,7 @@ fn ticket(graph: &Graph<'_, '_>, r: ResourceId) -> Source {
     }
 }
 
-/// The origin of a table step.
+/// Describes the source of a change to resource `r`'s score on `node`.
 pub fn of_step(graph: &Graph<'_, '_>, cause: Cause, r: ResourceId, node: NodeId) -> Source {
     let id = &graph.resource(r).id;
     let name = &graph.node(node).name;
@@ -127,7 +127,7 @@ pub fn of_step(graph: &Graph<'_, '_>, cause: Cause, r: ResourceId, node: NodeId)
     }
 }
 
-/// The origin of a step of an instance's priority.
+/// Describes the source of a change to a clone instance's promotion priority.
 pub fn of_rank(graph: &Graph<'_, '_>, cause: RankCause, instance: ResourceId) -> Source {
     let id = &graph.resource(instance).id;
     match cause {

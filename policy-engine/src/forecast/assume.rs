@@ -1,4 +1,4 @@
-//! Writes assumptions into the status.
+//! Writes assumed node attributes, promotion scores and tickets into the CIB's status section.
 
 use super::{Assumptions, Error};
 use crate::cluster::Cluster;

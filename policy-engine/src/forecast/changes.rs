@@ -129,9 +129,9 @@ impl fmt::Display for Operation {
 pub(super) struct Log {
     pub changes: Vec<Change>,
     pub operations: Vec<Operation>,
-    /// What the last turn would have changed.
+    /// The resource changes that the simulation's last scheduler run called for but that were not executed.
     pub waiting: Vec<Change>,
-    /// The nodes that the last turn would have fenced.
+    /// The nodes that the simulation's last scheduler run wanted to fence but that were not fenced.
     pub unclean: Vec<String>,
     transitions: usize,
 }

@@ -1,4 +1,4 @@
-//! Run-time state that a configuration alone does not have.
+//! Assumed run-time state, such as node attributes and tickets, for simulating a configuration that has no live status.
 
 use cib_model::Score;
 

@@ -1,4 +1,4 @@
-//! Small integer identities into the arenas of one run.
+//! Integer ids of the nodes, resources, actions and constraints in one scheduler run.
 
 macro_rules! id {
     ($(#[$doc:meta])* $name:ident) => {
@@ -7,7 +7,7 @@ macro_rules! id {
         pub struct $name(pub u32);
 
         impl $name {
-            /// Position in the arena.
+            /// The id as an index into the vector that stores the identified objects.
             pub fn index(self) -> usize {
                 self.0 as usize
             }
@@ -22,23 +22,24 @@ macro_rules! id {
 }
 
 id!(
-    /// A node, in order of creation (not node order: that is `Cluster::node_order`).
+    /// Identifies a node. Ids are assigned in order of creation, which differs from the name order in
+    /// `Cluster::node_order`.
     NodeId
 );
 id!(
-    /// A resource of any variant, in order of creation.
+    /// Identifies a primitive, group, clone or bundle. Ids are assigned in order of creation.
     ResourceId
 );
 id!(
-    /// An action, in order of creation.
+    /// Identifies an action. Ids are assigned in order of creation.
     ActionId
 );
 id!(
-    /// A colocation, in order of creation.
+    /// Identifies a colocation. Ids are assigned in order of creation.
     ColocationId
 );
 id!(
-    /// A location constraint, in order of creation.
+    /// Identifies a location constraint. Ids are assigned in order of creation.
     LocationId
 );
 id!(
@@ -46,6 +47,7 @@ id!(
     TicketId
 );
 id!(
-    /// A configured primitive or collective as read from the document; instances share one.
+    /// Identifies the configured definition of a primitive, group, clone or bundle. All instances of a clone share one
+    /// definition.
     DefinitionId
 );

@@ -6,7 +6,8 @@
 
 use std::cmp::Ordering;
 
-/// Sorts in place with the merge order described above.
+/// Sorts `items` in place with a stable top-down merge sort. The result is well defined even if `compare` is not
+/// transitive.
 pub fn merge_sort<T: Copy>(items: &mut [T], compare: &mut dyn FnMut(&T, &T) -> Ordering) {
     sort_within(items, &mut Vec::with_capacity(items.len() / 2), compare);
 }

@@ -25,13 +25,13 @@ pub struct Message {
     pub text: String,
 }
 
-/// Messages of one stage, and when its result is out of date.
+/// The log messages of one scheduler stage, and the time at which its result must be recalculated.
 #[derive(Debug, Clone, Default)]
 pub struct Notes {
     pub messages: Vec<Message>,
     /// Lines that the simulator prints before the scores.
     pub remarks: Vec<String>,
-    /// Epoch seconds at which the result may change by itself.
+    /// The time at which the scheduler must run again even without a CIB change, in seconds since the epoch.
     pub recheck_by: Option<i64>,
 }
 
@@ -41,14 +41,15 @@ impl Notes {
         self.messages.push(Message { level, text: text.into() });
     }
 
-    /// Asks for a new calculation at this time (epoch seconds). The earliest after `now` counts.
+    /// Requests another scheduler run at `epoch`, in seconds since the epoch. Only the earliest requested time after
+    /// `now` is kept.
     pub fn recheck(&mut self, epoch: i64, now: DateTime) {
         if epoch > now.epoch() && self.recheck_by.is_none_or(|by| epoch < by) {
             self.recheck_by = Some(epoch);
         }
     }
 
-    /// Appends the notes of a later stage.
+    /// Merges in the log messages and recheck time of a later scheduler stage.
     pub fn extend(&mut self, later: &Notes) {
         self.messages.extend_from_slice(&later.messages);
         self.remarks.extend_from_slice(&later.remarks);

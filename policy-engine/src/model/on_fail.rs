@@ -12,11 +12,11 @@ pub enum OnFail {
     Restart,
     /// Fence the remote node, if fencing is enabled, and connect to it again.
     ResetRemote,
-    /// Restart the resource's launcher.
+    /// Restart the container or VM resource that the failed resource runs in.
     RestartContainer,
     /// Keep the resource off the node.
     Ban,
-    /// Do nothing more with the resource until a person steps in.
+    /// Perform no further actions on the resource until an administrator intervenes.
     Block,
     /// Stop and do not start again.
     Stop,

@@ -13,9 +13,9 @@ pub enum Role {
     Stopped,
     /// Running (the only active role outside promotable clones).
     Started,
-    /// Running in the lower of two active roles.
+    /// Running as an unpromoted instance of a promotable clone.
     Unpromoted,
-    /// Running in the higher of two active roles.
+    /// Running as a promoted instance of a promotable clone.
     Promoted,
 }
 

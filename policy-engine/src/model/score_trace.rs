@@ -1,4 +1,4 @@
-//! Why scores in node tables changed; kept only for explanations.
+//! Records why each resource's node scores changed. Enabled only for explanations.
 
 use crate::model::ids::{ColocationId, LocationId, NodeId, ResourceId};
 use cib_model::Score;
@@ -6,68 +6,68 @@ use cib_model::Score;
 /// Why a score changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
-    /// Entry created from the node's base score in a symmetric cluster.
+    /// The initial score, taken from the node's base score in a symmetric cluster.
     Symmetric,
-    /// A location constraint (health included).
+    /// A location constraint, including the implicit ones for node health.
     Location(LocationId),
-    /// `resource-stickiness` on the active node.
+    /// `resource-stickiness` on the node where the resource is active.
     Stickiness,
     /// Unmanaged resources stay where they are.
     NotManaged,
-    /// A colocation, this resource being the dependent.
+    /// A colocation in which this resource is the dependent.
     ColocationWith(ColocationId),
-    /// A colocation, this resource being the primary that considers its dependents.
+    /// The node preferences of a dependent resource, applied to this resource as the colocation's primary.
     DependentPreference(ColocationId),
     /// Fail count reached `migration-threshold`.
     FailLimit,
     /// A recorded failure bans the node (failed stop, hard error, `on-fail`).
     Failure,
-    /// A probe result that was masked bans the node.
+    /// A probe found the agent or one of its dependencies missing, which bans the resource from the node.
     MaskedProbe,
     /// A ticket that is not granted bans the resource.
     Ticket,
-    /// Shutdown lock to another node.
+    /// `shutdown-lock` has locked the resource to another node.
     ShutdownLock,
-    /// Another constraint limits discovery, and with it the resource, to other nodes.
+    /// A constraint with `resource-discovery=exclusive` limits the resource to other nodes.
     Discovery,
-    /// Removed from the configuration.
+    /// The resource was removed from the configuration.
     Removed,
     /// `target-role=Stopped` or another reason to be stopped.
     TargetRole,
-    /// May not run on Pacemaker Remote nodes, or only inside its launcher's guest.
+    /// The resource may not run on Pacemaker Remote nodes, or may run only on the guest node of its container resource.
     Nesting,
     /// The node lacks capacity.
     Utilization,
-    /// Clone limits: instances per node, in all, or the clone is not allowed there.
+    /// The clone has reached `clone-node-max` or `clone-max`, or is not allowed on the node.
     InstanceLimit,
-    /// Promotion score.
+    /// The instance's promotion score was added to its node score.
     Promotion,
-    /// Bundle replica rules.
+    /// The implicit placement rules for a bundle's replicas.
     Bundle,
     /// A tentative assignment of the resource was reverted.
     Undone,
 }
 
-/// One change of a score in a resource's node table.
+/// One change of a resource's score on one node.
 #[derive(Debug, Clone, Copy)]
 pub struct Step {
-    /// The resource whose table it is.
+    /// The resource whose score changed.
     pub resource: ResourceId,
     /// The node whose score changes.
     pub node: NodeId,
-    /// Score before; `None` when the entry was made.
+    /// The score before the change; `None` if this is the initial score.
     pub before: Option<Score>,
-    /// The score that the change leads to.
+    /// The score after the change.
     pub after: Score,
-    /// What made the change.
+    /// The cause of the score change.
     pub cause: Cause,
 }
 
-/// Changes of scores; empty unless switched on.
+/// A log of all node score changes; empty unless explanations are enabled.
 #[derive(Debug, Clone, Default)]
 pub struct ScoreTrace {
     pub enabled: bool,
-    /// In the order in which they happened.
+    /// The score changes, in the order in which they happened.
     pub steps: Vec<Step>,
 }
 
@@ -86,7 +86,7 @@ impl ScoreTrace {
         }
     }
 
-    /// Forgets what was noted of a table that is emptied.
+    /// Discards the recorded score changes of a resource whose node scores are being cleared.
     pub fn forget(&mut self, resource: ResourceId) {
         if self.enabled {
             self.steps.retain(|step| step.resource != resource);

@@ -1,33 +1,34 @@
-//! Node tables. Each resource has one, with an entry for every node on which it may be considered.
+//! Node tables: each resource's allowed nodes, with its score on each of them.
 
 use super::ids::NodeId;
 use cib_model::Score;
 
-/// How a resource may be probed on a node. A constraint only raises it, in this order.
+/// The `resource-discovery` mode of a resource on a node. A constraint can only change it to a variant that is declared
+/// later.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum ProbeMode {
-    /// Probe everywhere.
+    /// Always probe the resource on the node.
     #[default]
     Always,
-    /// Do not probe there.
+    /// Never probe the resource on the node.
     Never,
     /// Probe and run the resource only on nodes with this mode.
     Exclusive,
 }
 
-/// One node's entry in a resource's table.
+/// A resource's score and discovery mode on one of its allowed nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Entry {
-    /// Addition saturates at ±INFINITY.
+    /// The resource's score on the node. Addition saturates at ±INFINITY.
     pub score: Score,
     /// Discovery mode of this resource on this node.
     pub probe: ProbeMode,
-    /// Instances of a clone or bundle placed on this node; while roles are chosen, the promoted
-    /// ones. Small, since cluster and placement each have an entry per resource and node.
+    /// The number of clone or bundle instances assigned to this node; during promotion, the number of promoted
+    /// instances. A `u16` saves memory, because there is an entry for every resource and node.
     pub count: u16,
 }
 
-/// A resource's scores by node: dense by [`NodeId`], so look-ups cost one index.
+/// A resource's allowed nodes with their scores, stored as a vector indexed by [`NodeId`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NodeTable {
     entries: Vec<Option<Entry>>,
@@ -38,7 +39,7 @@ impl NodeTable {
         self.entries.get(node.index()).and_then(Option::as_ref)
     }
 
-    /// The entry of a node for changing it.
+    /// Mutable access to the resource's score entry for `node`; `None` if the node is not allowed.
     pub fn get_mut(&mut self, node: NodeId) -> Option<&mut Entry> {
         self.entries.get_mut(node.index()).and_then(Option::as_mut)
     }
@@ -47,7 +48,7 @@ impl NodeTable {
         self.get(node).is_some()
     }
 
-    /// Puts an entry for each node id that has none and for which there is one.
+    /// Adds score entries for nodes that have none yet. `entries` yields one optional entry per node id, in id order.
     pub fn add_missing(&mut self, entries: impl ExactSizeIterator<Item = Option<Entry>>) {
         if self.entries.len() < entries.len() {
             self.entries.reserve_exact(entries.len() - self.entries.len());
@@ -60,7 +61,7 @@ impl NodeTable {
         }
     }
 
-    /// Puts an entry, replacing one that is there.
+    /// Sets the resource's score entry for `node`, replacing any existing entry.
     pub fn insert(&mut self, node: NodeId, entry: Entry) {
         if self.entries.len() <= node.index() {
             self.entries.resize(node.index() + 1, None);
@@ -68,8 +69,8 @@ impl NodeTable {
         self.entries[node.index()] = Some(entry);
     }
 
-    /// Adds to the score of a node; without entry it starts from `base`. Returns the score before,
-    /// if there was one, and the new one.
+    /// Adds `score` to the resource's score on `node`, starting from `base` if the node has no entry yet. Returns the
+    /// previous score, if any, and the new score.
     pub fn add(&mut self, node: NodeId, score: Score, base: Entry) -> (Option<Score>, Score) {
         let before = self.get(node).copied();
         let mut entry = before.unwrap_or(base);
@@ -78,12 +79,12 @@ impl NodeTable {
         (before.map(|e| e.score), entry.score)
     }
 
-    /// Empties the table.
+    /// Removes all nodes from the resource's allowed nodes.
     pub fn clear(&mut self) {
         self.entries.clear();
     }
 
-    /// Entries by node id (creation order of nodes, not node order).
+    /// Iterates over the allowed nodes and their score entries, in order of node id rather than node name.
     pub fn iter(&self) -> impl Iterator<Item = (NodeId, &Entry)> {
         self.entries
             .iter()
@@ -91,12 +92,12 @@ impl NodeTable {
             .filter_map(|(i, e)| e.as_ref().map(|e| (NodeId::from(i), e)))
     }
 
-    /// What there is for each node id, for changing it.
+    /// Iterates mutably over the score entries in order of node id, yielding `None` for nodes that are not allowed.
     pub fn by_id_mut(&mut self) -> impl Iterator<Item = Option<&mut Entry>> {
         self.entries.iter_mut().map(Option::as_mut)
     }
 
-    /// Entries by node id, for changing them.
+    /// Iterates mutably over the allowed nodes and their score entries, in order of node id.
     pub fn iter_mut(&mut self) -> impl Iterator<Item = (NodeId, &mut Entry)> {
         self.entries
             .iter_mut()
@@ -104,17 +105,18 @@ impl NodeTable {
             .filter_map(|(i, e)| e.as_mut().map(|e| (NodeId::from(i), e)))
     }
 
-    /// What there is for each node id, up to the last that has an entry.
+    /// Iterates over the score entries in order of node id, up to the last allowed node, yielding `None` for nodes that
+    /// are not allowed.
     pub fn by_id(&self) -> impl Iterator<Item = Option<&Entry>> {
         self.entries.iter().map(Option::as_ref)
     }
 
-    /// How many nodes are in the table.
+    /// The number of allowed nodes.
     pub fn len(&self) -> usize {
         self.iter().count()
     }
 
-    /// Is no node in the table?
+    /// Whether the resource has no allowed nodes.
     pub fn is_empty(&self) -> bool {
         self.entries.iter().all(Option::is_none)
     }

@@ -4,19 +4,19 @@ use foldhash::HashMap;
 use std::borrow::Cow;
 use std::fmt;
 
-/// A string of this run that is no known task: index into [`Names`].
+/// The id of an interned task name or operation key that is not predefined: an index into [`Names`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct NameId(pub u32);
 
-/// What an action does. The tasks of collectives come in pairs: one begins the operation on all
-/// parts, the other marks its completion.
+/// The operation that an action performs. Groups, clones and bundles have pairs of tasks: one (such as `start`) begins
+/// the operation on all members, and the other (such as `running`) marks its completion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Task {
     Start,
-    /// All parts of a collective have started.
+    /// Marks that all members of a group, clone or bundle have started.
     Running,
     Stop,
-    /// All parts of a collective have stopped.
+    /// Marks that all members of a group, clone or bundle have stopped.
     Stopped,
     Promote,
     /// All promotions of a clone's instances have completed.
@@ -32,9 +32,9 @@ pub enum Task {
     Notified,
     /// Cancel of a recurring operation.
     Cancel,
-    /// History clean-up through the executor.
+    /// Deletes a resource's operation history through the node's executor.
     Delete,
-    /// History clean-up in the CIB only.
+    /// Deletes a resource's operation history from the CIB only.
     LrmDelete,
     /// Resets fail counts.
     ClearFailcount,
@@ -59,7 +59,7 @@ pub enum Task {
 }
 
 impl Task {
-    /// Known names. `Other` has none here: ask [`Names`].
+    /// The name of a predefined task; `None` for `Other`, whose name is stored in [`Names`].
     pub fn known_name(self) -> Option<&'static str> {
         Some(match self {
             Task::Start => "start",
@@ -116,8 +116,8 @@ impl Task {
         KNOWN.into_iter().find(|t| t.known_name() == Some(name))
     }
 
-    /// The task that marks completion for a collective: `running` for `start` and so on. Other
-    /// tasks stay.
+    /// The task that marks the completion of this task for a group, clone or bundle, such as `running` for `start`.
+    /// Other tasks are returned unchanged.
     pub fn completion(self) -> Task {
         match self {
             Task::Start => Task::Running,
@@ -144,7 +144,7 @@ impl Task {
         })
     }
 
-    /// The task that a completion belongs to: `start` for `running` and so on. Other tasks stay.
+    /// The task whose completion this task marks, such as `start` for `running`. Other tasks are returned unchanged.
     pub fn plain(self) -> Task {
         match self {
             Task::Running => Task::Start,
@@ -170,7 +170,7 @@ pub enum NotifyPhase {
 }
 
 impl NotifyPhase {
-    /// The word used in keys.
+    /// The notification phase as written in operation keys, such as `pre`.
     pub fn name(self) -> &'static str {
         match self {
             NotifyPhase::Pre => "pre",
@@ -181,33 +181,33 @@ impl NotifyPhase {
     }
 }
 
-/// Identity of an action: `RESOURCE_TASK_INTERVAL` and the like, without the resource.
+/// An action's operation key, such as `RESOURCE_TASK_INTERVAL`, stored without the resource id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Key {
-    /// `RSC_TASK_INTERVAL`.
+    /// The key of a resource operation, written as `RESOURCE_TASK_INTERVAL`.
     Op {
-        /// Task named in the key (a cancel keeps the cancelled task here).
+        /// The task named in the operation key. For a cancellation, this is the task being cancelled.
         task: Task,
-        /// Milliseconds.
+        /// The operation's interval in milliseconds; 0 if it is not recurring.
         interval_ms: u64,
     },
-    /// `RSC_PHASE_notify_TASK_0`.
+    /// The key of a clone notification, written as `RESOURCE_PHASE_notify_TASK_0`.
     Notify {
         phase: NotifyPhase,
-        /// Operation or completion named in the key.
+        /// The task that the notification is about, such as `start` or `running`.
         task: Task,
     },
-    /// Free text of an action without resource.
+    /// The free-form key of an action that belongs to no resource.
     Named(NameId),
 }
 
 impl Key {
-    /// A one-shot operation.
+    /// The operation key of a non-recurring operation.
     pub fn op(task: Task) -> Key {
         Key::Op { task, interval_ms: 0 }
     }
 
-    /// A recurring operation.
+    /// The operation key of a recurring operation.
     pub fn recurring(task: Task, interval_ms: u64) -> Key {
         Key::Op { task, interval_ms }
     }
@@ -220,7 +220,8 @@ impl Key {
         }
     }
 
-    /// Does its text end in `_TASK_0`? So do the keys of notifications about the task.
+    /// Whether the operation key ends in `_TASK_0` for the task `wanted`. This includes the keys of notifications about
+    /// that task.
     pub fn ends_in(self, wanted: Task) -> bool {
         match self {
             Key::Op { task, interval_ms } => task == wanted && interval_ms == 0,
@@ -229,7 +230,7 @@ impl Key {
         }
     }
 
-    /// Is it the one-shot key of this task (`RSC_TASK_0`)?
+    /// Whether this is the key of the non-recurring operation `wanted` (`RESOURCE_TASK_0`).
     pub fn is_op(self, wanted: Task) -> bool {
         self == Key::op(wanted)
     }
@@ -273,7 +274,7 @@ impl Names {
         }
     }
 
-    /// Name of a task, for keeping.
+    /// The name of a task, as a string that does not borrow from `self`.
     pub fn owned_task_name(&self, task: Task) -> Cow<'static, str> {
         match task.known_name() {
             Some(name) => name.into(),

@@ -1,11 +1,11 @@
-//! Texts by name.
+//! A small sorted map from names to string values.
 
 use cib_model::rule::Lookup;
 use std::borrow::Cow;
 
 type Text<'d> = Cow<'d, str>;
 
-/// A few pairs of texts in order of names. Every resource and every operation has one.
+/// A small map of names to string values, sorted by name. It holds the meta-attributes of a resource or operation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Texts<'d>(Vec<(Text<'d>, Text<'d>)>);
 
@@ -34,7 +34,7 @@ impl<'d> Texts<'d> {
         }
     }
 
-    /// Takes out a name; its value.
+    /// Removes a name and returns its value.
     pub fn remove(&mut self, name: &str) -> Option<Text<'d>> {
         self.place(name).ok().map(|at| self.0.remove(at).1)
     }

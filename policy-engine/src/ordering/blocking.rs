@@ -1,5 +1,4 @@
-//! Colocation with a blocked resource: what must run with another one which cannot start, or cannot
-//! be promoted, is blocked as well.
+//! Blocks the actions of a resource that has a mandatory colocation with a resource that cannot start or be promoted.
 
 use super::propagate;
 use crate::actions::Graph;
@@ -11,14 +10,14 @@ use crate::model::task::Task;
 use crate::placement::with_this;
 use cib_model::Score;
 
-/// Blocks the dependents of all actions that are not runnable, newest action first.
+/// For every unrunnable action, newest first, blocks the resources that are colocated with the action's resource.
 pub fn block_all(graph: &mut Graph<'_, '_>) {
     for id in graph.actions.ids().rev() {
         block_dependents(graph, id);
     }
 }
 
-/// Blocks the dependents of an action that is not runnable.
+/// Blocks the resources that are colocated with the resource of the unrunnable action `id`.
 pub fn block_dependents(graph: &mut Graph<'_, '_>, id: ActionId) {
     let a = &graph.actions[id];
     let task = a.task;

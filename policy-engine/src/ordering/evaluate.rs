@@ -1,5 +1,5 @@
-//! Takes the kinds of a relation to the actions that they concern, in a collective down to those of
-//! its parts. What a kind does to an action is in [`flags`](crate::actions::flags).
+//! Applies each flag of an ordering to the ordered actions and, for a group, clone or bundle, to its members' actions.
+//! The effect of each ordering flag is defined in [`flags`](crate::actions::flags).
 
 use super::interleave;
 use super::propagate::{update, update_after};
@@ -12,7 +12,7 @@ use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::task::Task;
 
-/// Which of the two actions have changed.
+/// Records whether applying an ordering changed its `first` action, its `then` action, or both.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Changed {
     pub first: bool,
@@ -40,7 +40,7 @@ const DESCENDING: [Order; 9] = [
     Order::ASYM,
 ];
 
-/// Evaluates entry `i` in the list of actions before `then`, one kind after the other.
+/// Applies the ordering at index `i` of the `then` action's `before` list, one ordering flag at a time.
 pub fn relation(
     graph: &mut Graph<'_, '_>,
     then: ActionId,
@@ -119,8 +119,8 @@ fn without_resource(
     }
 }
 
-/// Applies one kind. For a collective it applies to the action itself and then to those of its
-/// members or instances.
+/// Applies one ordering flag to a pair of actions. For a group, clone or bundle, it is applied first to the resource's
+/// own action and then to the actions of its members or instances.
 pub fn apply(
     graph: &mut Graph<'_, '_>,
     first: ActionId,

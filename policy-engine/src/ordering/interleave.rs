@@ -28,7 +28,7 @@ pub fn applies(graph: &Graph<'_, '_>, first: ActionId, then: ActionId) -> bool {
     is_interleaved(graph, if backwards { f } else { t })
 }
 
-/// Applies one kind of relation to each pair of instances.
+/// Applies one ordering flag to each pair of interleaved clone instances that share a node.
 pub fn apply(
     graph: &mut Graph<'_, '_>,
     first: ActionId,
@@ -125,7 +125,8 @@ fn part(
     }
 }
 
-/// The instance of the collective `f` on the same node as `instance`: now, or after the transition.
+/// Finds the instance of clone or bundle `f` that is on the same node as `instance`. Compares current nodes if
+/// `current` is set, otherwise assigned nodes.
 pub fn partner(
     graph: &Graph<'_, '_>,
     instance: ResourceId,

@@ -1,4 +1,4 @@
-//! Drops relations that cannot hold, after propagation.
+//! Removes action orderings that cannot be satisfied, after all orderings have been applied.
 
 use super::trigger::is_trigger;
 use crate::actions::Graph;
@@ -7,8 +7,8 @@ use crate::cluster::situation::Situation;
 use crate::model::ids::ActionId;
 use crate::model::task::Task;
 
-/// Drops orderings of a resource inside a guest node before that guest's own launcher, and
-/// orderings by capacity that would form a loop with a migration.
+/// Removes orderings that put a resource inside a guest node before that guest's own VM or container, and utilization
+/// orderings that would form a cycle with a live migration.
 pub fn drop_invalid(graph: &mut Graph<'_, '_>) {
     for then in graph.actions.ids().rev() {
         let launches =

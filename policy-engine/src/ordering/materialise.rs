@@ -1,4 +1,4 @@
-//! Turns deferred relations into relations between actions.
+//! Resolves deferred orderings, which were declared before their actions existed, into orderings between actions.
 
 use crate::actions::Graph;
 use crate::actions::order::Order;
@@ -8,7 +8,7 @@ use crate::model::ids::{ActionId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::{Key, Task};
 
-/// Processes the deferred relations in the order in which they were recorded.
+/// Resolves the deferred orderings into orderings between actions, in the order in which they were recorded.
 pub fn materialise(graph: &mut Graph<'_, '_>, deferred: &[Deferred]) {
     let mut firsts = Vec::new();
     let mut thens = Vec::new();
@@ -47,7 +47,7 @@ fn precede_starts(graph: &mut Graph<'_, '_>) {
     }
 }
 
-/// The existing actions that one side of a relation refers to, oldest first.
+/// Collects into `out` the existing actions that one side of a deferred ordering refers to, oldest first.
 pub fn existing(graph: &Graph<'_, '_>, end: End, out: &mut Vec<ActionId>) {
     out.clear();
     match end {

@@ -1,10 +1,11 @@
-//! Third stage, second half: what is done, and in which order.
+//! The second half of the scheduler's third stage: decides which actions are executed, and in which order.
 //!
-//! - In: the [`Graph`] that `actions` has made.
-//! - Out: that graph [`Settled`] by one fixed point ([`propagate`]), then with the steps of the
-//!   transition [`Selected`]. Both lend it out for reading only.
-//! - Not here: what a relation does to a flag. This module decides which relation is looked at
-//!   when; the rules are in [`flags`](crate::actions::flags).
+//! - Input: the action [`Graph`] that the `actions` module created.
+//! - Output: that graph with all orderings applied until no flag changes ([`propagate`], giving [`Settled`]), and then
+//!   with the transition's actions chosen ([`Selected`]). Both give read-only access to the graph.
+//!
+//! This module decides when each ordering is evaluated. The effect of an ordering on an action's flags is defined in
+//! [`flags`](crate::actions::flags).
 
 mod blocking;
 mod evaluate;
@@ -22,18 +23,20 @@ pub use trigger::{belongs, is_trigger};
 
 use crate::actions::{Graph, adopt_for_summary};
 
-/// A graph in which all relations hold. Scores and the summary need no more.
+/// An action graph to which all orderings have been applied. It is sufficient for reporting scores and the transition
+/// summary.
 #[derive(Debug)]
 pub struct Settled<'c, 'd>(Graph<'c, 'd>);
 
-/// A settled graph with its notifications, and the steps that make the transition.
+/// The final action graph, with orderings applied and clone notifications added, and the actions selected for the
+/// transition.
 #[derive(Debug)]
 pub struct Selected<'c, 'd> {
     graph: Graph<'c, 'd>,
     picks: Vec<Pick>,
 }
 
-/// Applies the relations until no action changes any more.
+/// Applies all orderings repeatedly until no action's flags change.
 pub fn settle<'c, 'd>(mut graph: Graph<'c, 'd>) -> Settled<'c, 'd> {
     let deferred = std::mem::take(&mut graph.deferred);
     materialise::materialise(&mut graph, &deferred);
@@ -62,7 +65,7 @@ impl<'c, 'd> Selected<'c, 'd> {
         &self.graph
     }
 
-    /// The steps in their order.
+    /// The actions selected for the transition, in transition graph order.
     pub fn picks(&self) -> &[Pick] {
         &self.picks
     }

@@ -1,5 +1,4 @@
-//! Orderings of probes: other resources are not restarted because of a resource until it is known
-//! where that one is active.
+//! Orders probes so that a resource's dependents are not restarted before its probes have shown where it is active.
 
 use super::interleave;
 use super::materialise::existing;

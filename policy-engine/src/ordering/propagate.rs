@@ -1,4 +1,4 @@
-//! Applies the relations to the actions until nothing changes any more.
+//! Propagates action flags along orderings until no action changes.
 
 use super::blocking;
 use super::evaluate::{self, Changed};
@@ -16,15 +16,15 @@ use crate::model::task::{Key, NotifyPhase, Task};
 const RED_ZONE: usize = 64 * 1024;
 const STACK_STEP: usize = 4 * 1024 * 1024;
 
-/// Updates every action, newest first.
+/// Applies the orderings of every action to its flags, newest action first.
 pub fn propagate(graph: &mut Graph<'_, '_>) {
     for id in graph.actions.ids().rev() {
         update(graph, id);
     }
 }
 
-/// Applies all relations to the actions before this one. If it has changed, the actions after it
-/// are updated.
+/// Applies the orderings between `then` and each action before it. If `then` changes, the actions ordered after it are
+/// updated too.
 pub fn update(graph: &mut Graph<'_, '_>, then: ActionId) {
     let action = &graph.actions[then];
     if action.plain

@@ -1,5 +1,5 @@
-//! Selects the actions of the transition, and what each waits for. The order in which they are
-//! visited is that of the steps.
+//! Selects the actions of the transition and the inputs of each. Actions appear in the transition graph in the order in
+//! which they are visited here.
 
 use super::trigger::{Verdict, belongs, judge};
 use crate::actions::action::Relations;
@@ -17,7 +17,7 @@ use std::ops::Range;
 #[derive(Debug, Clone)]
 pub enum Pick {
     Action(ActionId),
-    /// The probes of a resource in these rows of the graph's sweeps.
+    /// A resource's initial probes on a range of nodes, given as rows of the compact probe table.
     Probes(ResourceId, Range<usize>),
 }
 
@@ -131,7 +131,8 @@ fn visit(graph: &mut Graph<'_, '_>, id: ActionId, picks: &mut Vec<Pick>) {
     picks.push(Pick::Action(id));
 }
 
-/// Sorts the actions before another one by id, with one relation for each, which has the kinds of all.
+/// Sorts an action's `before` list by action id, and merges multiple orderings with the same action into one that has
+/// all their flags.
 pub fn deduplicate(before: &mut Relations) {
     if before.is_sorted_by(|x, y| x.other < y.other) {
         return;

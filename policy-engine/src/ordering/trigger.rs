@@ -1,5 +1,4 @@
-//! Decides which actions belong in the graph, and for which others they wait there. These are
-//! called triggers.
+//! Decides which actions belong in the transition graph, and which earlier actions become their inputs (triggers).
 
 use crate::actions::Graph;
 use crate::actions::action::Action;
@@ -30,12 +29,12 @@ pub fn belongs(graph: &Graph<'_, '_>, a: &Action<'_>) -> bool {
         || (graph.presence(node).is_sound())
 }
 
-/// Whether an earlier action becomes a trigger.
+/// Whether an earlier action becomes an input (trigger) of a later action in the transition graph.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
     Trigger,
     Ignored,
-    /// Not a trigger, and the relation is dropped for good.
+    /// The earlier action is not an input, and the ordering is permanently disabled.
     Disabled,
 }
 
@@ -49,7 +48,8 @@ pub fn is_trigger(
     judge(graph, first, flags, then) == Verdict::Trigger
 }
 
-/// Decides about one earlier action. The first condition that applies counts.
+/// Decides whether an earlier action becomes an input (trigger) of a later action in the transition graph. The first
+/// matching condition determines the result.
 pub fn judge(
     graph: &Graph<'_, '_>,
     first: &Action<'_>,

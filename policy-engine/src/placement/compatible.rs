@@ -8,12 +8,13 @@ use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::placement::Placement;
 
-/// Conditions for an instance.
+/// The conditions that a clone or bundle instance must meet to be paired with a colocated resource.
 #[derive(Debug, Clone, Copy)]
 pub struct Match<'a> {
-    /// Next role; `Unknown` for any.
+    /// The role that the instance must have after the transition; `Unknown` for any role.
     pub role: Role,
-    /// Classes of the attribute by which nodes are compared; none: it has to be the same node.
+    /// Each node's value of the colocation's `node-attribute`, encoded as an integer. `None` means that the instance
+    /// must be on the same node.
     pub attribute: Option<&'a [u32]>,
 }
 
@@ -34,8 +35,8 @@ impl Match<'_> {
     }
 }
 
-/// The instance of `m` on the node of `d`. If `d` has none yet, the instance on the best node in
-/// its table.
+/// Finds the instance of clone or bundle `m` on the node that resource `d` is assigned to. If `d` is unassigned,
+/// searches its allowed nodes in order of preference.
 pub fn compatible_instance(
     placement: &Placement<'_, '_>,
     d: ResourceId,

@@ -13,9 +13,9 @@ use cib_model::Score;
 /// Limits for the number of instances.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Limits {
-    /// In the whole cluster.
+    /// The maximum number of instances in the whole cluster.
     pub total: u32,
-    /// On each node.
+    /// The maximum number of instances on each node.
     pub per_node: u32,
 }
 

@@ -1,12 +1,13 @@
-//! Second stage: who runs where, and in which role.
+//! The scheduler's second stage: assigns a node and a role to each resource.
 //!
-//! - In: `&`[`Cluster`].
-//! - Out: a [`Placement`], with the scores that explain it.
-//! - Not here: nothing is known of actions. Only this module can change a placement.
+//! - Input: `&`[`Cluster`].
+//! - Output: a [`Placement`], with the scores that explain it.
 //!
-//! [`assign`] places all resources. Each kind has its own procedure ([`primitive`], [`group`],
-//! [`clone`], [`bundle`]); instances of clones and containers of bundles share [`instances`].
-//! [`colocation`] changes the node tables while resources are placed.
+//! This stage does not deal with actions. Only this module can change a placement.
+//!
+//! [`assign`] places all resources. Each resource type has its own procedure ([`primitive`], [`group`], [`clone`],
+//! [`bundle`]); clone instances and bundle containers share [`instances`]. [`colocation`] adjusts node scores while
+//! resources are placed.
 
 mod bundle;
 mod clone;
@@ -58,7 +59,7 @@ pub struct Placement<'c, 'd> {
     positions: Vec<Position<'c>>,
     /// By [`NodeId`]. A Pacemaker Remote node comes and goes with its connection.
     presence: Vec<Presence>,
-    /// By [`NodeId`].
+    /// The resources and utilization assigned to each node so far, indexed by [`NodeId`].
     pub loads: Vec<Load<'d>>,
     /// Colocations that follow from where something was placed; their ids continue the cluster's.
     colocations: Vec<Colocation<'d>>,

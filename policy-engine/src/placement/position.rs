@@ -1,4 +1,4 @@
-//! What placement decides about each resource, and how others read it.
+//! The placement state of each resource (node, role and priority), and accessors for later scheduler stages.
 
 use crate::cluster::Cluster;
 use crate::cluster::constraint::Colocation;
@@ -20,44 +20,48 @@ pub(super) struct Position<'c> {
     pub table: NodeTable,
     pub assigned: Option<Assignment>,
     pub next_role: Role,
-    /// As found, but `Unpromoted` for a promotable instance that is started, and for a group that of
-    /// its first member.
+    /// The resource's current role from the history. A started instance of a promotable clone counts as `Unpromoted`,
+    /// and a group has the role of its first member.
     pub current_role: Role,
-    /// As found, but false if fencing is enabled and there is no fence device.
+    /// Whether the resource is managed. This follows the CIB, but is forced to false if fencing is enabled and no fence
+    /// device exists.
     pub managed: bool,
-    /// Promotion scores and colocations of roles change it for clone instances.
+    /// The resource's priority. For clone instances, promotion scores and role colocations modify it.
     pub priority: Score,
-    /// Rank for promotion: the instances with the highest are promoted. Negative: never.
+    /// The instance's promotion priority. Instances with the highest values are promoted, and a negative value prevents
+    /// promotion.
     pub promotion_priority: Score,
-    /// Instances are in the order in which they were placed, or considered for promotion.
+    /// The resource's members or instances. Clone instances are in the order in which they were placed or considered
+    /// for promotion.
     pub children: Cow<'c, [ResourceId]>,
     pub this_with: Cow<'c, [ColocationId]>,
     pub with_this: Cow<'c, [ColocationId]>,
-    /// Placement is not final yet.
+    /// Whether the resource's node assignment is not final yet.
     pub unassigned: bool,
-    /// The resource is being assigned; breaks colocation cycles.
+    /// Whether the resource is currently being assigned. Used to break colocation cycles.
     pub assigning: bool,
-    /// The resource's preferences are being merged for a colocation; breaks colocation cycles.
+    /// Whether the resource's node preferences are currently being merged into a colocated resource's scores. Used to
+    /// break colocation cycles.
     pub merging: bool,
-    /// A final (not tentative) assignment found no node.
+    /// Whether the resource's final (not tentative) assignment found no node.
     pub left_out: bool,
-    /// Of a clone: promotion scores were added to the instances' tables, which is done only once.
+    /// For a clone, whether promotion scores have been added to its instances' node scores. This is done only once.
     pub promotion_scores_added: bool,
-    /// Of a clone: the instances to be promoted are being chosen, or have been.
+    /// For a clone, whether choosing the instances to promote has begun or finished.
     pub roles_begun: bool,
 }
 
-/// A node chosen for a resource, with its score at that moment (colocations with clones add it
-/// later).
+/// The node assigned to a resource, with the resource's score there at the time of assignment. Colocations with clones
+/// use that score later.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Assignment {
     pub node: NodeId,
-    /// Its score in the resource's table when it was chosen.
+    /// The resource's score on the node at the time of assignment.
     pub score: Score,
 }
 
 impl<'c> Position<'c> {
-    /// Before anything is decided.
+    /// Creates the initial, unassigned placement state of a resource.
     pub fn open(found: &'c Resource<'_>) -> Position<'c> {
         Position {
             table: found.table.clone(),

@@ -13,7 +13,7 @@ use crate::placement::utilization::Load;
 use cib_model::Score;
 use std::cmp::Ordering;
 
-/// The nodes of a table, best first. `current` is the node on which the resource is active.
+/// Sorts a resource's allowed nodes, most preferred first. `current` is the node on which the resource is active.
 pub fn node_preference<'d>(
     at: &impl Situation<'d>,
     loads: &[Load<'_>],
@@ -28,7 +28,8 @@ pub fn node_preference<'d>(
     ranked.into_iter().map(|(_, node)| node).collect()
 }
 
-/// The first of [`node_preference`], without sorting the others.
+/// The resource's most preferred node. Equivalent to the first result of [`node_preference`], but without sorting the
+/// other nodes.
 pub fn preferred_node<'d>(
     at: &impl Situation<'d>,
     loads: &[Load<'_>],

@@ -1,5 +1,5 @@
-//! Lines of the score report, written while resources are placed. A repeated attempt writes its
-//! lines again.
+//! Writes the lines of the score report while resources are placed. If a resource's assignment is retried, its lines
+//! are written again.
 
 use super::hash_order::hash_order;
 use crate::cluster::situation::Situation;

@@ -6,12 +6,12 @@ use crate::model::score_trace::ScoreTrace;
 use cib_model::Score;
 use foldhash::HashMap;
 
-/// A table was reported.
+/// Records that a resource's allocation scores were written to the score report.
 #[derive(Debug, Clone, Copy)]
 pub struct Report {
-    /// The resource whose table it is.
+    /// The resource whose allocation scores were reported.
     pub resource: ResourceId,
-    /// The stage at which it was reported.
+    /// The kind of resource that was being assigned when the scores were reported.
     pub stage: AssignStage,
     /// The number of score changes recorded up to this point.
     pub at: usize,
@@ -22,42 +22,43 @@ pub struct Report {
 pub struct Shortage {
     /// Name of the attribute, such as `cpu`.
     pub name: String,
-    /// Used by the resource and all that must run beside it.
+    /// The amount required by the resource and all resources that must run on the same node.
     pub needed: i32,
-    /// Left on the node when the resource was placed.
+    /// The node's remaining capacity for this attribute when the resource was placed.
     pub left: i32,
 }
 
-/// A node as it stood when a choice was made.
+/// A candidate node's score, load and capacity at the time when a resource's node was chosen.
 #[derive(Debug, Clone, Copy)]
 pub struct Candidate {
     /// The node that could be chosen.
     pub node: NodeId,
-    /// Score in the table.
+    /// The resource's score on this node.
     pub score: Score,
-    /// Primitives assigned to it by then.
+    /// The number of primitives already assigned to the node at the time of the choice.
     pub load: u32,
-    /// Rank by remaining capacity, 0 most; all 0 where capacity does not decide between nodes.
+    /// The node's rank by remaining capacity, where 0 is the most. It is 0 for all nodes if capacity is not used as a
+    /// tie-breaker.
     pub capacity: u32,
 }
 
-/// What placed a primitive, or kept it from being placed.
+/// How a primitive's node was chosen, or why none was.
 #[derive(Debug, Clone)]
 pub enum Choice {
-    /// The best node of the table, best first.
+    /// The node was chosen by comparing the primitive's allowed nodes by score.
     ByScore {
         /// Nodes in order of preference.
         candidates: Vec<Candidate>,
-        /// Node that was to be taken if as good as the best.
+        /// The preferred node, which is chosen if its score equals the best score.
         preferred: Option<NodeId>,
         /// The node that was chosen; `None` if none could be.
         chosen: Option<NodeId>,
     },
-    /// It is unmanaged and stays.
+    /// The primitive is unmanaged and stays on its current node, if it has one.
     Unmanaged(Option<NodeId>),
-    /// `stop-all-resources`.
+    /// No node was chosen, because `stop-all-resources` is true.
     StopAll,
-    /// No partner that a mandatory colocation could pair it with.
+    /// The given mandatory colocation found no clone instance to pair the primitive with.
     NoPartner(ColocationId),
     /// The clone already has the maximum number of instances.
     TooManyInstances,
@@ -65,12 +66,12 @@ pub enum Choice {
     Given,
 }
 
-/// One choice of a node.
+/// One node assignment decision for a resource.
 #[derive(Debug, Clone)]
 pub struct Placed {
     /// The resource that was placed.
     pub resource: ResourceId,
-    /// How the node was found.
+    /// How the resource's node was chosen, or why none was.
     pub choice: Choice,
     /// The number of score changes recorded up to this point.
     pub at: usize,
@@ -79,61 +80,61 @@ pub struct Placed {
 /// Why an instance's priority for promotion changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RankCause {
-    /// Promotion score the agent set on the node, -1 if it set none.
+    /// The promotion score that the agent set on the node; −1 if it set none.
     Attribute,
-    /// It has to be stopped or unpromoted.
+    /// The instance's target role requires it to be stopped or unpromoted.
     TargetRole,
-    /// It has to be promoted, which raises its priority to INFINITY.
+    /// The instance must be promoted, which raises its promotion priority to INFINITY.
     MustPromote,
-    /// It has no node, which lowers its priority to −INFINITY.
+    /// The instance has no node, which lowers its promotion priority to −INFINITY.
     NoNode,
     /// A location constraint for the promoted role.
     Location(LocationId),
-    /// A colocation of roles.
+    /// A colocation that applies to the promoted role.
     Colocation(ColocationId),
-    /// The clone's own score on the node, to which the priority was added (steps of its table tell
-    /// the parts).
+    /// The priority was replaced by the clone's score on the instance's node, which includes the instance's earlier
+    /// priority. The clone's score trace has the breakdown.
     CloneTable,
 }
 
-/// One change of an instance's priority.
+/// One change of a clone instance's promotion priority.
 #[derive(Debug, Clone, Copy)]
 pub struct RankStep {
     /// The clone instance.
     pub instance: ResourceId,
-    /// The priority that the change leads to.
+    /// The promotion priority after the change.
     pub after: Score,
-    /// What made the change.
+    /// The cause of the change in promotion priority.
     pub cause: RankCause,
 }
 
 /// Why an instance is not promoted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Refusal {
-    /// Priority below 0.
+    /// The instance's promotion priority is negative.
     Priority,
     /// `promoted-max` is reached.
     PromotedMax,
-    /// `promoted-node-max` is reached on its node.
+    /// `promoted-node-max` is reached on the instance's node.
     PromotedNodeMax,
-    /// It has no node, or the node is not available.
+    /// The instance has no node, or its node cannot run resources.
     Node,
-    /// It is unmanaged and was not promoted before.
+    /// The instance is unmanaged and is not currently promoted.
     Unmanaged,
     /// Without quorum nothing is promoted (`no-quorum-policy=freeze`).
     Frozen,
 }
 
-/// Outcome for one instance, in order of decision.
+/// The decision whether to promote one clone instance.
 #[derive(Debug, Clone, Copy)]
 pub struct RoleChoice {
     /// The clone instance.
     pub instance: ResourceId,
-    /// The node on which it is; `None` if it has none.
+    /// The instance's node; `None` if it is unassigned.
     pub node: Option<NodeId>,
-    /// Its score as reported.
+    /// The instance's promotion score, as shown in the score report.
     pub score: Score,
-    /// Promoted, or why not.
+    /// `Ok` if the instance is promoted; otherwise the reason why it is not.
     pub outcome: Result<(), Refusal>,
     /// The number of score changes recorded up to this point.
     pub at: usize,
@@ -142,17 +143,17 @@ pub struct RoleChoice {
 /// The trace of placement decisions; empty and without cost unless explanations are enabled.
 #[derive(Debug, Clone, Default)]
 pub struct Trace {
-    /// Changes of scores, beginning with those of the cluster.
+    /// All node score changes, starting with those made while the CIB was read.
     pub scores: ScoreTrace,
-    /// Reported tables.
+    /// The points at which a resource's allocation scores were written to the score report.
     pub reports: Vec<Report>,
-    /// Choices of nodes.
+    /// The node assignment decisions, in the order in which they were made.
     pub placed: Vec<Placed>,
-    /// The capacity shortfalls of nodes that were ruled out.
+    /// For each resource and node that was ruled out for lack of capacity, the utilization attributes that fell short.
     pub shortages: HashMap<(ResourceId, NodeId), Vec<Shortage>>,
     /// Changes of priorities for promotion.
     pub ranks: Vec<RankStep>,
-    /// Choices of roles.
+    /// The promotion decisions for clone instances, in the order in which they were made.
     pub roles: Vec<RoleChoice>,
 }
 

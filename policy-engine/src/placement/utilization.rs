@@ -27,7 +27,7 @@ fn amount(text: &str) -> i32 {
     parse_integer(text).map_or(i32::MIN, clamp)
 }
 
-/// What has been assigned to a node.
+/// The number of primitives assigned to a node, and its remaining capacity.
 #[derive(Debug, Clone)]
 pub struct Load<'d> {
     /// Number of primitives.
@@ -56,7 +56,7 @@ impl<'d> Load<'d> {
         self.change(primitive, i32::saturating_sub);
     }
 
-    /// The load once a primitive is taken off the node.
+    /// The node's load after `primitive` is unassigned from it.
     pub fn without(&self, primitive: &Resource<'d>) -> Load<'d> {
         let mut rest = Load { count: self.count.saturating_sub(1), ..self.clone() };
         rest.change(primitive, i32::saturating_add);

@@ -1,5 +1,4 @@
-//! Transitions of small clusters: actions in graph order, with their numbers and the actions for
-//! which they wait.
+//! Tests that check the transitions of small clusters: the order, numbers and inputs of their actions.
 
 use super::{Options, plan};
 use crate::transition::ActionRef;

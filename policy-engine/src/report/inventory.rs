@@ -67,7 +67,8 @@ fn flags(resource: &Resource<'_>) -> u64 {
     bits.iter().filter(|(is_set, _)| *is_set).fold(ALWAYS, |all, (_, bit)| all | bit)
 }
 
-/// The meta-attributes of a resource with the inherited ones; of a clone's member, its first instance's.
+/// The meta-attributes of a resource, including inherited ones. For a cloned resource, returns those of its first
+/// instance.
 pub fn meta_attributes(document: &Document, now: DateTime, id: &str) -> Vec<(String, String)> {
     fn find<'c, 'd>(
         cluster: &'c Cluster<'d>,

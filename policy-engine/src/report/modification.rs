@@ -1,4 +1,4 @@
-//! Changes that injected events make, for the report.
+//! The CIB changes made by events injected into a simulation, as listed in the simulator's report.
 
 use super::step::Step;
 use serde::{Serialize, Serializer};
@@ -27,7 +27,7 @@ pub enum Modification {
     },
     /// An operation result was injected. Holds the specification as the user gave it.
     Operation(String),
-    /// A fail count or last-failure attribute was set.
+    /// A `fail-count-*` or `last-failure-*` node attribute was set as the result of an injected failure.
     Wrote(Step),
 }
 

@@ -50,7 +50,8 @@ impl Selection {
         self.resources.as_ref().is_none_or(|resources| resources.contains(&resource))
     }
 
-    /// Is what was recorded of the resource selected? Instances and replicas are recorded under one name.
+    /// Whether the filter selects the resource's operation history. Clone instances and bundle replicas share one id in
+    /// the history.
     #[doc(hidden)]
     pub fn has_history(&self, cluster: &Cluster<'_>, r: ResourceId) -> bool {
         let top = cluster.outermost(r);
@@ -59,7 +60,7 @@ impl Selection {
         self.has_resource(if several { top } else { r })
     }
 
-    /// What listings show of the cluster.
+    /// The nodes and resources of `cluster` that a filtered status listing shows.
     #[doc(hidden)]
     pub fn narrow<'d>(&self, cluster: &Cluster<'d>) -> Excerpt<'d> {
         let fails = |r: ResourceId| self.resources.is_none() || self.named.contains(&r);

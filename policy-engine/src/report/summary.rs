@@ -52,7 +52,7 @@ pub struct Summary {
 }
 
 impl Summary {
-    /// Summarises a settled graph.
+    /// Builds the transition summary from an action graph to which all orderings have been applied.
     #[doc(hidden)]
     pub fn of(graph: &Graph<'_, '_>) -> Summary {
         let mut summary = Summary { nodes: node_lines(graph), resources: Vec::new() };
@@ -101,7 +101,7 @@ impl std::fmt::Display for ResourceLine {
 }
 
 impl ResourceLine {
-    /// The roles and nodes of this line as XML attributes, matching those in the text form.
+    /// The roles and nodes of this summary line as XML attributes, matching the line's text form.
     pub fn places(&self) -> Vec<(&'static str, &str)> {
         let (r0, r1) = (self.role, self.next_role);
         let same_role = r0 == r1;

@@ -25,7 +25,7 @@ fn word(yes: bool) -> &'static str {
     if yes { "true" } else { "false" }
 }
 
-/// Adds `nodes` and `resources` of a snapshot.
+/// Appends the `nodes` and `resources` elements for a cluster status snapshot to `parent`.
 pub fn snapshot(out: &mut Document, parent: ElementId, status: &Snapshot) {
     let nodes = element(out, parent, "nodes", &[]);
     for n in &status.nodes {
@@ -40,7 +40,7 @@ pub fn snapshot(out: &mut Document, parent: ElementId, status: &Snapshot) {
     }
 }
 
-/// Adds one `node`.
+/// Appends a `node` element with one node's status to `parent`, and returns it.
 pub fn node(out: &mut Document, parent: ElementId, n: &NodeStatus) -> ElementId {
     let running = n.resources_running.to_string();
     let mut attributes = vec![
@@ -66,7 +66,7 @@ pub fn node(out: &mut Document, parent: ElementId, n: &NodeStatus) -> ElementId 
     element(out, parent, "node", &attributes)
 }
 
-/// Adds a resource of any kind.
+/// Appends the status element of a primitive, group, clone or bundle to `parent`.
 pub fn resource(out: &mut Document, parent: ElementId, status: &ResourceStatus) {
     match status {
         ResourceStatus::Primitive(p) => primitive(out, parent, p),
@@ -246,7 +246,7 @@ pub fn modifications(out: &mut Document, parent: ElementId, done: &[Modification
     }
 }
 
-/// Adds the executed actions.
+/// Appends the actions executed in a simulation to `parent` as XML.
 pub fn steps(out: &mut Document, parent: ElementId, steps: &[Step]) {
     let list = element(out, parent, "transition", &[]);
     for step in steps {

@@ -52,7 +52,7 @@ impl Injections {
     }
 }
 
-/// What was changed in the CIB, and what could not be.
+/// The result of injecting events: the changes made to the CIB, and the events that were skipped.
 #[derive(Debug, Default)]
 pub struct Injected {
     /// Changes made, for the report.
@@ -61,7 +61,7 @@ pub struct Injected {
     pub skipped: Vec<String>,
 }
 
-/// Applies all events except results of operations.
+/// Applies all injected events to the simulated CIB, except operation results.
 pub fn apply(working: &mut Working, events: &Injections) -> Result<Injected, WorkingError> {
     let mut out = Injected::default();
     if let Some(quorum) = &events.quorum {
@@ -120,7 +120,8 @@ fn ticket_state(change: TicketChange) -> (&'static str, &'static str) {
     }
 }
 
-/// Applies results of operations. `cluster` is the model from before the events.
+/// Records injected operation results in the simulated CIB. `cluster` is the cluster as read before any event was
+/// injected.
 pub fn apply_operations(
     working: &mut Working,
     cluster: &Cluster<'_>,

@@ -60,7 +60,7 @@ pub struct OperationSpec {
 pub struct OperationSpecError {
     /// The text as given.
     pub text: String,
-    /// How many of the three fields were found.
+    /// How many of the three fields (operation key, node and exit code) could be parsed.
     pub fields: u8,
 }
 

@@ -1,4 +1,4 @@
-//! Quorum as the CIB lets one estimate it: one vote per cluster node.
+//! Estimates quorum from the CIB, assuming one vote per cluster node.
 
 use crate::cluster::presumed;
 use cib_model::Document;
@@ -31,7 +31,8 @@ impl<'d> Votes<'d> {
         self.present.len()
     }
 
-    /// Is there quorum without these nodes? Of two nodes one is enough, as with `two_node`.
+    /// Whether the cluster has quorum after losing the nodes in `lost`. In a two-node cluster one node is enough, as
+    /// with corosync's `two_node`.
     pub fn suffice_without(&self, lost: &[&str]) -> bool {
         let left = self.present.iter().filter(|name| !lost.contains(name)).count();
         2 * left > self.configured || (self.configured == 2 && left == 1)

@@ -118,7 +118,7 @@ pub struct SimulationReport {
     pub errors: Vec<String>,
     /// Whether the run was completed.
     pub end: End,
-    /// Documents to be saved.
+    /// The CIBs and transition graph from the simulator run, which the caller can save to files.
     pub artifacts: Artifacts,
     /// The structured results, if [`Request::data`] was set.
     pub data: RunData,

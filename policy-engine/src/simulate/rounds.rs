@@ -18,18 +18,19 @@ use cib_model::{DateTime, Document};
 use foldhash::{HashMap, HashMapExt};
 use std::cell::OnceCell;
 
-/// Reads a CIB as simulations do.
+/// Reads the cluster state from a CIB, with the options that simulations use.
 pub fn read<'d>(document: &'d Document, generated: &'d Document, now: DateTime) -> Cluster<'d> {
     Cluster::read(document, generated, now, Switches::for_document(document))
 }
 
-/// One run of the scheduler, for an observer.
+/// One scheduler run within a simulation, as passed to an observer callback.
 pub struct Turn<'t, 'd> {
     pub graph: &'t Graph<'t, 'd>,
-    /// The state that was scheduled.
+    /// The placement of resources at the start of this scheduler run.
     pub places: &'t Places,
     pub summary: &'t Summary,
-    /// What was executed; none in the last turn, with which the simulation ends.
+    /// The actions executed for this scheduler run; `None` for the simulation's final run, whose transition is not
+    /// executed.
     pub steps: Option<&'t [Step]>,
 }
 
@@ -123,8 +124,8 @@ impl Run {
         one
     }
 
-    /// Lets quorum follow the nodes that came or went. Fewer nodes never gain it and more never lose it,
-    /// because the recorded quorum may rest on votes that the CIB does not show.
+    /// Recalculates quorum after nodes joined or left. Losing nodes never gains quorum and adding nodes never loses it,
+    /// because the recorded quorum may depend on votes that the CIB does not show.
     pub fn recount_quorum(&mut self) {
         let Some(before) = self.votes else { return };
         let votes = Votes::of(self.working.document());
@@ -135,7 +136,8 @@ impl Run {
         }
     }
 
-    /// Runs transitions until the simulation ends. `injected` is the result of the events.
+    /// Schedules and executes transitions until the simulation ends. `injected` is the result of applying the initial
+    /// events.
     pub fn finish(
         mut self,
         injected: Result<(), WorkingError>,

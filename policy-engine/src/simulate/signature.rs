@@ -16,7 +16,7 @@ const VOLATILE: [&str; 7] = [
     "crm-debug-origin",
 ];
 
-/// The signature of a document's status.
+/// A hash of the CIB's status section without times and counters, used to detect a simulation that loops.
 pub fn of(document: &Document) -> u64 {
     let mut hasher = FixedState::default().build_hasher();
     if let Some(status) = document.root().child("status") {

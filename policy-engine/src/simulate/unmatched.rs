@@ -1,4 +1,4 @@
-//! Operations that a user named and that the cluster can never execute.
+//! Finds user-supplied operation specifications that match no operation the cluster could execute.
 
 use super::opspec::OperationSpec;
 use super::rounds::read;

@@ -1,5 +1,5 @@
-//! What a live controller changes in the status section besides recording results. Without it, each
-//! round of a simulation would plan the same clean-up, cancellation or shutdown again.
+//! Simulates the status updates that a live controller makes besides recording operation results. Without these
+//! updates, every transition of a simulation would schedule the same clean-up, cancellation or shutdown again.
 
 use super::working::Working;
 use crate::cluster::Cluster;

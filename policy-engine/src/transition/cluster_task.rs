@@ -1,4 +1,4 @@
-//! What an action of kind [`ActionKind::Cluster`] asks for.
+//! The tasks of cluster actions ([`ActionKind::Cluster`]), such as fencing and shutdown.
 
 use super::{ActionKind, GraphAction};
 use serde::{Deserialize, Serialize};

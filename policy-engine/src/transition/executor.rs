@@ -168,7 +168,7 @@ impl TransitionExecutor {
         (self.completion, self.abort_reason.as_deref())
     }
 
-    /// Goes through all steps in document order and starts those that are ready.
+    /// Scans all steps (synapses) of the transition in order, and starts each whose inputs are confirmed.
     pub fn pass(&mut self, driver: &mut dyn Driver) -> Progress {
         let mut fired = 0;
         let mut refused = 0;

@@ -34,7 +34,7 @@ pub use crate::cluster::input::FEATURE_SET;
 /// accessed. Callers that need only the scores or the summary avoid that cost.
 #[derive(Debug, Clone, Default)]
 pub struct Transition {
-    /// Attributes of the root element in order, with values as configured.
+    /// The attributes of the `transition_graph` element in order, with their values as configured.
     pub attributes: Vec<(String, String)>,
     outline: Option<Arc<Outline>>,
     synapses: OnceLock<Vec<Synapse>>,
@@ -112,10 +112,10 @@ pub struct ActionResource {
     pub agent: String,
 }
 
-/// An action with all that is needed to execute it.
+/// An action in a transition graph, with the resource and attributes needed to execute it.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct GraphAction {
-    /// Identity of the action.
+    /// The action's identifying fields: its number, operation key and node.
     pub head: Arc<ActionRef>,
     /// The time at which `shutdown-lock` locked the resource to this node, in seconds since the epoch.
     pub shutdown_lock: Option<i64>,
@@ -125,7 +125,7 @@ pub struct GraphAction {
     pub attributes: Attributes,
     /// Parameters whose name is not a valid name of an XML attribute.
     pub params: Vec<(String, String)>,
-    /// Ids of nodes that are down once the action is done.
+    /// The ids of the nodes that are expected to be down after this action, for example because it fences them.
     pub downed: Vec<String>,
     /// Ids of Pacemaker Remote nodes with their new maintenance state.
     pub maintenance: Vec<(String, bool)>,
@@ -206,7 +206,7 @@ impl Transition {
         self.synapses.get_mut().map(Vec::as_mut_slice).unwrap_or_default()
     }
 
-    /// Value of an attribute of the root element.
+    /// The value of an attribute of the `transition_graph` element, such as `batch-limit`.
     pub fn attribute(&self, name: &str) -> Option<&str> {
         self.attributes.iter().find(|(n, _)| n == name).map(|(_, v)| v.as_str())
     }

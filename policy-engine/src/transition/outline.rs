@@ -1,5 +1,5 @@
-//! A transition whose steps are decided, but not all written out: the probes of a new cluster are as many as
-//! resources times nodes, and differ in number and node alone.
+//! A compact form of a transition, in which initial probes are not yet expanded into steps (synapses). A new cluster
+//! has one probe per resource and node, and a resource's probes differ only in action number and node.
 
 use super::{ActionRef, Attributes, GraphAction, Synapse, Values};
 use std::ops::Range;
@@ -8,42 +8,42 @@ use std::sync::Arc;
 /// A node, as probes there show it.
 #[derive(Debug, Clone)]
 pub(crate) struct Place {
-    /// Name and id.
+    /// The node's name and id.
     pub node: Option<Arc<(String, String)>>,
-    /// Attributes that tell of the node.
+    /// The node-specific action attributes of probes on this node.
     pub attributes: Arc<Values>,
-    /// Are steps there part of the transition?
+    /// Whether probes on this node are included in the transition, that is, whether the node is online and not unclean.
     pub open: bool,
 }
 
 /// What the probes of a resource have in common: the step of one of them.
 #[derive(Debug, Clone)]
 pub(crate) struct Kind {
-    /// The action of that probe, as the graph writes it.
+    /// One of the resource's initial probes, used as the template for its probes on all nodes.
     pub action: GraphAction,
-    /// The priority of its step; higher ones are started first.
+    /// The priority of the transition steps for the resource's probes; higher priorities are started first.
     pub priority: i32,
 }
 
 /// Probes of one resource on successive nodes.
 #[derive(Debug, Clone)]
 pub(crate) struct Run {
-    /// How many other steps come before.
+    /// The number of ordinary transition steps (other than initial probes) that precede these probes.
     pub after: usize,
-    /// The column of the resource.
+    /// The resource's column index in the table of initial probes.
     pub column: usize,
-    /// The nodes; they are gone through backwards.
+    /// The nodes to probe, as rows of the table of initial probes. The probes are emitted in reverse row order.
     pub rows: Range<usize>,
 }
 
 /// Probes that another step waits for.
 #[derive(Debug, Clone)]
 pub(crate) struct Awaited {
-    /// Which of the other steps.
+    /// The index in `Outline::steps` of the step that waits for the probes.
     pub step: usize,
-    /// The column of the resource.
+    /// The resource's column index in the table of initial probes.
     pub column: usize,
-    /// The nodes whose probes are awaited.
+    /// The nodes whose probes must complete before the step starts.
     pub rows: Rows,
 }
 
@@ -59,22 +59,23 @@ pub(crate) enum Rows {
 /// Steps, and probes between them.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Outline {
-    /// Steps that are no probes of this kind, with their final ids.
+    /// The transition's steps (synapses) other than initial probes, with their final ids.
     pub steps: Vec<Synapse>,
-    /// The nodes, by row.
+    /// The node of each row in the table of initial probes.
     pub places: Vec<Place>,
-    /// By column; none where nothing is shown.
+    /// The probe template of each resource, by column in the table of initial probes; `None` if none of the resource's
+    /// probes is in the transition.
     pub kinds: Vec<Option<Kind>>,
-    /// Numbers of the probes, row by row.
+    /// The action numbers of the initial probes, grouped by node and then by resource.
     pub numbers: Vec<u32>,
-    /// Where the probes go, in order.
+    /// The positions at which initial probes are inserted among the other steps, in ascending order.
     pub runs: Vec<Run>,
-    /// Who waits for them, in order of steps.
+    /// The steps that have initial probes as inputs, in step order.
     pub awaited: Vec<Awaited>,
 }
 
 impl Outline {
-    /// All steps in the order of the graph, the probes included.
+    /// Expands the initial probes, and returns all steps (synapses) in transition graph order.
     pub fn write_out(&self) -> Vec<Synapse> {
         let heads: Vec<Vec<Arc<ActionRef>>> =
             (0..self.kinds.len()).map(|column| self.heads(column)).collect();

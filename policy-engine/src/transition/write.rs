@@ -5,7 +5,7 @@ use cib_text::escape::{Place, write_escaped};
 use std::fmt::Write;
 
 impl Transition {
-    /// The graph document, indented by two spaces, with a final newline.
+    /// Serializes the transition graph as XML, indented by two spaces and with a trailing newline.
     pub fn to_xml(&self) -> String {
         let mut out = String::with_capacity(512 + self.synapses().len() * 900);
         out.push_str("<transition_graph");

@@ -1,8 +1,8 @@
-//! Decides which partition gets the votes of the quorum device.
+//! The arbiter (the role of `corosync-qnetd`), which decides which partition gets the quorum device's votes.
 //!
 //! The arbiter decides only when all connected nodes of a partition have reported the same ring. Partitions that lose
-//! the votes are notified first. The winner gets them only when all losers have confirmed, so two partitions never
-//! count them at the same time.
+//! the device's votes are notified first. The winning partition gets the votes only after all losing nodes have
+//! confirmed, so two partitions never count them at the same time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,9 +13,9 @@ use crate::options::TieBreaker;
 /// Rule by which the arbiter chooses a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Algorithm {
-    /// Exactly one partition of at least half the nodes gets the votes.
+    /// `ffsplit`: exactly one partition with at least half of the nodes gets the quorum device's votes.
     FiftyFifty,
-    /// The largest partition gets the votes, even if it is a single node.
+    /// `lms`: the largest partition gets the quorum device's votes, even if it is a single node.
     LastManStanding,
 }
 
@@ -24,9 +24,9 @@ pub enum Algorithm {
 pub enum Heuristics {
     /// No heuristics are configured.
     Disabled,
-    /// All commands have succeeded in time.
+    /// All heuristics commands succeeded within their timeout.
     Pass,
-    /// At least one command has failed or took too long.
+    /// At least one heuristics command failed or timed out.
     Fail,
 }
 
@@ -36,7 +36,7 @@ pub enum Heuristics {
 pub struct Sighting {
     /// The ring of which the node is a member.
     pub ring: RingId,
-    /// All members of that ring.
+    /// All members of the reporting node's ring.
     pub members: Vec<NodeId>,
     /// The result of the node's heuristics.
     pub heuristics: Heuristics,
@@ -47,7 +47,7 @@ pub struct Sighting {
 pub struct Answer {
     /// The ring to which the decision applies.
     pub ring: RingId,
-    /// Whether the node's partition has the votes.
+    /// Whether the node's partition gets the quorum device's votes.
     pub cast: bool,
 }
 
@@ -59,7 +59,7 @@ struct Client {
     answer: Option<Answer>,
 }
 
-/// Arbiter of one cluster.
+/// Decides which partition of a cluster gets the quorum device's votes, as `corosync-qnetd` does.
 #[derive(Clone, Debug)]
 pub struct Arbiter {
     algorithm: Algorithm,
@@ -81,7 +81,8 @@ impl Arbiter {
         Self { algorithm, tie_breaker, nodes, clients: BTreeMap::new(), winner: None }
     }
 
-    /// A node reports its ring. Nodes that are not configured are ignored.
+    /// Records a node's report of its ring membership and heuristics result. Reports from nodes that are not configured
+    /// are ignored.
     pub fn report(&mut self, node: NodeId, sighting: Sighting) {
         if !self.nodes.contains(&node) {
             return;
@@ -91,14 +92,14 @@ impl Arbiter {
         self.decide();
     }
 
-    /// Handles the loss of a node: its connection broke, and the timeout of its device is over, so
-    /// that it does not count the votes any more.
+    /// Removes a disconnected node. Call it only after the node's quorum device timeout has expired, when the node no
+    /// longer counts the device's votes.
     pub fn disconnected(&mut self, node: NodeId) {
         self.clients.remove(&node);
         self.decide();
     }
 
-    /// A node confirms that it no longer counts the votes.
+    /// Records a node's confirmation that it has stopped counting the quorum device's votes in `ring`.
     pub fn confirm(&mut self, node: NodeId, ring: RingId) {
         if let Some(client) = self.clients.get_mut(&node)
             && client.sighting.ring == ring

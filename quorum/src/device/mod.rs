@@ -22,7 +22,8 @@ pub trait QuorumDevice {
     /// The name under which the device is registered; the same on all nodes.
     fn name(&self) -> &str;
 
-    /// A ring is being synchronised ([`Output::Synchronising`](crate::votes::Output)).
+    /// Tells the quorum device that a new ring with these members is being formed
+    /// ([`Output::Synchronising`](crate::votes::Output)).
     fn synchronising(&mut self, now: Duration, ring: RingId, members: &[NodeId]);
 
     /// Reports a new quorum state ([`Output::Verdict`](crate::votes::Output)). Only devices that forward it to their
@@ -42,7 +43,7 @@ pub trait QuorumDevice {
     fn poll_timeout(&self) -> Option<Duration>;
 }
 
-/// A device whose arbiter lives in the same process.
+/// A quorum device whose [`Arbiter`] runs in the same process.
 #[derive(Clone, Debug)]
 pub struct LocalDevice {
     me: NodeId,
@@ -59,8 +60,8 @@ pub struct LocalDevice {
 }
 
 impl LocalDevice {
-    /// The device of node `me`. It polls every `interval`, which should be half the device's
-    /// timeout or less.
+    /// Creates the quorum device of node `me`. It reports the arbiter's decision every `interval`, which should be at
+    /// most half of `quorum.device.timeout`.
     #[must_use]
     pub fn new(me: NodeId, name: &str, interval: Duration, arbiter: Arc<Mutex<Arbiter>>) -> Self {
         Self {

@@ -1,4 +1,4 @@
-//! Ballots and their form as message attributes.
+//! DC election messages (ballots), and their encoding as message attributes.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ pub struct Ballot {
     pub kind: Kind,
     /// The node that started the election round.
     pub owner: NodeId,
-    /// The owner's round, below 2³¹.
+    /// The number of the election round, as counted by the node that started it; below 2³¹.
     pub round: u32,
     /// Name of the sender.
     pub name: String,
@@ -43,7 +43,7 @@ pub enum BallotError {
     Invalid {
         /// Name of the attribute.
         name: &'static str,
-        /// Its value, cut after 64 characters.
+        /// The invalid value, truncated to 64 characters.
         value: String,
         /// A description of the valid values.
         accepted: &'static str,
@@ -51,8 +51,8 @@ pub enum BallotError {
 }
 
 impl Ballot {
-    /// The attributes of the request that carries the ballot. The second part of the age is in
-    /// microseconds, whatever its name says.
+    /// Encodes the ballot as message attributes. The attribute for the fractional part of the sender's age is in
+    /// microseconds, despite its name.
     #[must_use]
     pub fn to_attributes(&self) -> Vec<(&'static str, String)> {
         let task = match self.kind {
@@ -73,10 +73,10 @@ impl Ballot {
         attributes
     }
 
-    /// Reads a ballot from the attributes of a request.
+    /// Parses a ballot from message attributes.
     ///
     /// # Errors
-    /// An attribute is missing or not what it should be.
+    /// Fails if an attribute is missing or invalid.
     pub fn from_attributes<'a>(
         get: impl Fn(&'static str) -> Option<&'a str>,
     ) -> Result<Ballot, BallotError> {

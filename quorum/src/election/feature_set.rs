@@ -1,4 +1,4 @@
-//! Versions of the cluster software, compared number by number.
+//! Feature sets: dotted version numbers of the cluster software, compared component by component.
 
 use std::cmp::Ordering;
 use std::fmt;

@@ -1,13 +1,11 @@
-//! Election of the designated controller among the members.
+//! Election of the designated controller (DC) among the cluster members.
 //!
-//! A node starts an election by voting for itself, with its software version, age and name. A
-//! member that is worse agrees (a *no-vote*); one that is better votes for itself. The oldest
-//! version wins, so that a cluster in upgrade is led by a member that all others understand; then
-//! the process that has used the most CPU time; then the first name. A node wins when every active
-//! member has agreed.
+//! A node starts an election by voting for itself, sending its software version, age and name. A member that ranks
+//! lower concedes with a *no-vote*; a member that ranks higher votes for itself. The oldest version ranks highest, so
+//! that during an upgrade all members understand the DC. Ties go to the process that has used the most CPU time, then
+//! to the name that sorts first. A node wins when every active member has conceded.
 //!
-//! The machine does no I/O and follows the crate's drain contract: after every
-//! [`Election::handle`] take all of [`Election::poll_output`], then wait until
+//! The state machine does no I/O. After every [`Election::handle`], drain [`Election::poll_output`], then wait until
 //! [`Election::poll_timeout`].
 
 mod ballot;
@@ -35,7 +33,7 @@ const STORM_WINDOW: Duration = Duration::from_secs(2);
 /// The own age stays as measured until it has not been used for this long, so that it is the same
 /// in all messages of an election.
 const AGE_KEPT: Duration = Duration::from_secs(2);
-/// Time after which a round is won if no better vote has arrived.
+/// The default election timeout, after which a candidate wins unless a higher-ranking node has voted.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The local node's identity and settings for elections.
@@ -45,9 +43,9 @@ pub struct Candidate {
     pub id: NodeId,
     /// Name of the node, compared without regard to ASCII case.
     pub name: String,
-    /// Feature set of its software; the lowest wins.
+    /// The feature set (software version) of the node. The lowest version wins the election.
     pub version: FeatureSet,
-    /// Longest duration of a round.
+    /// The maximum duration of an election round.
     pub timeout: Duration,
 }
 
@@ -60,18 +58,18 @@ pub enum State {
     InProgress,
     /// This node lost to a higher-ranking candidate.
     Lost,
-    /// All members agreed, or none objected in time.
+    /// This node won the election: all members conceded, or none objected before the timeout.
     Won,
 }
 
 /// Events that the election handles.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// Start a round. Ignored while this node is not active itself.
+    /// Start an election round. Ignored until the local node has been reported with [`Input::Joined`].
     Start,
     /// A ballot was delivered.
     Ballot {
-        /// The node that sent it.
+        /// The node that sent the ballot.
         from: NodeId,
         /// The ballot as it was read from the wire.
         ballot: Ballot,
@@ -87,9 +85,9 @@ pub enum Input {
     },
     /// Whether this node may win; initially `true`.
     Eligible(bool),
-    /// Check whether the round is won.
+    /// Check whether this node has won the current election round.
     Check,
-    /// Discard the round; nobody has won.
+    /// Abandon the current election round without a winner.
     Reset,
     /// The deadline returned by [`Election::poll_timeout`] has been reached.
     Timeout,
@@ -100,9 +98,9 @@ pub enum Input {
 pub enum Output {
     /// Send the ballot to all members, including this node, in the total order.
     Broadcast(Ballot),
-    /// Send to one member, in order with the broadcasts.
+    /// Send a ballot to one member, in the same total order as the broadcasts.
     Send {
-        /// The member that gets it.
+        /// The node to send the ballot to.
         to: NodeId,
         /// The ballot to put on the wire.
         ballot: Ballot,
@@ -111,7 +109,7 @@ pub enum Output {
     Restart,
     /// This node lost to a higher-ranking candidate, and must step down if it is the leader.
     Lost,
-    /// This node has won and leads.
+    /// This node has won the election and is now the leader.
     Won,
     /// An election storm: unusually many wins in a short time. For logging only.
     Storm,
@@ -153,8 +151,8 @@ enum Count {
 }
 
 impl Election {
-    /// A candidate before its first round. All active members, including this node, have to be
-    /// reported with [`Input::Joined`].
+    /// Creates the election state machine for the local node. Report every active member, including this node, with
+    /// [`Input::Joined`].
     #[must_use]
     pub fn new(me: Candidate) -> Election {
         Election {
@@ -226,7 +224,7 @@ impl Election {
         Ok(())
     }
 
-    /// The next action; none if all have been returned.
+    /// Returns the next action for the caller to perform, or `None` if there is none.
     #[must_use]
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
@@ -244,7 +242,7 @@ impl Election {
         self.state
     }
 
-    /// Number of the latest round started here.
+    /// The number of the latest election round that this node started.
     #[must_use]
     pub fn round(&self) -> u32 {
         self.round

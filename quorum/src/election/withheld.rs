@@ -1,8 +1,8 @@
-//! Defers no-votes in a large election.
+//! Delays no-votes (concessions) in an election with many members, to reduce traffic.
 //!
 //! If all members vote at once and each answers every vote, the number of ballots grows quadratically. A vote that
-//! ranks below one seen just before is about to be contested, and then needs no answer. If it is not contested, the
-//! answer is only delayed.
+//! ranks below one received just before will probably be overridden by the higher-ranking node, and then needs no
+//! answer. Otherwise the no-vote is sent after a delay.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;

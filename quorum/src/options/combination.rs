@@ -1,4 +1,4 @@
-//! Combines the options: which exclude each other, and what the others default to.
+//! Validates the combination of quorum options, and fills in defaults that depend on other options.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ pub struct NodeVotes {
     pub votes: u32,
 }
 
-/// Options that are consistent with each other.
+/// The effective quorum settings of a node, validated and with defaults applied.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Settings {
     /// The id of the local node.
@@ -24,13 +24,14 @@ pub struct Settings {
     pub votes: u32,
     /// Votes of the complete cluster, including those of the device; at least 1.
     pub expected_votes: u32,
-    /// A cluster of two nodes, each of which has quorum alone.
+    /// `two_node`: in a two-node cluster, either node alone is quorate.
     pub two_node: bool,
     /// There is no quorum until all nodes have been members at the same time.
     pub wait_for_all: bool,
     /// `wait_for_all` is not set and therefore has the value of `two_node`.
     pub wait_for_all_follows_two_node: bool,
-    /// After this time with quorum, expected votes are reduced to the remaining members.
+    /// The `last_man_standing` window: after a partition has been quorate this long, expected votes are lowered to the
+    /// votes of its members. `None` if the option is off.
     pub last_man_standing: Option<Duration>,
     /// Decides which half has quorum if the cluster splits evenly.
     pub tie_breaker: Option<TieBreaker>,
@@ -49,22 +50,23 @@ pub struct Settings {
 pub struct DeviceSettings {
     /// The device model. Only `net` exists.
     pub model: String,
-    /// Votes that the device adds to its partition.
+    /// The number of votes that the quorum device adds to the partition that it chooses.
     pub votes: u32,
-    /// Longest time between two polls of the device's daemon.
+    /// How long the quorum device may go without reporting (polling) before its votes stop counting.
     pub timeout: Duration,
-    /// Longest time to wait for a poll while a new ring is formed.
+    /// How long to wait for the quorum device's vote while a new ring is being formed.
     pub sync_timeout: Duration,
     /// The device may give quorum to a partition without majority.
     pub master_wins: bool,
-    /// `false` after a reload that made the device impossible: registration and polls are refused.
+    /// `false` after a reload whose options conflict with the quorum device. The device's registration and polls are
+    /// then rejected.
     pub enabled: bool,
 }
 
 /// An invalid combination of quorum options. At startup the daemon exits; a reload only logs the error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum ConfigurationError {
-    /// There are neither expected votes nor a node list.
+    /// Neither `expected_votes` nor a nodelist is configured.
     #[error("configuration error: nodelist or quorum.expected_votes must be configured!")]
     NothingToCount,
     /// The node list does not contain the local node.
@@ -97,7 +99,7 @@ pub enum ConfigurationError {
         "configuration error: quorum.device.votes must be specified when quorum.expected_votes is set"
     )]
     DeviceVotesMissing,
-    /// The default for the votes of the device requires one vote for each node.
+    /// `quorum.device.votes` must be set, because its default applies only if every node has exactly one vote.
     #[error(
         "configuration error: quorum.device.votes must be specified when not all nodes votes 1"
     )]

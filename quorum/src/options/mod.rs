@@ -1,8 +1,7 @@
-//! The `quorum` section of the configuration: from text entries to settings that hold together.
+//! Parses and validates the `quorum` section of corosync.conf.
 //!
-//! [`Section::parse`] reads the key/value entries of the section (the file itself is read
-//! elsewhere). [`Settings::start`] and [`Settings::reload`] combine them with the node list and
-//! report options that exclude each other.
+//! [`Section::parse`] reads the section's key/value entries; the caller reads the file. [`Settings::start`] and
+//! [`Settings::reload`] combine the entries with the nodelist and report conflicting options.
 
 mod combination;
 mod tie_breaker;
@@ -12,11 +11,11 @@ use std::time::Duration;
 pub use combination::{ConfigurationError, DeviceSettings, NodeVotes, Settings};
 pub use tie_breaker::TieBreaker;
 
-/// One `key: value` line of the section. Keys of the `device` subsection are written with their
-/// path (`device.model`).
+/// One `key: value` line of the `quorum` section. Keys of the `device` subsection include their path, as in
+/// `device.model`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Entry<'a> {
-    /// Key relative to the section.
+    /// The key, without the `quorum.` prefix.
     pub key: &'a str,
     /// Value as written, without surrounding blanks.
     pub value: &'a str,
@@ -24,13 +23,13 @@ pub struct Entry<'a> {
     pub line: u32,
 }
 
-/// A value that is not of its key's type.
+/// An invalid value in the `quorum` section of corosync.conf.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: quorum.{key}: '{value}' is not accepted, expected {accepted}")]
 pub struct OptionError {
     /// Line in the file.
     pub line: u32,
-    /// Key relative to the section.
+    /// The key with the invalid value, without the `quorum.` prefix.
     pub key: String,
     /// The value found, cut after 64 characters.
     pub value: String,
@@ -49,15 +48,16 @@ pub struct Section {
     pub votes: Option<u32>,
     /// `two_node`: each of two nodes has quorum alone.
     pub two_node: bool,
-    /// `wait_for_all`; `None` follows `two_node`.
+    /// `wait_for_all`: no quorum until all nodes have been present at once. If `None`, it defaults to the value of
+    /// `two_node`.
     pub wait_for_all: Option<bool>,
-    /// `last_man_standing`: expected votes follow the members that remain.
+    /// `last_man_standing`: expected votes are lowered as nodes leave a quorate partition.
     pub last_man_standing: bool,
     /// `last_man_standing_window`, default 10 s.
     pub last_man_standing_window: Option<Duration>,
     /// `auto_tie_breaker`: one half of an evenly split cluster keeps quorum.
     pub auto_tie_breaker: bool,
-    /// `auto_tie_breaker_node`, as written: which half that is.
+    /// `auto_tie_breaker_node`, unparsed: selects which half of an evenly split cluster keeps quorum.
     pub auto_tie_breaker_node: Option<String>,
     /// `allow_downscale`: nodes that leave cleanly reduce the expected votes.
     pub allow_downscale: bool,
@@ -71,22 +71,22 @@ pub struct Section {
     pub device_timeout: Option<Duration>,
     /// `device.sync_timeout`, default 30 s.
     pub device_sync_timeout: Option<Duration>,
-    /// `device.master_wins`: for the device's daemon.
+    /// `device.master_wins`: whether the quorum device may give quorum to a partition without a majority.
     pub device_master_wins: bool,
-    /// Further `device.*` entries, for the device's daemon.
+    /// All other `device.*` entries as key and value, which the quorum device client interprets.
     pub device_extra: Vec<(String, String)>,
     /// Keys this version does not know, with their lines.
     pub unknown: Vec<(String, u32)>,
 }
 
-/// Name of the one provider that counts votes.
+/// The only supported value of `quorum.provider`.
 pub const PROVIDER: &str = "corosync_votequorum";
 
 impl Section {
-    /// Reads the entries of the section; of a key given twice the last one holds.
+    /// Parses the entries of the `quorum` section. If a key is repeated, the last value wins.
     ///
     /// # Errors
-    /// The first value that is not of its key's type, or an unknown provider.
+    /// Fails at the first invalid value, or if the provider is unknown.
     pub fn parse<'a>(entries: impl IntoIterator<Item = Entry<'a>>) -> Result<Section, OptionError> {
         let mut section = Section::default();
         for entry in entries {

@@ -8,11 +8,14 @@ use crate::mutation::{self, Mutation};
 /// The rule that selects one of two equal halves.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum TieBreaker {
-    /// The half with the lowest id among the last members that were quorate by votes.
+    /// Quorum goes to the half that contains the lowest node id of the last membership that was quorate without a
+    /// tie-breaker.
     Lowest,
-    /// The half with the highest id among the last members that were quorate by votes.
+    /// Quorum goes to the half that contains the highest node id of the last membership that was quorate without a
+    /// tie-breaker.
     Highest,
-    /// The half with the first node of this list that was in the last membership that was quorate by votes.
+    /// Quorum goes to the half that contains the first listed node that belonged to the last membership that was
+    /// quorate without a tie-breaker.
     List(Vec<NodeId>),
 }
 
@@ -33,11 +36,11 @@ impl TieBreaker {
         }
     }
 
-    /// Returns true if the half with these members has quorum. `before` are the members at the last
-    /// time when the votes alone gave quorum. Both lists are sorted.
+    /// Whether the half of a split cluster that consists of `members` wins the tie. `before` is the last membership
+    /// that was quorate without a tie-breaker. Both lists must be sorted.
     ///
-    /// The decision depends on `before`, which both halves know, so at most one of them has quorum.
-    /// A node that was already gone at that time is ignored, even if it has come back since.
+    /// Both halves know `before`, so at most one of them wins. A node that is not in `before` is ignored, even if it
+    /// has rejoined since.
     #[must_use]
     pub fn favours(&self, members: &[NodeId], before: &[NodeId]) -> bool {
         if mutation::planted(Mutation::EitherHalfBreaksTheTie) {
@@ -53,7 +56,7 @@ impl TieBreaker {
         }
     }
 
-    /// Number of the rule in the runtime map (`atb_type`).
+    /// The tie-breaker's numeric code, as published in the cmap key `runtime.votequorum.atb_type`.
     #[must_use]
     pub fn number(&self) -> u32 {
         match self {

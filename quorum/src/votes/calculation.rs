@@ -11,7 +11,7 @@ use crate::memory::{LastQuorate, Memory};
 use crate::mutation::{self, Mutation};
 use crate::options::{Settings, TieBreaker};
 
-/// The smallest number that is more than half.
+/// The smallest number of votes that is more than half of `votes`.
 #[must_use]
 pub fn majority(votes: u32) -> u32 {
     if mutation::planted(Mutation::HalfIsEnough) { votes.div_ceil(2) } else { votes / 2 + 1 }
@@ -20,11 +20,11 @@ pub fn majority(votes: u32) -> u32 {
 /// The options that affect the quorum calculation.
 #[derive(Clone, Copy, Debug)]
 pub struct Rules<'a> {
-    /// A cluster of two nodes, each of which has quorum alone.
+    /// `two_node`: in a two-node cluster, either node alone is quorate.
     pub two_node: bool,
-    /// A partition without quorum needs all expected votes to get it.
+    /// `wait_for_all`: an inquorate partition becomes quorate only when all expected votes are present.
     pub wait_for_all: bool,
-    /// Expected votes may have been reduced to the remaining members.
+    /// `last_man_standing`: expected votes may have been lowered to the votes of the remaining members.
     pub last_man_standing: bool,
     /// Decides which half has quorum after an even split.
     pub tie_breaker: Option<&'a TieBreaker>,
@@ -45,8 +45,8 @@ impl<'a> Rules<'a> {
         }
     }
 
-    /// Votes needed for quorum, with `expected` votes in the complete cluster, `total` votes
-    /// present, and this number of voters (including the device if it casts its votes).
+    /// The number of votes needed for quorum, given the `expected` votes of the whole cluster, the `total` votes
+    /// present, and the number of `voters` present. The quorum device counts as a voter if it votes for this partition.
     #[must_use]
     pub fn quorum(&self, expected: u32, total: u32, voters: usize) -> u32 {
         if self.two_node && voters <= 2 { 1 } else { majority(expected).max(majority(total)) }
@@ -58,9 +58,9 @@ impl<'a> Rules<'a> {
 pub struct Roll {
     /// Ids of the members.
     pub ids: Vec<NodeId>,
-    /// Their votes, in the same order.
+    /// The votes of each member, in the same order as `ids`.
     pub votes: Vec<u32>,
-    /// The partition has the votes of the device.
+    /// Whether the quorum device votes for this partition.
     pub device_casts: bool,
 }
 
@@ -92,16 +92,16 @@ impl Roll {
     }
 }
 
-/// The basis on which a partition can have quorum.
+/// The circumstances in which a partition's quorum is evaluated, which determine whether `wait_for_all` applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mandate {
     /// The partition was not quorate; with `wait_for_all`, all nodes must be present.
     Sought,
-    /// The partition has been quorate so far.
+    /// The partition was quorate before this evaluation.
     Held,
-    /// An administrator changed the votes and is responsible for nodes that run elsewhere.
+    /// An administrator changed the vote counts, and must ensure that no other partition is active.
     Ordered,
-    /// An administrator cancelled `wait_for_all`, and is responsible for nodes that run elsewhere.
+    /// An administrator cancelled `wait_for_all`, and must ensure that no other partition is active.
     Released,
 }
 
@@ -109,7 +109,7 @@ pub enum Mandate {
 #[doc(alias = "QuorumState")]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Verdict {
-    /// Votes of the complete cluster.
+    /// The expected votes: the total when all nodes are present.
     pub expected: u32,
     /// Votes of the partition.
     pub total: u32,
@@ -119,11 +119,11 @@ pub struct Verdict {
     pub quorate: bool,
     /// The partition has no quorum because not all nodes have been present at the same time yet.
     pub waiting: bool,
-    /// The votes are enough without the tie-breaker.
+    /// Whether the partition has enough votes for quorum without the tie-breaker.
     pub by_votes: bool,
 }
 
-/// Decides whether a partition has quorum, and counts the votes for it.
+/// Counts a partition's votes and decides whether it is quorate.
 #[must_use]
 pub fn judge(
     rules: &Rules<'_>,
@@ -209,18 +209,19 @@ pub struct Claim<'a> {
     pub origin: Option<RingId>,
     /// The member's votes.
     pub votes: u32,
-    /// Expected votes in that ring.
+    /// The expected votes in the member's previous ring.
     pub expected: u32,
     /// Whether the member was quorate in its previous ring.
     pub quorate: bool,
     /// Whether the member has the votes of the quorum device.
     pub device_casts: bool,
-    /// The earlier memberships with quorum that it remembers.
+    /// The member's history of quorate memberships.
     pub memory: &'a Memory,
 }
 
-/// Evaluates a new ring from the reports of its members. `claims` is sorted by node. `device_casts` refers to the
-/// caller's own device. Returns the quorum state and the members' merged quorum history.
+/// Computes the quorum state of a new ring from its members' reports (`claims`), which must be sorted by node id.
+/// `device_casts` is whether the local quorum device votes for this ring. Returns the quorum state and the members'
+/// merged history of quorate memberships.
 #[must_use]
 pub fn merge(rules: &Rules<'_>, claims: &[Claim<'_>], device_casts: bool) -> (Verdict, Memory) {
     let memory = Memory::merged(claims.iter().map(|c| c.memory));

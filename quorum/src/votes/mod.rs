@@ -37,11 +37,11 @@ use synchronisation::Synchronisation;
 /// An input event for the quorum state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// Messaging installed a new view.
+    /// The group messaging layer installed a new membership.
     View(View),
     /// The messaging layer delivered a message in the total order.
     Message {
-        /// Its sender, a member of the view.
+        /// The node that sent the message; it is a current member.
         from: NodeId,
         /// The message payload.
         bytes: Vec<u8>,
@@ -71,18 +71,18 @@ pub enum Output {
     Multicast(Vec<u8>),
     /// Persist this state durably before handling later outputs.
     Persist(Persistent),
-    /// A ring is being synchronised; the quorum device is to be asked about it now.
+    /// A new ring is being formed. The caller must now ask the quorum device for its vote on this ring.
     Synchronising {
         /// The ring that is being formed.
         ring: RingId,
-        /// All nodes of that ring.
+        /// All members of the new ring.
         members: Vec<NodeId>,
     },
     /// A ring has been synchronised. Emitted before the ring's quorum state.
     Members {
         /// The ring that has been formed.
         ring: RingId,
-        /// All nodes of that ring.
+        /// All members of the new ring.
         members: Vec<NodeId>,
         /// Members that were not in the previous ring, or restarted since.
         joined: Vec<NodeId>,
@@ -95,14 +95,14 @@ pub enum Output {
         quorate: bool,
         /// The ring, `None` before the first.
         ring: Option<RingId>,
-        /// The nodes of that ring.
+        /// The members of the ring to which this quorum state applies.
         members: Vec<NodeId>,
-        /// All nodes ever seen.
+        /// Every node that has been a member since startup, with its current state.
         nodes: Vec<(NodeId, NodeState)>,
     },
     /// The expected votes changed to this value.
     ExpectedVotes(u32),
-    /// The information of a node's device changed; empty if cleared.
+    /// The extra information published by a node's quorum device changed or was cleared.
     ExtraInfo {
         /// The node that has the device.
         node: NodeId,
@@ -113,10 +113,10 @@ pub enum Output {
     Reply {
         /// The token that came with the request.
         token: u64,
-        /// Done, or refused with nothing changed.
+        /// `Ok` if the request was applied; otherwise the reason why it was rejected without any change.
         result: Result<(), Refusal>,
     },
-    /// Write this to the log.
+    /// Write this notice to the log.
     Notice(Notice),
 }
 
@@ -164,8 +164,8 @@ impl std::hash::Hash for OutputQueue {
 }
 
 impl Votes {
-    /// A node right after its start, alone. `stored` is what the store holds
-    /// ([`Persistent::default`] on the first start).
+    /// Creates the quorum state machine of a node that has just started and is not yet in a ring. `stored` is the state
+    /// loaded from disk, or [`Persistent::default`] on the first start.
     #[must_use]
     pub fn new(settings: Settings, stored: Persistent) -> Votes {
         let tracking = if settings.expected_votes_tracking { stored.tracking } else { 0 };
@@ -207,7 +207,7 @@ impl Votes {
         votes
     }
 
-    /// Feeds one input. `now` is the time since any fixed instant; it must not go back.
+    /// Processes one input event. `now` is monotonic time since an arbitrary origin.
     pub fn handle(&mut self, now: Duration, input: Input) {
         // First of all: after a pause the device's word may be void, whatever has waited meanwhile.
         self.expire(now);
@@ -223,7 +223,7 @@ impl Votes {
         }
     }
 
-    /// The oldest output that was not taken yet.
+    /// Returns the next action or notification for the caller, or `None` if there is none.
     #[must_use]
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.0.pop_front()
@@ -266,7 +266,7 @@ impl Votes {
         self.synchronisation.is_some()
     }
 
-    /// All nodes ever seen.
+    /// The records of every node that has been a member since startup.
     #[must_use]
     pub fn nodes(&self) -> &NodeTable {
         &self.nodes
@@ -278,7 +278,7 @@ impl Votes {
         &self.settings
     }
 
-    /// The history of memberships that were quorate by votes.
+    /// The history of memberships that were quorate without a tie-breaker.
     #[must_use]
     pub fn memory(&self) -> &Memory {
         &self.memory

@@ -12,7 +12,7 @@ pub enum Request {
     SetVotes {
         /// The id of the node; `None` for the local one.
         node: Option<NodeId>,
-        /// The votes that it has from now on.
+        /// The node's new number of votes.
         votes: u32,
     },
     /// Cancel `wait_for_all` on all nodes.
@@ -33,19 +33,19 @@ pub enum DeviceRequest {
     },
     /// Remove the device, whose votes then no longer count.
     Unregister {
-        /// Name under which it is registered.
+        /// The name under which the quorum device is registered.
         name: String,
     },
     /// Rename the quorum device on all nodes.
     Rename {
-        /// The name under which it is registered.
+        /// The current name of the quorum device.
         old: String,
-        /// The name it gets, 1 to 254 bytes.
+        /// The new name of the quorum device, 1 to 254 bytes.
         new: String,
     },
     /// The periodic poll that carries the arbiter's decision. If polls stop, the device's votes no longer count.
     Poll {
-        /// The name under which it is registered.
+        /// The name under which the quorum device is registered.
         name: String,
         /// Whether this node's partition has the device's votes.
         cast: bool,
@@ -54,16 +54,17 @@ pub enum DeviceRequest {
     },
     /// Let the device give quorum to a partition without majority.
     MasterWins {
-        /// The name under which it is registered.
+        /// The name under which the quorum device is registered.
         name: String,
         /// Whether `master_wins` is allowed.
         allow: bool,
     },
-    /// Information to be published on all nodes, at most 4096 bytes; empty removes it.
+    /// Publish extra information about this node's quorum device to all nodes, at most 4096 bytes. An empty value
+    /// clears it.
     ExtraInfo(Vec<u8>),
 }
 
-/// Reason for which a request was refused. Nothing has changed then.
+/// Why the quorum service rejected a request. A rejected request changes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum Refusal {
     /// The number of expected votes is below the number of present votes.
@@ -87,7 +88,7 @@ pub enum Refusal {
     /// No node with this id has been a member.
     #[error("node {0} is not known")]
     UnknownNode(NodeId),
-    /// The name is not the registered one.
+    /// The name in the request differs from the name of the registered quorum device.
     #[error("the name does not match the registered quorum device")]
     WrongName,
     /// A name must be 1 to 254 bytes, extra information at most 4096.
@@ -104,7 +105,7 @@ pub enum Refusal {
     /// The decision of the device applies to another ring than the present one.
     #[error("ignored a quorum device poll for a different ring id")]
     StaleRing,
-    /// No device is configured, or its configuration is impossible.
+    /// No quorum device is configured, or its configuration conflicts with other quorum options.
     #[error(
         "Registration of quorum device is disabled by incorrect corosync.conf. See logs for more information"
     )]

@@ -12,7 +12,7 @@ use crate::mutation::{self, Mutation};
 use crate::notice::Notice;
 use crate::wire::{DeviceFlags, MAX_MEMBERS, Message, Report};
 
-/// A view installed by messaging.
+/// A cluster membership (view) reported by the group messaging layer.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct View {
     ring: RingId,
@@ -29,11 +29,11 @@ pub enum ViewError {
 }
 
 impl View {
-    /// A view of this ring. `together` are the members that came with this node from its previous
-    /// view (the transitional view); both lists may be in any order.
+    /// Creates the membership view of a ring. `together` lists the members that were also in this node's previous ring
+    /// (the transitional configuration). The lists need not be sorted.
     ///
     /// # Errors
-    /// No member, or more than 1024.
+    /// Fails if there are no members or more than 1024.
     pub fn new(
         ring: RingId,
         mut members: Vec<NodeId>,
@@ -55,7 +55,7 @@ impl View {
         self.ring
     }
 
-    /// Its members by ascending id.
+    /// The members of the view, by ascending node id.
     #[must_use]
     pub fn members(&self) -> &[NodeId] {
         &self.members

@@ -1,4 +1,4 @@
-//! The nodes ever seen.
+//! The quorum service's records of every node that has been a member since startup.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::wire::DeviceFlags;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum NodeState {
-    /// In the present ring.
+    /// The node is a member of the current ring.
     Member,
     /// The node was seen earlier but is not in the current ring.
     Dead,
@@ -32,11 +32,11 @@ impl NodeState {
 /// The quorum service's record of one node.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct NodeRecord {
-    /// Whether it is a member now.
+    /// Whether the node is a member, dead or leaving.
     pub state: NodeState,
     /// The node's votes.
     pub votes: u32,
-    /// Its device, as last announced.
+    /// The state of the node's quorum device, as the node last announced it.
     pub device: DeviceFlags,
     /// The information published by the node's quorum device daemon; empty if there is none.
     pub extra_info: Vec<u8>,
@@ -44,7 +44,7 @@ pub struct NodeRecord {
     pub(crate) digest: u32,
 }
 
-/// All nodes ever seen, by id.
+/// The records of every node that has been a member since startup, by node id.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NodeTable(BTreeMap<NodeId, NodeRecord>);
 

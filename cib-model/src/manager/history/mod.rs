@@ -1,7 +1,8 @@
-//! The histories of resources in a large cluster, which grow with nodes times resources and are most of its CIB.
+//! Keeps resource operation histories compressed (packed) in memory. In a large cluster they make up most of the CIB,
+//! because they grow with nodes times resources.
 //!
-//! They are kept packed. This module knows which of them a query or a change may search, and unpacks those. Results,
-//! versions and patches are the same as without packing, so replicas need not agree on what they pack.
+//! This module unpacks only the histories that a query or change may need to search. Results, versions and patches are
+//! the same as without compression, so replicas may compress different histories.
 
 use std::borrow::Cow;
 

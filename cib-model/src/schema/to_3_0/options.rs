@@ -1,4 +1,5 @@
-//! Cluster options: old spellings, and defaults that have a section of their own now.
+//! Upgrades cluster options to schema 3.0: renames legacy options, and moves resource and operation defaults to their
+//! own sections.
 
 use super::{PREFIX, ids_where, is_bare, pairs};
 use crate::document::{Document, Element, ElementId};

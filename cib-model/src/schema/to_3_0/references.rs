@@ -1,4 +1,5 @@
-//! Sets used in two places by `id-ref`, where the two places are converted differently.
+//! Handles name/value sets that are shared through `id-ref` when the upgrade to schema 3.0 converts each use
+//! differently.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! Resources and their operations: old names, and options that moved from operation parameters to
-//! operation meta-attributes, or from operations to the resource.
+//! Upgrades resources and operations to schema 3.0: replaces legacy names, and moves options from operation parameters
+//! to operation meta-attributes or to the resource.
 
 use super::{PREFIX, Place, ids_where, is_bare, pairs};
 use crate::document::{Document, Element, ElementId};

@@ -1,4 +1,5 @@
-//! Resources whose agents are gone (`nagios`, `upstart`, rkt bundles), and what referred to them.
+//! Removes resources that schema 4.0 no longer supports (`nagios` and `upstart` agents, rkt bundles), and all
+//! references to them.
 
 use std::collections::BTreeSet;
 

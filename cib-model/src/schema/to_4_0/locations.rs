@@ -1,4 +1,4 @@
-//! Location constraints with several rules, and lifetimes.
+//! Upgrades location constraints with multiple rules, and constraint `lifetime` elements, to schema 4.0.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,9 +1,9 @@
-//! 3.10 → 4.0: replaces the last legacy constructs.
+//! Upgrades schema 3.10 to 4.0 by replacing the remaining legacy constructs.
 //!
-//! The steps run in the order in which each relies on the ones before: values and their order,
-//! nodes and resources, constraints, then agents that are gone and what referred to them. References
-//! stay references throughout; what a step needs from their target it looks up, and a target that
-//! goes away leaves its content to the first of its referrers.
+//! Each step depends on the previous ones. The order is: name/value pairs, nodes and resources, constraints, and
+//! finally resources with unsupported agents and the references to them. `id-ref` references are not expanded; a step
+//! looks up the referenced element when it needs its content. If a referenced element is removed, its content moves to
+//! the first element that refers to it.
 
 mod agents;
 mod locations;

@@ -1,4 +1,5 @@
-//! Name/value pairs: names that changed or went, one pair per name, sets in order of precedence.
+//! Upgrades name/value pairs to schema 4.0: renames or removes legacy names, drops duplicate names, and sorts sets by
+//! precedence.
 
 use std::collections::BTreeMap;
 

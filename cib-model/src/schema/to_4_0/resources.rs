@@ -1,4 +1,4 @@
-//! Nodes, fencing levels and promotable clones.
+//! Upgrades nodes, fencing levels and promotable clones to schema 4.0.
 
 use super::{PREFIX, id_of, ids_where};
 use crate::document::{Document, Element};

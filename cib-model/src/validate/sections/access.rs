@@ -1,4 +1,4 @@
-//! The `acls` section: the first syntax (until 1.3) and the present one.
+//! The grammar of the `acls` section: the legacy syntax (up to schema 1.3) and the current syntax.
 
 use super::super::grammar::{Alternative, ChildRule, Choice, ElementRule, many, opt, req};
 use super::super::value::Value;

@@ -1,4 +1,4 @@
-//! Sets of name/value pairs, and the names each place no longer accepts.
+//! The grammar of name/value sets, and the legacy names that newer schemas forbid in each context.
 
 use super::super::grammar::{Alternative, Ban, Choice, ElementRule, many, maybe, opt, req};
 use super::super::value::Value;

@@ -1,4 +1,4 @@
-//! The outermost elements, fencing topology and tags.
+//! The grammar of the CIB's top-level elements, the fencing topology and tags.
 
 use super::super::grammar::{Alternative, Choice, ElementRule, many, maybe, one, opt, req, some};
 use super::super::value::Value;

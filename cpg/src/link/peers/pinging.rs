@@ -1,9 +1,9 @@
-//! Sends pings and evaluates the replies.
+//! Sends link pings and evaluates the replies.
 //!
-//! A reply to a ping proves two-way connectivity. On a working link the peer's next ping serves as the reply, and
-//! states how long the reply was held. One node starts each round: its pings wake the others, which also send any pings
-//! that are due soon. An idle node therefore sends each peer one datagram per round, and wakes once or twice. On a link
-//! that is new, suspect or unanswered for two rounds, a ping requests an immediate reply.
+//! A reply to a ping proves two-way connectivity. On a working link, the peer's own next ping doubles as the reply and
+//! states how long the reply was delayed. One node starts each round of pings; its pings wake the other nodes, which
+//! then send any pings that are due soon. An idle node therefore sends each peer one datagram per round, and wakes once
+//! or twice. On a link that is new, suspect or unanswered for two rounds, a ping requests an immediate reply.
 
 use super::{LinkEvent, Links, PeerState, Session, Transmit};
 use crate::link::fragment::Fragments;

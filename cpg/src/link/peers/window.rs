@@ -1,5 +1,5 @@
-//! Limits the number of outstanding pings to distant peers. Each reply frees a slot, so the network sets the pace when
-//! all nodes ping all others, as at startup.
+//! Limits the number of unanswered pings to peers that are not this node's neighbours in node id order. Each reply
+//! allows another ping, which avoids a burst when all nodes ping each other, as at startup.
 
 use crate::identity::NodeId;
 use crate::time::Time;

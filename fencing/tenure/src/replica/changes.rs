@@ -1,7 +1,8 @@
-//! Applies delivered changes.
+//! Applies the changes to the claim table that replicas broadcast to each other.
 //!
-//! All members record the same claims. Quorum, the list of nodes and forgotten tenures may differ between them, so
-//! only the requester checks those, and revokes its claims if the check fails.
+//! All members record the same claims (rights to run a resource). Members may disagree on quorum, the list of
+//! configured nodes and the state of absent nodes. Only the requesting node checks these three, and it revokes the new
+//! claims if a check fails.
 
 use cluster_types::NodeId;
 
@@ -12,7 +13,7 @@ use crate::rule::Rule;
 use crate::table::State;
 
 impl Replica {
-    /// Processes a delivered message, including this node's own.
+    /// Processes a replica's broadcast message on delivery. This node's own broadcasts must be passed in too.
     pub fn receive(&mut self, from: NodeId, message: Message) {
         if self.view.as_ref().is_none_or(|view| view.id != message.view) {
             return;

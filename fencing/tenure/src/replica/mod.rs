@@ -1,4 +1,5 @@
-//! One node's copy of the table: `views` merges it with the others, and `changes` applies their messages.
+//! One node's replica of the [`Table`] that records which node may run which resource. The `views` submodule handles
+//! membership changes, and `changes` applies broadcast updates.
 
 mod changes;
 mod views;
@@ -19,13 +20,14 @@ use views::View;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Output {
-    /// Store these claims until the next reboot, for [`Replica::new`]. They need not survive a power loss.
+    /// Save the list of resources that this node may be running, and pass it to [`Replica::new`] after a process
+    /// restart. It need not survive a reboot or power loss.
     Store(StoredClaims),
-    /// Send this to all members, this one included.
+    /// Broadcast this message to all members, including this node.
     Send(Message),
-    /// The request of this id is granted: the agent may run.
+    /// The [`Replica::request`] with this id was granted, so the resource agent may be run.
     Granted(u64),
-    /// The request of this id is refused.
+    /// The [`Replica::request`] with this id was refused for the given reason.
     Refused(u64, Refusal),
 }
 
@@ -38,11 +40,13 @@ struct Grant {
     new_claims: Vec<(Holder, Claim)>,
 }
 
-/// One node's copy of the [`Table`], kept by group messaging with extended virtual synchrony.
+/// One node's replica of the [`Table`] that records which node may run which resource. Replicas stay consistent through
+/// group messaging with extended virtual synchrony.
 ///
 /// The transport must deliver messages in one total order with the *safe* guarantee: a message reaches
-/// [`Replica::receive`] only when all members have it, or after [`Replica::suspend`]. After every call, carry out all of
-/// [`Replica::poll_output`] in order. There are no timers. Each call queues at most one change, until it is delivered.
+/// [`Replica::receive`] only when all members have it, or after [`Replica::suspend`]. After every call, drain
+/// [`Replica::poll_output`] and perform the outputs in sequence. There are no timers. Each call queues at most one
+/// change, which stays queued until it is delivered.
 ///
 /// ```
 /// use cluster_tenure::{Claim, Holder, NodeId, Output, Replica, Request, StoredClaims};
@@ -89,8 +93,9 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// The replica of node `me` among the configured `nodes`, with the claims that were stored since the last reboot.
-    /// Its tenure is closed until [`Replica::open`].
+    /// Creates the replica for node `me`. `nodes` lists all configured nodes, and `stored` is the last
+    /// [`Output::Store`] value since the host booted. The node may not start resources until [`Replica::open`] is
+    /// called.
     pub fn new(me: NodeId, nodes: &[NodeId], stored: StoredClaims) -> Replica {
         let stored = if Rule::Restore.applies() { stored } else { StoredClaims::default() };
         let mut table = Table::default();
@@ -113,12 +118,14 @@ impl Replica {
         }
     }
 
-    /// This replica's copy of the table. Its stamp is the `began` argument of [`Replica::release`].
+    /// This node's copy of the table of node states and resource claims. Its [`Table::stamp`] provides the `began`
+    /// argument of [`Replica::release`].
     pub fn table(&self) -> &Table {
         &self.table
     }
 
-    /// The tenures of all nodes. Take the ticket for a fence operation from it.
+    /// Returns a snapshot of every node's [state](crate::State). Call [`Summary::ticket`] on the snapshot before
+    /// fencing a node.
     pub fn summary(&self) -> Summary {
         let members = self.view.as_ref().map(|view| view.members.clone()).unwrap_or_default();
         let mut summary = Summary { members, epoch: self.epoch, ..Summary::default() };
@@ -133,53 +140,58 @@ impl Replica {
         summary
     }
 
-    /// The latest change of the claims that this node may release: its own, and those of remote nodes. It serves as
-    /// `began` like [`Table::stamp`], and changes less often.
+    /// The position of the latest change to the resource claims of this node or of any remote node. It can replace
+    /// [`Table::stamp`] as the `began` argument of [`Replica::release`], and changes less often.
     pub fn local_stamp(&self) -> Stamp {
         let entries = self.table.entries.iter().filter(|(holder, _)| self.acts_for(holder));
         entries.map(|(_, entry)| entry.version).max().unwrap_or_default()
     }
 
-    /// Whether all members have exchanged their tables in the present view.
+    /// Whether all members have exchanged their copies of the [`Table`] since the last membership change.
     pub fn is_merged(&self) -> bool {
         self.view.as_ref().is_some_and(|view| view.is_merged() && view.is_stable)
     }
 
-    /// Whether this replica has seen every grant since it last passed the barrier with quorum. The claims of remote
-    /// nodes are known only as long as some replica is current; otherwise probe or fence those nodes first.
+    /// Whether this replica is up to date: it was in a quorate partition with all absent nodes fenced or cleanly
+    /// stopped, and has missed no granted request since. If no replica is up to date, the resources on remote nodes are
+    /// unknown, and those nodes must be probed or fenced first.
     pub fn is_current(&self) -> bool {
         self.is_current
     }
 
-    /// Whether the tables are merged, and all of this node's changes are applied.
+    /// Whether the members have exchanged their state since the last membership change, and every change submitted by
+    /// this node has been applied.
     pub fn is_idle(&self) -> bool {
         self.is_merged() && self.pending.is_empty()
     }
 
-    /// Opens this node's tenure, unless it is open.
+    /// Allows this node to start resources, by opening its [tenure](crate::State). Has no effect if the tenure is
+    /// already open.
     pub fn open(&mut self) {
         self.submit(Change::Open);
     }
 
-    /// Closes this node's tenure; its claims stay. It may leave unfenced once [`Replica::is_idle`].
+    /// Announces that this node will start no more resources (closes its [tenure](crate::State)). Resources that it
+    /// still runs stay claimed. Once [`Replica::is_idle`] is true, the node can leave without being fenced.
     pub fn close(&mut self) {
         self.submit(Change::Close { only_if_idle: false });
     }
 
-    /// Closes this node's tenure if it holds no claim.
+    /// Calls [`Replica::close`] if this node holds no claim on any resource.
     pub fn close_if_idle(&mut self) {
         self.submit(Change::Close { only_if_idle: true });
     }
 
-    /// Reports that a migration has succeeded; call it before releasing [`Role::Migrating`](crate::Role::Migrating).
-    /// The target may have been fenced and have rebooted before the resource arrived, so it gets the claim again, and
-    /// an absent one a new tenure that no earlier fence operation ends.
+    /// Reports that a live migration to `target` succeeded. Call it before releasing
+    /// [`Role::Migrating`](crate::Role::Migrating). The target may have been fenced and rebooted before the resource
+    /// arrived, so the resource is recorded as running there again. If the target is absent, earlier fencing results no
+    /// longer count for it.
     pub fn arrived(&mut self, target: Holder, claim: Claim) {
         self.submit(Change::Arrived { target, claim });
     }
 
-    /// Requests a claim for this node or a remote node. Exactly one [`Output::Granted`] or [`Output::Refused`] with
-    /// this id follows.
+    /// Requests permission to run a resource on this node or on a remote node. Exactly one [`Output::Granted`] or
+    /// [`Output::Refused`] with the same `id` follows.
     pub fn request(&mut self, id: u64, request: Request) {
         match (&request.holder, self.view.as_ref().is_some_and(|view| view.is_stable)) {
             (Holder::Node(node), _) if *node != self.me => {
@@ -190,22 +202,24 @@ impl Replica {
         }
     }
 
-    /// Records that a probe found a resource; see [`Table::observe`]. Sends nothing if the claim is already held.
+    /// Records that a probe found a resource running on `holder`; see [`Table::observe`]. Nothing is broadcast if this
+    /// is already recorded.
     pub fn observe(&mut self, holder: Holder, claim: Claim) {
         if self.table.held(&holder, &claim).is_none() || self.is_in_doubt(&claim) {
             self.submit(Change::Observe { holder, claim });
         }
     }
 
-    /// Releases a claim after a stop, demotion or negative probe; see [`Table::release`]. Sends nothing if the claim is
-    /// not held.
+    /// Records that `holder` no longer runs a resource in the claimed role, after a stop, a demotion or a probe that
+    /// found it stopped; see [`Table::release`]. Nothing is broadcast if `holder` does not hold the claim.
     pub fn release(&mut self, holder: Holder, claim: Claim, began: Stamp) {
         if self.table.held(&holder, &claim).is_some() || self.is_in_doubt(&claim) {
             self.submit(Change::Release { holder, claim, began });
         }
     }
 
-    /// Removes a claim at an administrator's request. An absent node reasserts it when it rejoins.
+    /// Removes a node's [claim](crate::Claim) on a resource at an administrator's request. If that node is absent, the
+    /// claim returns when the node rejoins.
     pub fn revoke(&mut self, holder: Holder, claim: Claim) {
         self.submit(Change::Revoke { holder, claim, until: self.table.clock });
     }
@@ -215,8 +229,8 @@ impl Replica {
         self.submit(Change::Fenced(ticket));
     }
 
-    /// Declares that a remote node is a guest node hosted by the resource `machine`, or with `None` that it is not a
-    /// guest. A guest's claims are released when no node holds that resource.
+    /// Declares that the remote node `name` is a guest node that runs in the resource `machine`, or with `None` that it
+    /// is not a guest node. A guest node's resources count as stopped once no node holds a claim on `machine`.
     pub fn set_machine(&mut self, name: String, machine: Option<String>) {
         let entry = self.table.entries.get(&Holder::Remote(name.clone()));
         if entry.and_then(|entry| entry.machine.as_ref()) != machine.as_ref() {
@@ -224,13 +238,14 @@ impl Replica {
         }
     }
 
-    /// Opens or closes the tenure of a node that has no replica, such as one of an older release. Nothing is
-    /// guaranteed of that node. It has no effect on a member.
+    /// Sets whether a node without a replica, such as one running an older release, may be running resources
+    /// (`is_open`) or has stopped cleanly. No safety guarantee applies to such a node. Has no effect if the node's
+    /// replica is a current member.
     pub fn vouch(&mut self, node: NodeId, is_open: bool) {
         self.submit(Change::Vouch { node, is_open });
     }
 
-    /// The next output.
+    /// Returns the next action for the caller to perform, or `None` if there is none.
     pub fn poll_output(&mut self) -> Option<Output> {
         // First, because grants and acceptances rely on it.
         let own = &self.table.entries[&Holder::Node(self.me)];

@@ -27,8 +27,9 @@ impl View {
 }
 
 impl Replica {
-    /// Begins a view of these members, at its place in the order of messages. `ring` rises on each node, also across
-    /// restarts; within one ring, members may only be added. The view has no quorum until [`Replica::set_quorate`].
+    /// Reports a new membership; call it at the point where the change is delivered in the message order. `ring` is the
+    /// ring sequence number and must increase on each node, even across restarts. With an unchanged `ring`, members may
+    /// only be added. The new membership counts as inquorate until [`Replica::set_quorate`] is called.
     pub fn install(&mut self, ring: u64, members: &[NodeId]) {
         let mut members = members.to_vec();
         members.push(self.me);
@@ -58,7 +59,7 @@ impl Replica {
         self.view = Some(View { id, members, awaited, is_stable: true, is_informed: false });
     }
 
-    /// The view is ending: messages that are delivered from now on may not have reached all members.
+    /// Reports that a membership change has begun, so messages delivered from now on may not have reached all members.
     pub fn suspend(&mut self) {
         if let Some(view) = self.view.as_mut().filter(|_| Rule::Stable.applies()) {
             view.is_stable = false;
@@ -70,8 +71,9 @@ impl Replica {
         }
     }
 
-    /// Reports whether the present view has quorum. Until a replica in the view [is current](Replica::is_current),
-    /// each member that gains quorum voids the tickets taken before its message about that is delivered.
+    /// Reports whether the current membership has quorum. A member that gains quorum broadcasts the fact. If no member
+    /// [is up to date](Replica::is_current), fencing [tickets](crate::Ticket) taken before that broadcast is delivered
+    /// become invalid.
     pub fn set_quorate(&mut self, is_quorate: bool) {
         if is_quorate && !self.is_quorate && !self.is_current {
             self.pending.push_back(Change::Quorate);

@@ -7,16 +7,16 @@ use super::{Edit, pair};
 use crate::cib::Call;
 use crate::fencer::element;
 
-/// Selects settings outside the resources.
+/// Selects `nvpair` settings that do not belong to a resource, such as node attributes, cluster options and defaults.
 #[derive(Debug, Clone)]
 pub struct Selector {
-    /// `crm_config`, `nodes`, `status`, `tickets`, `rsc_defaults` or `op_defaults`.
+    /// The CIB section to search: `crm_config`, `nodes`, `status`, `tickets`, `rsc_defaults` or `op_defaults`.
     pub section: String,
     pub node_id: Option<String>,
     /// The element name of a node's sets: `instance_attributes` or `utilization`.
     pub kind: &'static str,
     pub name: Option<String>,
-    /// The id of the set.
+    /// The id of the attribute set that contains the `nvpair`, to restrict the selection to that set.
     pub set: Option<String>,
     /// The id of the `nvpair`.
     pub id: Option<String>,
@@ -41,13 +41,14 @@ impl Setting {
     }
 }
 
-/// The query for [`Selector::xpath`]. The CIB manager refuses it with -6 if nothing matches.
+/// Builds the CIB query for an XPath from [`Selector::xpath`]. The CIB manager answers with error code -6 if nothing
+/// matches.
 pub fn query(xpath: &str) -> Call<'_> {
     Call { section: Some(xpath), options: CallOptions::XPATH.0, data: None }
 }
 
-/// Creates the `node` entry of a known node if there is none. Only a remote or guest node has none,
-/// until it gets its first permanent attribute.
+/// Returns an edit that creates a known node's `node` element, if it is missing. Only remote and guest nodes lack one,
+/// until they get their first permanent attribute.
 pub fn missing_entry(cib: &Document, node_id: &str) -> Option<Edit> {
     let nodes = cib.root().child("configuration")?.child("nodes")?;
     if nodes.children_named("node").any(|node| node.xml_id() == Some(node_id)) {
@@ -61,7 +62,7 @@ pub fn missing_entry(cib: &Document, node_id: &str) -> Option<Edit> {
 }
 
 impl Selector {
-    /// A permanent attribute of a node.
+    /// Selects a permanent attribute of a node.
     pub fn of_node(node_id: &str, name: &str) -> Selector {
         Selector {
             section: "nodes".to_owned(),
@@ -106,7 +107,8 @@ impl Selector {
         format!("//cib/{owner}//{}{set}//nvpair{pair}", self.set_kind())
     }
 
-    /// Updates the settings that were found, or else creates one if the selector has a name.
+    /// Returns the edits that set the `found` settings to `value`. If none was found and the selector has a name, the
+    /// edits create the setting.
     pub fn assign(&self, found: &[Setting], value: &str) -> Vec<Edit> {
         let data = match (found, &self.name) {
             ([], Some(name)) => vec![self.skeleton(name, value)],

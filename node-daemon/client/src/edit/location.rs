@@ -20,24 +20,26 @@ pub struct Constraint {
 }
 
 impl Constraint {
-    /// Runs a resource on this node whenever it can. Replaces the resource's earlier move, and its
-    /// ban from this node.
+    /// Creates a constraint that runs a resource on `node` whenever possible. It replaces any earlier move of the
+    /// resource, and any ban from that node.
     pub fn move_to(resource: &str, node: &str) -> Constraint {
         let (resource, node) = (resource.to_owned(), node.to_owned());
         Constraint { resource, node, is_ban: false, promoted_only: false, end: None }
     }
 
-    /// Keeps a resource off this node, even if no other node is left. Replaces its earlier ban from this node.
+    /// Creates a constraint that keeps a resource off `node`, even if no other node is left. It replaces any earlier
+    /// ban from that node.
     pub fn ban(resource: &str, node: &str) -> Constraint {
         Constraint { is_ban: true, ..Constraint::move_to(resource, node) }
     }
 
-    /// Applies only to the promoted role of a promotable clone or bundle.
+    /// Restricts the move or ban to the promoted role of a promotable clone or bundle.
     pub fn promoted_only(self) -> Constraint {
         Constraint { promoted_only: true, ..self }
     }
 
-    /// Expires at this time, to the second. It stays in the configuration until it is cleared.
+    /// Makes the move or ban expire at `end`, with a precision of one second. The expired constraint stays in the
+    /// configuration until it is cleared.
     pub fn until(self, end: SystemTime) -> Constraint {
         Constraint { end: Some(end), ..self }
     }
@@ -103,13 +105,13 @@ impl Constraint {
     }
 }
 
-/// A time as the constraints contain it, limited to the years 1970 to 9999.
+/// Formats a time for the date rule of a location constraint, limited to the years 1970 to 9999.
 pub fn date(time: SystemTime) -> String {
     let time = jiff::Timestamp::try_from(time.max(SystemTime::UNIX_EPOCH));
     time.unwrap_or(jiff::Timestamp::MAX).strftime("%Y-%m-%d %H:%M:%SZ").to_string()
 }
 
-/// A move or a ban in the configuration.
+/// An existing `cli-prefer-*` (move) or `cli-ban-*` (ban) location constraint in the configuration.
 #[derive(Debug, Clone, Copy)]
 pub struct Existing<'d> {
     pub id: &'d str,
@@ -158,7 +160,7 @@ fn existing(cib: &Document) -> impl Iterator<Item = Existing<'_>> {
         .filter_map(Existing::read)
 }
 
-/// The moves and bans of one resource or all, for one node or all.
+/// Finds the move and ban constraints in the configuration, optionally only those of one resource or one node.
 pub fn select<'d>(
     cib: &'d Document,
     resource: Option<&str>,

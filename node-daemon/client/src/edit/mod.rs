@@ -12,7 +12,7 @@ use cib_model::operation::Operation;
 
 use crate::cib::Call;
 
-/// One request to the CIB manager.
+/// One change to the CIB, in the form of a request to the CIB manager.
 #[derive(Debug, Clone)]
 pub struct Edit {
     pub operation: Operation,

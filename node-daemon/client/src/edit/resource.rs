@@ -30,7 +30,7 @@ pub fn top<'d>(cib: &'d Document, resource: &str) -> Option<Element<'d>> {
         .last()
 }
 
-/// The clone whose child a resource is.
+/// The clone that has this resource as its child, if there is one.
 pub fn clone_of<'d>(cib: &'d Document, resource: &str) -> Option<&'d str> {
     let parent = find(cib, resource)?.parent()?;
     matches!(parent.name(), "clone" | "master").then(|| parent.xml_id())?
@@ -39,9 +39,9 @@ pub fn clone_of<'d>(cib: &'d Document, resource: &str) -> Option<&'d str> {
 /// Selects settings of a resource.
 #[derive(Debug, Clone, Copy)]
 pub struct Settings<'a> {
-    /// The element name of their sets.
+    /// The element name of the attribute sets to select, such as `meta_attributes` or `instance_attributes`.
     pub kind: &'static str,
-    /// The id of the set.
+    /// The id of the attribute set that contains the `nvpair`, to restrict the selection to that set.
     pub set: Option<&'a str>,
     /// The id of the `nvpair`.
     pub id: Option<&'a str>,
@@ -50,11 +50,11 @@ pub struct Settings<'a> {
 /// The resources on which a setting has to change in order to take effect.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Targets {
-    /// The resource, after those members of a group that override the setting.
+    /// Change the setting on these resources: first the group members that override it, then the resource itself.
     Own(Vec<String>),
-    /// The primitive of a clone, which overrides the setting.
+    /// Change the setting on the clone's primitive with this id, because it overrides the clone's setting.
     Child(String),
-    /// The clone around the resource.
+    /// Change the setting on the clone with this id, which contains the resource.
     Parent(String),
 }
 
@@ -67,19 +67,19 @@ impl Targets {
     }
 }
 
-/// The edit that sets a value.
+/// The CIB edit that sets a parameter, meta-attribute or utilization attribute of a resource.
 #[derive(Debug)]
 pub struct Assignment {
     pub edit: Edit,
     /// The id of the `nvpair`.
     pub id: String,
-    /// The id of its set, if the `nvpair` is new.
+    /// The id of the attribute set to which the `nvpair` is added; `None` if the `nvpair` already exists.
     pub added_to: Option<String>,
-    /// The resource's element with only this setting.
+    /// A copy of the resource's XML element that contains only the assigned setting.
     pub excerpt: Document,
 }
 
-/// Several `nvpair` elements match.
+/// The error when a resource setting matches several `nvpair` elements; it holds the matches.
 #[derive(Debug)]
 pub struct Ambiguous<'d>(pub Vec<Element<'d>>);
 
@@ -109,7 +109,7 @@ impl Settings<'_> {
         if found.len() > 1 { Err(Ambiguous(found)) } else { Ok(found.first().copied()) }
     }
 
-    /// The first value that the resource itself has.
+    /// The first value of the named setting on the resource itself, ignoring inherited values.
     pub fn value<'d>(self, cib: &'d Document, resource: &str, name: &str) -> Option<&'d str> {
         self.within(find(cib, resource)?, name).first()?.attribute("value")
     }
@@ -156,7 +156,7 @@ impl Settings<'_> {
         Ok(Assignment { edit, id, added_to: old.is_none().then_some(set), excerpt })
     }
 
-    /// The id of the `nvpair` and the edit that deletes it, if there is one.
+    /// The id of the `nvpair` that holds a resource setting, and the CIB edit that deletes it, if the setting exists.
     pub fn unset<'d>(
         self,
         cib: &'d Document,

@@ -1,4 +1,4 @@
-//! Requests to the CIB manager that are not answered yet.
+//! Tracks the controller's pending requests to the CIB manager.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -92,7 +92,7 @@ impl Context {
         self.calls.last_token
     }
 
-    /// Asks the CIB manager.
+    /// Sends a request to the CIB manager, and returns the request id.
     pub fn cib(&mut self, operation: CibOperation, call: Option<Call>) -> u64 {
         self.write_gathered();
         let token = match call {
@@ -119,8 +119,9 @@ impl Context {
         self.await_cib(CibOperation::Transaction(updates), call);
     }
 
-    /// Records a joining node's confirmation in the CIB. Each such update costs every node a copy and a diff of the
-    /// CIB, so confirmations that arrive close together are batched. No later request overtakes them.
+    /// Records a node's join confirmation (its operation history) in the CIB. Each such update makes every node copy
+    /// and diff the CIB, so confirmations that arrive close together are batched. Later CIB requests are never sent
+    /// ahead of the batch.
     pub fn write_confirmation(&mut self, node: NodeId, updates: Vec<CibUpdate>) {
         if self.calls.gathered.as_ref().is_some_and(|gathered| gathered.round != self.round) {
             self.write_gathered();

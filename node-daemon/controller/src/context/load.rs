@@ -17,7 +17,8 @@ pub type Meter = Box<dyn FnMut() -> f64 + Send>;
 #[derive(Default)]
 pub(crate) struct Load {
     pub meter: Option<Meter>,
-    /// Overrides `node-action-limit` unless it is 0.
+    /// This node's own limit on concurrent actions, which overrides the cluster option `node-action-limit` unless it is
+    /// 0.
     pub own_limit: u32,
     /// What all were told last.
     told: Option<(Strain, u32)>,

@@ -32,15 +32,16 @@ use tenures::Tenures;
 
 /// Given to a role with each input.
 pub(crate) struct Context {
-    /// When the current input arrived.
+    /// The time at which the controller received the message or timeout that it is handling.
     pub now: Now,
     /// When this controller was started.
     pub began: Duration,
-    /// The outputs that the current input has produced so far.
+    /// The messages to send that the controller has queued while handling the current input.
     pub out: Outputs,
     pub me: NodeId,
     pub name: String,
-    /// Distinguishes this controller's transitions from those of others.
+    /// The UUID in this controller's transition keys, which distinguishes its transitions from those of other
+    /// controllers.
     pub uuid: String,
     pub has_watchdog: bool,
     /// The CRM feature set of this release.
@@ -49,7 +50,7 @@ pub(crate) struct Context {
     pub understood: String,
     /// The cluster name, from the messaging layer.
     pub cluster_name: Option<String>,
-    /// Seconds east of UTC.
+    /// The local time zone's offset, in seconds east of UTC.
     pub utc_offset: i32,
     pub options: Options,
     pub membership: Option<Membership>,
@@ -60,16 +61,17 @@ pub(crate) struct Context {
     pub load: Load,
     /// The current DC, the only node from which actions are accepted.
     pub dc: Option<NodeId>,
-    /// The DC of the last action that was accepted. It waits for results also during an election.
+    /// The DC that sent the most recently accepted action. Results still go to that DC during an election, because it
+    /// keeps waiting for them.
     pub ordered_by: Option<NodeId>,
     /// The last join round that this node started; numbers are not reused in later terms as DC.
     pub round: u32,
     /// The DC and the round of the last join that this controller has confirmed.
     pub confirmed: Option<(NodeId, u32)>,
-    /// The cluster size above which the DC accepts digests instead of full histories.
+    /// The cluster size above which the DC lets joining nodes send a digest instead of their full operation history.
     pub summaries_above: usize,
     pub shutting_down: bool,
-    /// Failed attempts since the last success, by target.
+    /// The number of failed fencing attempts since the last success, by target node.
     pub fence_failures: BTreeMap<String, u32>,
     pub calls: Calls,
     pub recorder: Recorder,
@@ -138,7 +140,7 @@ impl Context {
         self.out.node(node, Room::Controller, Body::from(Box::new(message)));
     }
 
-    /// The name of the node whose executor is meant.
+    /// The name of the node, local or remote, that `place` refers to.
     pub fn name_at<'n>(&'n self, place: &'n ExecutorPlace) -> &'n str {
         match place {
             ExecutorPlace::Here => &self.name,
@@ -155,7 +157,8 @@ impl Context {
         }
     }
 
-    /// Whether this node can ask the executor of a place.
+    /// Whether this node can send requests to the executor at `place`: its own, or that of a Pacemaker Remote node
+    /// whose connection it hosts.
     pub fn reaches(&self, place: &ExecutorPlace) -> bool {
         match place {
             ExecutorPlace::Here => true,

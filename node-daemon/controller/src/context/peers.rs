@@ -6,7 +6,8 @@ use cib_model::Document;
 use cluster_mailbox::{Membership, NodeId};
 
 /// The expected state of a node (`expected` in its `node_state`), which distinguishes a clean shutdown from a failure.
-/// A controller derives it from the node's tenure, and uses only `Member` and `Down`.
+/// The controller derives it from the node's tenure (the period in which it may be running resources), and uses only
+/// `Member` and `Down`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Expected {
     /// The node is expected to be a member.
@@ -48,7 +49,7 @@ pub enum Phase {
     Integrated,
     /// The DC has accepted the node's join request.
     Finalized,
-    /// The node has confirmed the join and reported its operation history.
+    /// The node has confirmed the join and reported its operation history to the DC.
     Confirmed,
 }
 
@@ -69,11 +70,13 @@ pub struct Peer {
     pub seen: bool,
     /// The node's expected state.
     pub expected: Option<Expected>,
-    /// Always false; superseded by the node's tenure, which stays open while it may be running resources.
+    /// Obsolete and always false. Whether the node may have left resources running is now tracked by its tenure, the
+    /// period in which it may be running resources.
     pub abandons: bool,
     /// The node's phase in the join protocol.
     pub phase: Phase,
-    /// The node's last hello message: its DC, and whether it is waiting for one.
+    /// From the last hello message of the node's controller: the node that it regards as DC, and whether it is waiting
+    /// for a DC.
     pub hello: Option<(Option<NodeId>, bool)>,
 }
 
@@ -161,12 +164,12 @@ impl Peers {
         self.0.iter_mut().map(|(node, peer)| (*node, peer))
     }
 
-    /// Ids of the active nodes.
+    /// The ids of the active nodes: cluster members whose controller is in the controllers' process group.
     pub fn active(&self) -> Vec<NodeId> {
         self.iter().filter(|(_, peer)| peer.is_active()).map(|(node, _)| node).collect()
     }
 
-    /// Whether a node is active.
+    /// Whether a node is a cluster member and its controller is in the controllers' process group.
     pub fn is_active(&self, node: NodeId) -> bool {
         self.get(node).is_some_and(Peer::is_active)
     }
@@ -187,7 +190,7 @@ impl Peers {
         self.0.contains_key(&node).then_some(node)
     }
 
-    /// Forgets a node that is not active.
+    /// Removes a node from the peer cache, unless it is a cluster member with a running controller.
     pub fn forget(&mut self, node: NodeId) {
         if !self.is_active(node) {
             self.0.remove(&node);

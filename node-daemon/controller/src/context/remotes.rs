@@ -8,19 +8,22 @@ use cluster_mailbox::{NodeId, Now};
 /// A Pacemaker Remote node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Remote {
-    /// It was connected to and has neither been stopped nor fenced since.
+    /// Whether the Pacemaker Remote node is up: a cluster node has connected to it, and it has not been stopped or
+    /// fenced since.
     pub up: bool,
-    /// The cluster node that has the connection.
+    /// The cluster node that hosts the connection to the Pacemaker Remote node.
     pub host: Option<NodeId>,
-    /// When the connection was made, in milliseconds of this node's clock.
+    /// When the connection to the Pacemaker Remote node was established, in milliseconds on the local node's clock.
     pub connected: i64,
-    /// When the node that had the connection was lost.
+    /// When the cluster node that hosted this Pacemaker Remote node's connection was lost.
     pub orphaned: Option<Duration>,
-    /// When its executor started, in milliseconds of this node's clock, if it reports that.
+    /// When the Pacemaker Remote node's executor started, in milliseconds on the local node's clock; `None` if it
+    /// reports no uptime.
     pub began: Option<i64>,
-    /// Whether all controllers have been notified that it is up.
+    /// Whether all controllers have been notified that the Pacemaker Remote node is up.
     pub told: bool,
-    /// It is not to be managed: a lost connection is no failure.
+    /// Whether the Pacemaker Remote node is in maintenance mode, in which a lost connection does not count as a
+    /// failure.
     pub in_maintenance: bool,
 }
 
@@ -34,7 +37,7 @@ impl Remotes {
         self.0.get(node)?.host
     }
 
-    /// Whether there is a Pacemaker Remote node of this name, and whether it is up.
+    /// Whether the named Pacemaker Remote node is up; `None` if no such node is known.
     pub fn is_up(&self, node: &str) -> Option<bool> {
         self.0.get(node).map(|remote| remote.up)
     }
@@ -49,20 +52,21 @@ impl Remotes {
         self.connected().filter(|(_, at)| *at == host).map(|(node, _)| node.to_owned()).collect()
     }
 
-    /// A cluster node is gone, and its connections with it.
+    /// Records that a cluster node was lost, and with it the connections to Pacemaker Remote nodes that it hosted.
     pub fn host_lost(&mut self, host: NodeId, elapsed: Duration) {
         for remote in self.0.values_mut().filter(|remote| remote.host == Some(host)) {
             (remote.host, remote.orphaned) = (None, Some(elapsed));
         }
     }
 
-    /// For how long the executor of a node that is up has been running, in milliseconds.
+    /// The uptime of a Pacemaker Remote node's executor, in milliseconds; `None` if the node is down or the uptime is
+    /// unknown.
     pub fn running(&self, node: &str, now: Now) -> Option<u64> {
         self.0.get(node).filter(|remote| remote.up)?.began.map(|began| passed(began, now))
     }
 
-    /// Whether the executor that has been running for so long may be another than the one that was known to be up.
-    /// Clocks are off by a thousandth at most.
+    /// Whether a Pacemaker Remote node's executor may have restarted, judged by comparing its reported uptime
+    /// `running_ms` with the expected uptime. Allows for clock drift of 0.1 %.
     pub fn is_new(&self, node: &str, running_ms: Option<u64>, now: Now) -> bool {
         let (Some(expected), Some(running)) = (self.running(node, now), running_ms) else {
             return false;
@@ -70,7 +74,7 @@ impl Remotes {
         running < YOUNG || expected.saturating_sub(running) > ROUNDED + expected / 1000
     }
 
-    /// For how long its host has been connected to a node, in milliseconds.
+    /// How long a Pacemaker Remote node has been connected to its current cluster node, in milliseconds.
     pub fn connected_for(&self, node: &str, now: Now) -> u64 {
         self.0.get(node).map_or(0, |remote| passed(remote.connected, now))
     }

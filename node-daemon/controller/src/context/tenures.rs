@@ -1,4 +1,5 @@
-//! The tenures of all nodes, and the one place that derives `expected` from them.
+//! Tracks each node's tenure (the period in which it may be running resources), and derives the `expected` attribute of
+//! its `node_state` from it. No other code sets `expected`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +18,7 @@ pub(crate) struct Tenures {
     local: BTreeMap<NodeId, State>,
     /// Nodes that may run resources although their tenure has ended. They are fenced unless their controller comes.
     suspects: BTreeSet<NodeId>,
-    /// The options of these names, as of the last transition.
+    /// The cluster option `startup-fencing`, as of the last transition.
     pub startup_fencing: bool,
     pub fencing_enabled: bool,
 }
@@ -37,7 +38,8 @@ impl Tenures {
         }
     }
 
-    /// Whether a member enforces claims and understands extensions.
+    /// Whether a cluster member runs a release that enforces claims (permissions to run a resource on a node) and
+    /// understands `Extension` messages.
     pub fn is_upgraded(&self, node: NodeId) -> bool {
         self.summary.as_ref().is_some_and(|summary| summary.members().contains(&node))
     }
@@ -61,7 +63,8 @@ impl Tenures {
 }
 
 impl Context {
-    /// Derives `expected` for all nodes, and returns those for which it has changed.
+    /// Recalculates each node's expected state (`expected` in its `node_state`), and returns the nodes for which it
+    /// changed.
     pub fn project(&mut self) -> Vec<NodeId> {
         self.tenures.suspects.retain(|node| !self.peers.is_active(*node));
         let mut changed = Vec::new();
@@ -94,18 +97,20 @@ impl Context {
         self.tenures.suspects.insert(node);
     }
 
-    /// The next refusal, if there is one, raises it again.
+    /// Stops suspecting a node of running resources. The node becomes suspect again if another start is refused because
+    /// of it.
     pub fn clear_suspicion(&mut self, node: NodeId) {
         self.tenures.suspects.remove(&node);
     }
 
-    /// A fence operation succeeded that began after the node last joined. The fencer reports it to messaging.
+    /// Marks a node as fenced, after a successful fencing operation that began after the node last joined. The fencer,
+    /// not the controller, reports the success to the messaging subsystem.
     pub fn fencing_succeeded(&mut self, node: NodeId) {
         self.clear_suspicion(node);
         self.tenures.local.insert(node, State::Fenced);
     }
 
-    /// Opens or closes the tenure of a node that cannot do so itself.
+    /// Opens or closes the tenure (the period in which it may be running resources) of a node that cannot do so itself.
     pub fn vouch(&mut self, node: NodeId, is_open: bool) {
         let state = if is_open { State::Open } else { State::Closed };
         let previous = self.tenures.local.insert(node, state);
@@ -120,8 +125,9 @@ impl Context {
         }
     }
 
-    /// Asks to be notified when the tenures show all that this node has reported so far. A later token covers the
-    /// earlier ones. `None` if they always do.
+    /// Asks the messaging subsystem to confirm when all of this node's earlier reports are reflected in the tenures
+    /// (the periods in which nodes may be running resources). Returns the request id; a confirmation also covers all
+    /// earlier ids. Returns `None` if messaging has sent no tenures, so there is nothing to wait for.
     pub fn sync_tenures(&mut self) -> Option<u64> {
         self.tenures.summary.as_ref()?;
         let token = self.token();

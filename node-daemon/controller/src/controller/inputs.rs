@@ -1,4 +1,4 @@
-//! Dispatches incoming envelopes to their handlers.
+//! Dispatches the controller's incoming messages to their handlers.
 
 use cib_model::{DateTime, Document};
 use cluster_mailbox::tenure::{TenureEvent, Terms};

@@ -1,4 +1,4 @@
-//! Graceful shutdown.
+//! Graceful shutdown of the controller.
 
 use std::time::Duration;
 

@@ -64,7 +64,7 @@ pub struct Controller {
 }
 
 impl Controller {
-    /// The controller of a node. `seed` must differ between starts.
+    /// Creates the controller of node `me`. `seed` must differ on each start.
     pub fn new(me: NodeId, name: &str, seed: u64) -> Controller {
         Controller {
             cx: Context::new(me, name, seed),
@@ -90,8 +90,8 @@ impl Controller {
         self
     }
 
-    /// Sets the cluster size, 16 by default, above which the node with the lowest id replaces a lost DC, and joining
-    /// nodes send only a digest of their operation history.
+    /// Sets the size above which a cluster counts as large; the default is 16 nodes. In a large cluster, the node with
+    /// the lowest id replaces a lost DC, and joining nodes send only a digest of their operation history.
     #[must_use]
     pub fn with_summaries_above(mut self, nodes: usize) -> Controller {
         self.cx.summaries_above = nodes;
@@ -140,7 +140,8 @@ impl Controller {
         self
     }
 
-    /// Sets the node's permanent attribute `standby` when it first joins.
+    /// Sets the value that the node's permanent attribute `standby` gets when the node first joins; `None` leaves it
+    /// unchanged.
     #[doc(hidden)]
     #[must_use]
     pub fn with_start_state(mut self, standby: Option<bool>) -> Controller {

@@ -1,4 +1,4 @@
-//! Starts each kind of transition action.
+//! Initiates the actions of a transition on the DC, with one handler for each kind of action.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -46,7 +46,8 @@ impl Run {
         }
     }
 
-    /// What the claim of an action requires; `None` if it needs none.
+    /// The conditions under which an action is granted its claim (permission to run a resource on a node); `None` if
+    /// the action needs no claim.
     pub fn terms(&self, action: &GraphAction) -> Option<Terms> {
         let (rules, is_quorate) = self.rules.as_ref().filter(|_| task(action).needs_claim())?;
         let resource = &action.resource.as_ref()?.id;

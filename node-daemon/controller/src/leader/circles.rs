@@ -1,5 +1,5 @@
-//! Dependency cycles that connections to Pacemaker Remote nodes cause in a transition, as they do in Pacemaker. No
-//! action in a cycle ever runs, and the next transition has the same cycle.
+//! Breaks dependency cycles that connections to Pacemaker Remote nodes cause in a transition graph, as they do in
+//! Pacemaker. Otherwise no action in such a cycle would ever run, and the next transition would have the same cycle.
 
 use std::collections::BTreeSet;
 

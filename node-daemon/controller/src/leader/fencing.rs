@@ -90,7 +90,8 @@ impl Leader {
         self.abort(cx, INFINITY, CompletionAction::Restart, "Stonith failed");
     }
 
-    /// A fence operation has succeeded. If it ended the tenure of a cluster node, the next transition starts from that.
+    /// Handles a notification of successful fencing. Unless this DC requested the fencing itself, it aborts the current
+    /// transition, so that the next one treats the target as fenced.
     pub fn fencing_notice(&mut self, cx: &mut Context, notice: &FencerNotice) {
         if notice.client.starts_with("controller.") && notice.origin == cx.name {
             return;

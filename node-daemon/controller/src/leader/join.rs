@@ -21,7 +21,7 @@ use crate::{status, summary};
 /// What the DC keeps of joins from one phase to the next.
 #[derive(Debug, Default)]
 pub(super) struct Join {
-    /// The CIB here is that of the cluster.
+    /// Whether this node's CIB is already the one that the cluster uses.
     pub has_cib: bool,
     /// Nodes whose CIB could not be had.
     failed: Vec<NodeId>,
@@ -46,8 +46,8 @@ impl Leader {
         }
     }
 
-    /// Handles a join announcement: sends an offer to that node, and to the DC itself so that its history is equally
-    /// fresh.
+    /// Handles a node's request for a join offer. Sends an offer to that node, and one to the DC itself so that the
+    /// DC's operation history is refreshed too.
     pub fn announced(&mut self, cx: &mut Context, from: NodeId) {
         // A join waits for the actions in flight. Meanwhile, new offers keep the node from calling an election.
         let is_busy = self.run.as_ref().is_some_and(|run| !run.is_over());
@@ -73,7 +73,7 @@ impl Leader {
         }
     }
 
-    /// Sends offers to nodes that announced themselves before they counted as members.
+    /// Sends join offers to nodes that asked for one before the DC saw them as cluster members.
     pub fn let_in_waiting(&mut self, cx: &mut Context) {
         let waits = |peer: &Peer| peer.is_active() && matches!(peer.hello, Some((_, true)));
         let waiting = cx.peers.iter().filter(|(_, peer)| waits(peer)).map(|(node, _)| node);
@@ -82,7 +82,7 @@ impl Leader {
         }
     }
 
-    /// A node accepts the offer.
+    /// Handles a node's join request, its answer to the DC's join offer.
     pub fn requested(
         &mut self,
         cx: &mut Context,

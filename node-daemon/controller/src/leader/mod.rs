@@ -134,7 +134,7 @@ impl Leader {
         cx.cib(CibOperation::Subscribe(Interest::Options), None);
     }
 
-    /// An election begins.
+    /// Handles the start of a DC election: halts the current transition until the election is decided.
     pub fn contest(&mut self, cx: &mut Context) {
         self.halt_transition();
         self.enter(cx, Stage::Contested);
@@ -151,12 +151,13 @@ impl Leader {
             && !self.timers.is_armed(&Timer::Recovery)
     }
 
-    /// Delays scheduling until this node's repeated shutdown request can have been received.
+    /// Briefly delays scheduling, so that this DC first receives its own shutdown request, which it has just resent.
     pub fn await_own_wish(&mut self, cx: &Context) {
         self.timers.arm(Timer::TransitionDelay, cx.now.elapsed + HEARING);
     }
 
-    /// The tenures show all that this node had reported when it asked with this token.
+    /// Handles the messaging subsystem's confirmation that the tenures (the periods in which nodes may be running
+    /// resources) reflect everything that this node reported before request `token`.
     pub fn tenures_synced(&mut self, cx: &mut Context, token: u64) {
         self.fencing_recorded(cx, token);
         if matches!(self.stage, Stage::Planning(Planning::Syncing { token: at }) if at <= token) {
@@ -164,7 +165,7 @@ impl Leader {
         }
     }
 
-    /// Performs all steps that have become possible.
+    /// Advances the DC's join, scheduling and transition work as far as is possible without further input.
     pub fn proceed(&mut self, cx: &mut Context) -> Next {
         self.check_join(cx);
         let next = self.pass(cx);

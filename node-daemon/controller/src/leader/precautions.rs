@@ -1,4 +1,5 @@
-//! Extra orderings that the DC adds to a transition. The scheduler matches Pacemaker's, which has none of them.
+//! Extra safety orderings between actions that the DC adds to a transition. They are not in the scheduler, because its
+//! output must match that of Pacemaker, which lacks these orderings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

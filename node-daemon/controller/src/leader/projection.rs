@@ -1,6 +1,7 @@
-//! The scheduler's input is the CIB plus this projection of the ring and the tenures.
+//! Overlays the current membership and each node's tenure (the period in which it may be running resources) on the copy
+//! of the CIB that goes to the scheduler.
 //!
-//! The DC writes the same values to the CIB. Applying them to the copy only saves waiting for that write.
+//! The DC writes the same values to the real CIB. The overlay only saves waiting for that write.
 
 use cib_model::{Document, Element, ElementId};
 use cluster_mailbox::NodeId;

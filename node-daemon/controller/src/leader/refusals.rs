@@ -1,6 +1,8 @@
-//! What the DC does when the gate refuses an action: it has the holder probed, or fenced if it is absent.
+//! The DC's handling of an action whose claim (permission to run a resource on a node) was refused because of another
+//! node. The DC has the resource probed on that node, or has the node fenced if it is absent.
 //!
-//! Either the claim is stale and the probe releases it, or the history was wrong and the probe corrects it.
+//! Either that node's claim is stale and the probe releases it, or the operation history was wrong and the probe
+//! corrects it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -41,7 +43,8 @@ struct Recovery {
 }
 
 impl Leader {
-    /// An action has not begun. The steps that do not depend on it go on.
+    /// Handles an action that did not run because its claim (permission to run a resource on a node) was refused. The
+    /// transition continues with the actions that do not depend on it.
     pub fn action_refused(&mut self, cx: &mut Context, key: &str, refusal: Refusal) {
         let ours = TransitionKey::parse(key).filter(|key| key.uuid == cx.uuid);
         let refused = ours.zip(self.run.as_ref()).and_then(|(key, run)| {

@@ -354,7 +354,7 @@ impl Leader {
         }
     }
 
-    /// A result that is not recorded.
+    /// Handles an action result that a node sent directly to the DC instead of recording it in the CIB.
     pub fn acknowledged(&mut self, cx: &mut Context, record: &HistoryRecord) {
         let node = record.get("on_node").unwrap_or_default().to_owned();
         let get = |name: &str| record.get(name);

@@ -32,18 +32,21 @@ pub(super) struct Run {
     pub jobs: BTreeMap<String, (u32, u32)>,
     /// Actions in flight that put no load on any node.
     pub idle: BTreeSet<u32>,
-    /// Nodes that are to be down once an action is done, by the action's task.
+    /// The nodes that started actions, such as fencing or shutdown, will take down: the action's task and the node's
+    /// CIB id.
     pub downed: Vec<(Task, String)>,
     /// Pending cancellations: the action number by operation key and node.
     pub cancels: BTreeMap<(String, String), u32>,
     pub shutdown: bool,
-    /// Another transition is calculated after this one, even if it completes as planned.
+    /// Whether the DC calculates another transition after this one, even if this one completes successfully.
     pub is_followed: bool,
-    /// Actions that the fencer has, by the token of the request: their number and target.
+    /// The fencing actions pending in the fencer: the action number and target node, by request id.
     pub fences: BTreeMap<u64, (u32, String)>,
-    /// Fence actions that have succeeded, by the token with which messaging will confirm that the tenures show it.
+    /// Successful fencing actions that wait until the messaging subsystem has recorded their target as fenced: the
+    /// action number and target node, by the id of that confirmation request.
     pub closing: BTreeMap<u64, (u32, String)>,
-    /// The rules for claims, and whether the transition was scheduled with quorum.
+    /// The rules that decide when a resource may be started on a node, and whether the transition was scheduled with
+    /// quorum.
     pub rules: Option<(Arc<StartRules>, bool)>,
     /// The deadlines of the actions in flight, by action number.
     pub deadlines: Timers<u32>,
@@ -91,13 +94,13 @@ impl Run {
         }
     }
 
-    /// Frees the steps of a transition that is over: the probes of a large cluster take tens of megabytes.
+    /// Frees the graph of a finished transition, because the probe actions of a large cluster take tens of megabytes.
     pub fn forget_steps(&mut self) {
         self.executor = TransitionExecutor::new(Transition::default());
         self.positions.clear();
     }
 
-    /// Whether nothing of it is left.
+    /// Whether the transition has finished.
     pub fn is_over(&self) -> bool {
         self.over
     }
@@ -106,12 +109,13 @@ impl Run {
         self.recheck_by
     }
 
-    /// An action of this transition.
+    /// The action with this number in the current transition.
     pub fn action(&self, number: u32) -> Option<&GraphAction> {
         Some(&self.executor.transition().synapses()[*self.positions.get(&number)?].action)
     }
 
-    /// Whether an action is a start whose agent has a say in a promotion of this transition.
+    /// Whether `action` starts an instance of a promotable clone that this transition also promotes. The agent's start
+    /// may change the promotion scores.
     pub fn precedes_promotion(&self, action: &GraphAction) -> bool {
         let promotes = |synapse: &Synapse| {
             task(&synapse.action) == Task::Promote && base(&synapse.action) == base(action)
@@ -121,13 +125,13 @@ impl Run {
             && self.executor.transition().synapses().iter().any(promotes)
     }
 
-    /// The task of a started action that takes this node down.
+    /// The task, such as fencing or shutdown, of a started action that takes down the node with this CIB id.
     pub fn takes_down(&self, xml_id: &str) -> Option<Task> {
         self.downed.iter().find(|(_, id)| id == xml_id).map(|(task, _)| *task)
     }
 
-    /// The limit on actions in flight, given the limit for those that load a node; 0 for no limit. Waiting for a node
-    /// to boot or for a fence device does not block other actions.
+    /// The limit on all actions in flight, given the limit `burdening` on actions that put load on a node; 0 for no
+    /// limit. Actions that only wait for a node to boot or for a fence device do not count against `burdening`.
     pub fn batch_limit(&self, burdening: usize) -> usize {
         match (burdening, self.batch) {
             (0, _) => 0,
@@ -208,13 +212,13 @@ fn job_nodes(action: &GraphAction) -> Vec<String> {
 
 /// Collects what is to be started; whether it may is decided with the limits.
 pub(super) struct Collector<'c> {
-    /// By name of the node, and for others.
+    /// The limits on concurrent actions by node name, and the default limit for nodes that are not listed.
     pub limits: &'c (BTreeMap<String, u32>, u32),
     pub migration_limit: Option<u32>,
     pub jobs: &'c mut BTreeMap<String, (u32, u32)>,
     pub idle: &'c mut BTreeSet<u32>,
     pub fired: Vec<GraphAction>,
-    /// How many ready steps had to wait for a limit.
+    /// The number of ready actions that were held back by a concurrency limit.
     pub held: u32,
     pub local: &'c str,
     pub shutdown: &'c mut bool,

@@ -105,7 +105,7 @@ impl Leader {
         }
     }
 
-    /// Adds the state that only the controller knows to the CIB, and sends the result to the scheduler.
+    /// Adds state that only the controller knows to a copy of the CIB, and sends that copy to the scheduler.
     pub fn plan(&mut self, cx: &mut Context, number: u64, mut cib: Document) {
         let Stage::Planning(Planning::Gathering { token, recent }) = &self.stage else { return };
         if *token != number {

@@ -55,7 +55,8 @@ impl Integration {
         Integration { ring: cx.ring(), best: None }
     }
 
-    /// Compares a node's CIB with the best so far. False if it is better and of a schema that is unknown here.
+    /// Compares a joining node's CIB version with the best one so far, and remembers the better. Returns false if the
+    /// node's CIB is better but uses a schema that this node does not know.
     pub fn weigh(&mut self, cx: &Context, from: NodeId, generation: &JoinGeneration) -> bool {
         // Changes of the status that a node has made alone say nothing: between equals this node's CIB is taken. It
         // has run longest, and one that has begun anew since has forgotten what ran where.
@@ -87,12 +88,12 @@ pub(super) struct Finalization {
     /// The node whose CIB the cluster takes.
     source: NodeId,
     began: Duration,
-    /// Whether the chosen CIB is being synced.
+    /// Whether the CIB that the DC chose in this join round is being synced to all nodes.
     pub synchronising: bool,
 }
 
 impl Finalization {
-    /// Whether all have to be asked again before a CIB is chosen.
+    /// Whether the DC's choice of the newest CIB is stale, so that it must ask all nodes for their CIB versions again.
     pub fn is_outdated(&self, cx: &Context) -> bool {
         // Whoever came with a new ring was not asked for its CIB, and it may be the better one.
         let unasked = self.ring != cx.ring();
@@ -100,8 +101,9 @@ impl Finalization {
         unasked || (self.source != cx.me && cx.peers.any_in(Phase::Confirmed))
     }
 
-    /// Until when to wait for members without a controller. If the quorum rests on them, they alone may have what was
-    /// acknowledged, and the chosen CIB would replace theirs.
+    /// The deadline until which the DC waits for cluster members whose controller has not requested to join; `None` if
+    /// it need not wait. When quorum depends on such members, only they may have acknowledged CIB changes, which
+    /// syncing another node's CIB would overwrite.
     pub fn waits_until(&self, cx: &Context) -> Option<Duration> {
         let configured = cx.membership.as_ref()?.configured.len();
         let members = || cx.peers.iter().filter(|(_, peer)| peer.member);
@@ -135,7 +137,7 @@ pub(super) enum Planning {
 /// What the DC needs to know of the scheduler's input when the transition arrives.
 #[derive(Debug, Default)]
 pub(super) struct InputFacts {
-    /// Nodes that may still be starting.
+    /// The names of nodes that have not been seen yet and may still be starting.
     pub unseen: Vec<String>,
     pub migration_targets: Vec<String>,
     pub has_interrupted_migration: bool,

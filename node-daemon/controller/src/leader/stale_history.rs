@@ -1,5 +1,6 @@
-//! History that the scheduler would misread. The DC deletes it from the CIB before it schedules; it never invents any.
-//! These rules serve recovery and ordering. None of them is needed against a double start.
+//! Finds stale operation history that the scheduler would misinterpret. The DC deletes such entries from the CIB before
+//! it runs the scheduler, and never adds any. This keeps recovery and action ordering correct; protection against
+//! starting a resource twice does not depend on it.
 
 use cib_model::{Document, Element, ElementId};
 use cluster_mailbox::NodeId;

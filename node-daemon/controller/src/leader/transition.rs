@@ -280,7 +280,7 @@ impl Leader {
         status::write_node_state(cx, node);
     }
 
-    /// A node's tenure has opened or ended.
+    /// Handles a change in whether a node may be running resources, and so in its expected state.
     pub fn expectation_changed(&mut self, cx: &mut Context, node: NodeId) {
         status::write_node_state(cx, node);
         let run = self.run.as_ref().filter(|run| !run.is_over());

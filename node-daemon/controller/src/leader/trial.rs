@@ -1,5 +1,5 @@
-//! Ends a change on trial (`apply --try`) at its deadline: keeps it if the required resources run, and reverts it
-//! otherwise. All state is in the CIB, so a new DC takes over by reading the options.
+//! Decides a trial change (`apply --try`) at its deadline: keeps the change if the required resources are running, and
+//! reverts it otherwise. The trial's state is stored in cluster options in the CIB, so a new DC can take over.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ const RETRY: Duration = Duration::from_secs(1);
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
 impl Leader {
-    /// Sets the timer for the trial in a `configuration`, if it has one.
+    /// Sets the timer for the deadline of a trial change (`apply --try`), if `configuration` records one.
     pub fn watch_trial(&mut self, cx: &Context, configuration: &Document) {
         self.trial = trial::deadline(configuration.root());
         self.arm_trial(cx);

@@ -12,13 +12,13 @@ pub const TIMESTAMP_FORMAT: &str = "%H:%M:%S.%06N";
 /// The kind of event that triggers an alert.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// Nodes that come and go.
+    /// A node joined or left the cluster.
     Node,
-    /// Ends of fencing operations.
+    /// A fencing operation completed.
     Fencing,
-    /// Results of resource actions.
+    /// A resource action completed.
     Resource,
-    /// Values of node attributes.
+    /// A node attribute changed.
     Attribute,
 }
 
@@ -47,7 +47,8 @@ pub struct Alert {
     pub(crate) environment: Vec<(String, String)>,
 }
 
-/// Reads the alerts of a `configuration`, last ones first, as they are executed.
+/// Parses the alerts in a `configuration` element. Returns them in execution order, which is the reverse of their order
+/// in the XML.
 pub fn read(configuration: Element<'_>, now: DateTime) -> Vec<Alert> {
     let references = References::new(configuration.document());
     let mut alerts = Vec::new();

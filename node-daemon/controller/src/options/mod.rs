@@ -41,7 +41,7 @@ pub struct Options {
     pub node_action_limit: u32,
     /// The fraction of CPU capacity above which actions are throttled, up to 1; 0 disables throttling.
     pub load_threshold: f64,
-    /// Alerts to send.
+    /// The configured alert agents and their recipients.
     pub alerts: Vec<alerts::Alert>,
     /// The `nvpair` id, name and value of each configured cluster option, which the DC needs to update its own options.
     pub written: Vec<(String, String, String)>,

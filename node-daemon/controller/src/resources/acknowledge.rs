@@ -25,7 +25,7 @@ pub fn refuse(cx: &mut Context, from: NodeId, action: &ActionRequest, reason: &s
     cx.tell_node(from, ControllerPeer::Acknowledge(record));
 }
 
-/// Answers for an operation that nobody shall wait for.
+/// Reports the expected result for an action directly to node `from`, so that the requester does not wait for it.
 pub fn as_expected(cx: &mut Context, from: NodeId, action: &ActionRequest) {
     let (Some((resource, _)), Some(agent)) = (&action.resource, &action.agent) else { return };
     let (key, agent) = (&action.transition_key, agent.clone());
@@ -43,7 +43,7 @@ pub fn ok(cx: &mut Context, from: NodeId, action: &ActionRequest) {
     cx.tell_node(from, ControllerPeer::Acknowledge(record));
 }
 
-/// Tells that a recurring operation has no result and will have none.
+/// Notifies the DC that a recurring operation was cancelled before it produced a result.
 pub fn cancelled(cx: &mut Context, place: &ExecutorPlace, end: &OperationEnd) {
     let Some(dc) = cx.dc.or(cx.ordered_by) else { return };
     let (node, agent, key) = (cx.name_at(place), end.agent.clone(), &end.key);

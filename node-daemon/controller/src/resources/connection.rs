@@ -14,7 +14,7 @@ use crate::task::Task;
 use crate::{attributes, remote};
 
 impl Resources {
-    /// News from a connection of this node.
+    /// Handles an event on one of this node's connections to Pacemaker Remote nodes.
     pub fn remote_event(&mut self, cx: &mut Context, event: RemoteEvent) {
         let RemoteEvent { node, news } = event;
         match news {

@@ -21,20 +21,22 @@ pub(crate) type Entry = Vec<(String, String)>;
 #[derive(Debug, Clone)]
 pub(crate) struct Known {
     pub agent: AgentName,
-    /// Parameters with which it was last started or found running, for its stop.
+    /// The parameters with which the resource was last started or found running; its stop uses them.
     pub started_with: Option<BTreeMap<String, String>>,
-    /// Parameters that will be those if the operation with this key succeeds.
+    /// The key and parameters of a pending operation. If it succeeds, they become the parameters that the resource was
+    /// started with.
     pub asked_with: Option<(String, BTreeMap<String, String>)>,
     pub last: Option<Entry>,
     pub last_failure: Option<Entry>,
     pub recurring: BTreeMap<(String, u32), Entry>,
-    /// Pending operations.
+    /// The resource's pending operations, by action and interval.
     pub pending: BTreeMap<(String, u32), Entry>,
     /// Recurring operations that the executor runs.
     pub active: BTreeSet<(String, u32)>,
-    /// Since when it waits for this node, as the latest request said.
+    /// When the resource was locked to this node by `shutdown-lock`, in epoch seconds, according to the latest request.
     pub lock: Option<i64>,
-    /// Recurring operations to be forgotten once they are cancelled, with the key of the cancellation.
+    /// The recurring operations to remove from the history once they are cancelled, each with the transition key of its
+    /// cancellation.
     pub removing: BTreeMap<(String, u32), Option<String>>,
 }
 
@@ -54,12 +56,12 @@ impl Known {
         }
     }
 
-    /// Whether a single operation has ended or is pending.
+    /// Whether the resource has any completed or pending operation.
     pub fn has_history(&self) -> bool {
         self.last.is_some() || self.last_failure.is_some() || !self.pending.is_empty()
     }
 
-    /// Forgets the operations that have ended. False if there were none.
+    /// Removes the resource's completed operations from the cache. Returns false if there were none.
     pub fn forget_results(&mut self) -> bool {
         let recurring = std::mem::take(&mut self.recurring);
         self.last.take().or(self.last_failure.take()).is_some() || !recurring.is_empty()
@@ -113,7 +115,7 @@ struct Place(BTreeMap<String, Known>);
 pub(crate) struct Places(BTreeMap<ExecutorPlace, Place>);
 
 impl Places {
-    /// The resources known at this place; there may be none.
+    /// The cached history of all resources on the local or remote node `place`, by resource id; it may be empty.
     pub fn of(&mut self, place: &ExecutorPlace) -> &mut BTreeMap<String, Known> {
         if !self.0.contains_key(place) {
             self.0.insert(place.clone(), Place::default());
@@ -121,7 +123,7 @@ impl Places {
         &mut self.0.get_mut(place).expect("just made").0
     }
 
-    /// A resource that is known there.
+    /// The cached history of one resource on the local or remote node `place`.
     pub fn known(&mut self, place: &ExecutorPlace, resource: &str) -> Option<&mut Known> {
         self.0.get_mut(place)?.0.get_mut(resource)
     }
@@ -148,7 +150,7 @@ impl Places {
         known.pending.insert(key, entry);
     }
 
-    /// Nothing more is known of the Pacemaker Remote nodes that are not `kept`.
+    /// Drops the cached history of each Pacemaker Remote node for whose name `kept` returns false.
     pub fn keep(&mut self, kept: impl Fn(&str) -> bool) {
         self.0.retain(|place, _| match place {
             ExecutorPlace::Here => true,
@@ -156,20 +158,20 @@ impl Places {
         });
     }
 
-    /// Nothing more is known of a place.
+    /// Drops the cached history of the local or remote node `place`.
     pub fn forget(&mut self, place: &ExecutorPlace) {
         self.0.remove(place);
     }
 
-    /// The node's `node_state` with the whole history, for a confirmation.
+    /// Builds this node's `node_state` element with its full operation history, for a join confirmation.
     pub fn node_state(&mut self, node: NodeId, name: &str) -> Document {
         self.of(&ExecutorPlace::Here);
         self.0[&ExecutorPlace::Here].node_state(node, name)
     }
 
-    /// What happened on Pacemaker Remote nodes since this node is connected to them, and what is under way on others
-    /// to which it was: for each resource a part of the `node_state` there. The rest of the history the CIB knows: another
-    /// node may have had the connection before.
+    /// Builds `node_state` fragments for Pacemaker Remote nodes, one per resource: all operations since this node
+    /// connected, or only the pending ones if it is no longer connected. Older history is only in the CIB, because
+    /// another node may have hosted the connection before.
     pub fn elsewhere(&self, is_connected: impl Fn(&str) -> bool) -> Vec<Document> {
         let mut found = Vec::new();
         for (place, resources) in &self.0 {
@@ -205,7 +207,7 @@ impl Places {
         })
     }
 
-    /// Whether a resource has an operation that is repeated.
+    /// Whether a resource has a recurring operation on the local or remote node `place`.
     pub fn recurs(&self, place: &ExecutorPlace, resource: &str) -> bool {
         let known = self.0.get(place).and_then(|resources| resources.0.get(resource));
         known.is_some_and(|known| !known.active.is_empty())

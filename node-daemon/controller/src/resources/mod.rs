@@ -23,11 +23,11 @@ pub(crate) struct Resources {
 
 /// What a node tells the DC that has let it in.
 pub(crate) struct Confirmation {
-    /// Its `node_state` with the whole history.
+    /// This node's `node_state` element, with its full operation history.
     pub state: SharedDocument,
-    /// Parts of the `node_state` of Pacemaker Remote nodes.
+    /// Fragments of the `node_state` elements of Pacemaker Remote nodes, with the operations that this node ran there.
     pub remote: Vec<SharedDocument>,
-    /// The Pacemaker Remote nodes to which it is connected.
+    /// The names of the Pacemaker Remote nodes to which this node is connected.
     pub connected: Vec<String>,
 }
 

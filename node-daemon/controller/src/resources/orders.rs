@@ -18,7 +18,8 @@ use crate::task::Task;
 const LONG_DELAY_MS: u64 = 5 * 60 * 1000;
 
 impl Resources {
-    /// The DC wants something executed here, or through this node's connection on a Pacemaker Remote node.
+    /// Handles an action from the DC, to be executed on this node or on a Pacemaker Remote node whose connection this
+    /// node hosts.
     pub fn invoked(
         &mut self,
         cx: &mut Context,
@@ -179,14 +180,15 @@ impl Resources {
         cx.ask_executor(place, request);
     }
 
-    /// Forgets a resource altogether.
+    /// Deletes a resource's operation history on the local or remote node `place`, and unregisters the resource.
     pub fn delete_resource(&mut self, cx: &mut Context, place: &ExecutorPlace, resource: &str) {
         self.forget(cx, place, resource.to_owned());
         let node = cx.name_at(place).to_owned();
         delete_record(cx, &node, resource);
     }
 
-    /// Forgets all resources of a place. Connections to other machines stay.
+    /// Deletes the operation history of all resources on the local or remote node `place`, except connections to
+    /// Pacemaker Remote nodes.
     pub fn delete_all_resources(&mut self, cx: &mut Context, place: &ExecutorPlace) {
         let known = self.places.of(place).iter();
         let all: Vec<String> = known

@@ -1,4 +1,5 @@
-//! A node's side of a refused claim: it reports the refusal, and probes what the DC asks about.
+//! A node's handling of a refused claim (permission to run a resource on a node): it reports the refusal to the DC, and
+//! probes resources at the DC's request.
 
 use cluster_mailbox::{
     ActionRequest, ControllerPeer, ExecutorPlace, Extension, NodeId, Operation, Room,
@@ -13,7 +14,8 @@ use crate::state::State;
 use crate::status::delete_all;
 
 impl Resources {
-    /// The gate has refused an operation. That is no failure of the resource, so nothing is recorded.
+    /// Handles an operation that did not run because its claim (permission to run a resource on a node) was refused.
+    /// This is not a resource failure, so nothing is recorded in the CIB.
     pub fn refused(
         &mut self,
         cx: &mut Context,
@@ -39,8 +41,9 @@ impl Resources {
         cx.tell_node(dc, ControllerPeer::Acknowledge(record));
     }
 
-    /// Forgets the history of a resource, so that the scheduler probes it. If there is none to forget, the scheduler
-    /// does not probe here (`resource-discovery`, `enable-startup-probes`), and the DC's own probe is run.
+    /// Erases a resource's operation history, so that the scheduler probes it again. A resource without history is one
+    /// that the scheduler does not probe on this node (`resource-discovery`, `enable-startup-probes`); the probe action
+    /// that the DC supplied is run instead.
     pub fn reprobe(
         &mut self,
         cx: &mut Context,

@@ -1,4 +1,5 @@
-//! One of each driver. All have a descriptor, a `timeout`, and a `turn` that does not block with a time of zero.
+//! Creates one of each I/O driver for the event loop examples. Each driver has a file descriptor, a `timeout` method,
+//! and a `turn` method that does not block when given a timeout of zero.
 
 use std::collections::BTreeSet;
 use std::net::TcpListener;

@@ -1,7 +1,7 @@
-//! The four drivers in one thread, in three kinds of event loop.
+//! Runs four of the libraries' I/O drivers in one thread, in each of three kinds of event loop.
 //!
-//! `cargo run -p cluster-failover --example loops -- plain`, or `mio` or `tokio`. Each driver does one thing and
-//! prints the result.
+//! Run `cargo run -p cluster-failover --example loops -- plain`, or pass `mio` or `tokio`. Each driver performs one
+//! task and prints the result.
 
 mod drivers;
 mod plain;

@@ -1,4 +1,4 @@
-//! A loop on poll(2).
+//! Runs the example's I/O drivers in an event loop built on poll(2).
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::retry_on_intr;

@@ -1,4 +1,4 @@
-//! A loop on `mio`.
+//! Runs the example's I/O drivers in an event loop built on `mio`.
 
 use std::io::ErrorKind;
 use std::os::fd::AsRawFd;

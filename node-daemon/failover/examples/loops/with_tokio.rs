@@ -1,4 +1,4 @@
-//! A task on `tokio`.
+//! Runs the example's I/O drivers in a `tokio` task.
 
 use std::future::poll_fn;
 use std::io;

@@ -1,4 +1,5 @@
-//! The ledger with the real scheduler and simulated agents. Wrong transitions come from a falsified CIB.
+//! Test scenarios that run the replicated cluster state with the real scheduler and simulated agents. Incorrect
+//! transitions are produced by giving the scheduler a falsified CIB.
 
 use std::sync::Arc;
 use std::time::Duration;

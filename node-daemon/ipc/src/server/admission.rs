@@ -1,7 +1,8 @@
-//! Decides on accept whether a connection is served, so that no other user can lock root out.
+//! Decides at accept time whether to serve a connection, so that other users cannot use up all connections and lock
+//! root out.
 //!
-//! Unprivileged users have a quota, each and all together. A refused client expects its error only after it has sent
-//! its handshake, so its connection waits for that in a small pool of its own.
+//! Unprivileged users have a connection quota, both per user and in total. A refused client reads its error only after
+//! it has sent its handshake, so refused connections wait for the handshake in a small separate pool.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +44,8 @@ impl Admission {
         self.capacity = self.capacity.min(capacity);
     }
 
-    /// Counts a new connection. `is_allowed` is the owner's decision about the client.
+    /// Classifies a new connection and counts it against the connection quotas. `is_allowed` is whether the server's
+    /// access check accepts the client.
     pub fn enter(&mut self, id: ConnectionId, client: Credentials, is_allowed: bool) -> Class {
         let class = self.classify(client.uid, is_allowed);
         match class {
@@ -79,7 +81,7 @@ impl Admission {
         }
     }
 
-    /// The refused connection that must be closed, if too many wait.
+    /// A refused connection to close now, if too many refused connections are waiting to be sent their error.
     pub fn surplus(&self) -> Option<ConnectionId> {
         self.refused.first().copied().filter(|_| self.refused.len() > MAX_REFUSED)
     }

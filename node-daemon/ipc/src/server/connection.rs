@@ -66,7 +66,7 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// `setup` must be non-blocking.
+    /// Creates the state of a newly accepted client connection. The `setup` socket must be non-blocking.
     pub fn new(
         endpoint: usize,
         setup: UnixStream,
@@ -162,7 +162,7 @@ impl Connection {
         self.setup.write_all(&Answer::refusal(errno))
     }
 
-    /// The length of the next message, if there is one; it is in the buffer then.
+    /// Reads the client's next message into `buffer`, and returns its length; `None` if no message is waiting.
     pub fn receive(&mut self, buffer: &mut Vec<u8>) -> io::Result<Option<usize>> {
         match &mut self.state {
             State::Open(channels) => channels.receive(buffer),
@@ -174,10 +174,11 @@ impl Connection {
         }
     }
 
-    /// Sends messages, now or later. Those who share memory are told by [`Connection::tell`].
+    /// Sends messages to the client, or queues them. A shared-memory client is notified only by the next
+    /// [`Connection::tell`].
     ///
     /// # Errors
-    /// When the client is gone or does not read.
+    /// When the client has disconnected, or has too much unread data.
     pub fn send(
         &mut self,
         (channel, packets): (Channel, impl Iterator<Item = Packet>),
@@ -198,10 +199,11 @@ impl Connection {
         }
     }
 
-    /// Writes what waits into shared memory and tells the client of its events. Gives what came of it.
+    /// For a shared-memory client, writes the queued messages to its ring buffers and notifies it of new events.
+    /// Returns whether all, some or none of the queued messages could be written.
     ///
     /// # Errors
-    /// When the client is gone.
+    /// When the client has disconnected.
     pub fn tell(&mut self) -> io::Result<Told> {
         match &mut self.state {
             State::Sharing(rings) => rings.tell(&mut self.setup),
@@ -209,7 +211,7 @@ impl Connection {
         }
     }
 
-    /// Bytes that it has not read yet.
+    /// The number of bytes queued for the client that it has not read yet.
     pub fn held(&self) -> usize {
         match &self.state {
             State::Open(channels) => channels.held(),
@@ -218,7 +220,8 @@ impl Connection {
         }
     }
 
-    /// Errors mean that the client is gone, or has unread events that wake it.
+    /// Shuts down the connection and wakes the client so that it notices. Errors are ignored: they mean that the client
+    /// is gone, or has unread events that will wake it anyway.
     pub fn hang_up(&mut self) {
         let _ = self.setup.shutdown(std::net::Shutdown::Both);
         if let State::Open(channels) = &mut self.state {
@@ -226,7 +229,7 @@ impl Connection {
         }
     }
 
-    /// Takes its sockets from a registry.
+    /// Deregisters the connection's sockets from the `mio` registry.
     pub fn deregister(&self, registry: &Registry) {
         // Closing them would do the same.
         let _ = registry.deregister(&mut SourceFd(&self.setup.as_raw_fd()));

@@ -1,4 +1,4 @@
-//! A connection's messages over datagram sockets.
+//! Carries the messages of one client connection over Unix datagram sockets.
 
 use std::fs::OpenOptions;
 use std::io::{self, IoSliceMut, Write};
@@ -35,7 +35,8 @@ pub(super) struct Datagrams {
 }
 
 impl Datagrams {
-    /// Makes the sockets of a client; the members of `group` may open its control file, too.
+    /// Creates the datagram sockets and the control file for a client. Members of `group` may also open the control
+    /// file.
     pub fn open(
         endpoint: &str,
         (client, number): (Credentials, i32),
@@ -94,13 +95,13 @@ impl Datagrams {
         }
     }
 
-    /// Has the loop tell when what waits can be sent.
+    /// Registers with `mio` for a writability event while messages are queued for the client.
     pub fn attend(&mut self, registry: &Registry, token: Token) -> io::Result<()> {
         self.response.attend(registry, token)?;
         self.event.attend(registry, Token(token.0 + 1))
     }
 
-    /// Bytes that the client has not read yet.
+    /// The number of bytes queued for the client that it has not read yet.
     pub fn held(&self) -> usize {
         self.response.held() + self.event.held()
     }
@@ -117,7 +118,8 @@ impl Datagrams {
         self.event.flush()
     }
 
-    /// Reads one datagram of the client into the buffer; those of anybody else are dropped.
+    /// Reads one datagram from the client into `buffer`, and returns its length. Datagrams from any other sender are
+    /// dropped.
     pub fn receive(&self, buffer: &mut Vec<u8>) -> io::Result<Option<usize>> {
         if buffer.len() < self.size {
             buffer.resize(self.size, 0);

@@ -17,7 +17,8 @@ const DIRECTORIES: &str = "/dev/shm";
 pub(super) struct Directory(PathBuf);
 
 impl Directory {
-    /// Makes a directory whose name nobody can foresee; `number` is that of the connection's descriptor.
+    /// Creates a directory with an unpredictable name for one client connection. `number` is the connection's file
+    /// descriptor.
     pub fn new(client: Credentials, number: i32) -> io::Result<Directory> {
         let own = std::process::id();
         loop {
@@ -32,7 +33,7 @@ impl Directory {
         }
     }
 
-    /// The path of a file in it, as text for the handshake.
+    /// The path of the named file in the connection's directory, as a string for the handshake answer.
     pub fn file(&self, name: &str) -> String {
         format!("{}/{name}", self.0.display())
     }

@@ -50,7 +50,7 @@ const STRIDE: usize = 4;
 pub struct ConnectionId(usize);
 
 impl ConnectionId {
-    /// The number, which no other connection of the same server gets.
+    /// The connection id as a number, unique among all connections of one server.
     pub fn number(self) -> u64 {
         self.0 as u64
     }
@@ -244,8 +244,8 @@ impl Transport {
         unknown.chain(self.accept_again).chain(behind).min()
     }
 
-    /// Admits a client, and returns its maximum message size. Members of `group` may use the connection of a client
-    /// that is not root.
+    /// Admits a client, and returns its maximum message size in bytes. Unless the client is root, members of `group`
+    /// also get access to the connection's files.
     pub fn admit(&mut self, id: ConnectionId, group: Option<Gid>) -> Option<usize> {
         let token = self.token(id);
         let (connection, registry) = (self.connections.get_mut(&id)?, self.registry.as_ref()?);
@@ -358,7 +358,7 @@ impl Transport {
         }
     }
 
-    /// Bytes that a client has not read yet.
+    /// The number of bytes queued for the client that it has not read yet.
     pub fn held(&self, id: ConnectionId) -> usize {
         self.connections.get(&id).map_or(0, Connection::held)
     }
@@ -376,7 +376,8 @@ impl Transport {
         }
     }
 
-    /// Closes a connection and wakes its client. With datagrams, libqb otherwise notices at its next request only.
+    /// Closes a connection and wakes its client. Without the wake-up, a libqb client that uses datagram sockets would
+    /// notice only at its next request.
     pub fn hang_up(&mut self, id: ConnectionId) {
         if let Some(connection) = self.connections.get_mut(&id) {
             connection.hang_up();

@@ -27,18 +27,18 @@ pub(super) struct Outbox {
 }
 
 impl Outbox {
-    /// A socket with an address of its own. It is connected to `peer` when first used, for the peer binds
-    /// its own in the meantime.
+    /// Creates the send queue with a socket bound to `own`. The socket connects to `peer` only on first use, because
+    /// the client has not bound that address yet.
     pub fn new(own: &SocketAddr, peer: SocketAddr) -> io::Result<Outbox> {
         let socket = UnixDatagram::bind_addr(own)?;
         socket.set_nonblocking(true)?;
         Ok(Outbox { socket, peer: Some(peer), waiting: VecDeque::new(), bytes: 0, watched: false })
     }
 
-    /// Sends frames, or keeps them until they can be sent.
+    /// Sends frames to the client, or queues them until the socket is writable.
     ///
     /// # Errors
-    /// When the client is gone, or too much waits.
+    /// When the client has disconnected, or the queue is full.
     pub fn send(&mut self, frames: Vec<Vec<u8>>) -> io::Result<()> {
         self.bytes += frames.iter().map(Vec::len).sum::<usize>();
         self.waiting.extend(frames);

@@ -1,4 +1,4 @@
-//! A connection's messages in shared memory.
+//! Carries the messages of one client connection over shared-memory ring buffers.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -73,8 +73,8 @@ impl Queue {
 }
 
 impl Rings {
-    /// Makes the rings of a client, to whom they belong from then on. It is cut off when more than `most` bytes
-    /// wait for it.
+    /// Creates the ring buffers for a client, and makes the client their owner. The client is disconnected when more
+    /// than `most` bytes are queued for it.
     pub fn open(
         endpoint: &str,
         (client, number): (Credentials, i32),
@@ -106,7 +106,7 @@ impl Rings {
         }
     }
 
-    /// Bytes that the client has not read yet.
+    /// The number of bytes queued for the client that it has not read yet.
     pub fn held(&self) -> usize {
         self.responses.bytes + self.events.bytes
     }
@@ -128,8 +128,8 @@ impl Rings {
         Ok(())
     }
 
-    /// Writes what waits, as far as there is room, and tells the client of its events: with one byte for each, for it
-    /// waits at the socket.
+    /// Writes as many queued messages as fit into the ring buffers. Then notifies the client by writing one byte per
+    /// event to the `setup` socket, which the client polls.
     pub fn tell(&mut self, setup: &mut UnixStream) -> io::Result<Told> {
         let (answers, events) = (self.responses.flush()?, self.events.flush()?);
         self.untold += events;
@@ -150,7 +150,7 @@ impl Rings {
         })
     }
 
-    /// The next request.
+    /// Reads the client's next request from the request ring buffer, if there is one.
     pub fn receive(&mut self) -> io::Result<Option<Vec<u8>>> {
         // Who does not read answers gets no more.
         if !self.responses.waiting.is_empty() {

@@ -9,7 +9,7 @@ use crate::SharedDocument;
 /// A request to the attribute manager.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct AttributesRequest {
-    /// The request id, echoed in the answer; 0 requests no answer.
+    /// The request id, echoed in the answer. Pass 0 if no answer is wanted.
     pub token: u64,
     /// A message of the attribute protocol.
     pub message: SharedDocument,
@@ -40,26 +40,26 @@ pub struct WrittenValue {
 /// An answer of the attribute manager.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AttributesAnswer {
-    /// The request has reached its sync point.
+    /// The request has been applied as far as its sync point requires: on the local node, or on all nodes.
     Accepted {
-        /// The request's token.
+        /// The id of the request that this message answers.
         token: u64,
     },
-    /// The request did not reach its sync point in time.
+    /// The request timed out before it was applied on all nodes that its sync point (`local` or `cluster`) requires.
     TimedOut {
-        /// The request's token.
+        /// The id of the request that this message answers.
         token: u64,
     },
     /// The request was rejected, for example because it is invalid.
     Refused {
-        /// The request's token.
+        /// The id of the request that this message answers.
         token: u64,
         /// What is wrong with the request.
         reason: String,
     },
     /// Answer to a query for one attribute.
     Values {
-        /// The request's token.
+        /// The id of the request that this message answers.
         token: u64,
         /// The attribute's name, if the attribute is known.
         name: Option<String>,
@@ -75,6 +75,6 @@ pub enum AttributesAnswer {
 pub enum AttributesPeer {
     /// A message of the attribute protocol.
     Message(SharedDocument),
-    /// A ballot in the election of the attribute writer.
+    /// A ballot in the election of the attribute writer, the node that writes transient attributes to the CIB.
     Ballot(ElectionBallot),
 }

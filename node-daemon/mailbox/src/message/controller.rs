@@ -13,7 +13,7 @@ use crate::{Certificate, NodeId, SharedDocument};
 pub struct ElectionBallot(pub Vec<(String, String)>);
 
 impl ElectionBallot {
-    /// The ballot in the form in which it is sent.
+    /// Converts an election ballot to its wire format.
     pub fn new(ballot: &quorum::election::Ballot) -> ElectionBallot {
         let attributes = ballot.to_attributes();
         ElectionBallot(
@@ -45,18 +45,18 @@ pub struct JoinGeneration {
     pub certificate: Certificate,
     /// `admin_epoch`, `epoch`, `num_updates`; compared in that order.
     pub version: [i64; 3],
-    /// The schema that its CIB conforms to (`validate-with`).
+    /// The schema that the joining node's CIB conforms to (`validate-with`).
     pub schema: Option<String>,
 }
 
 /// Names the agent of a resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AgentName {
-    /// Standard, such as `ocf`.
+    /// The resource agent's standard, such as `ocf`.
     pub class: String,
-    /// Provider, for standards that have them.
+    /// The resource agent's provider, such as `heartbeat`, if its standard has providers.
     pub provider: Option<String>,
-    /// Type, such as `IPaddr2`.
+    /// The resource agent's type, such as `IPaddr2`.
     pub kind: String,
 }
 
@@ -66,13 +66,14 @@ impl AgentName {
         self.class == "stonith"
     }
 
-    /// Whether this is the agent of connections to Pacemaker Remote nodes.
+    /// Whether this agent is `ocf:pacemaker:remote`, which manages the connection to a Pacemaker Remote node.
     pub fn is_connection(&self) -> bool {
         is_connection(&self.class, self.provider.as_deref(), &self.kind)
     }
 }
 
-/// Whether the agent of this class, provider and kind is that of connections to Pacemaker Remote nodes.
+/// Whether class, provider and type name `ocf:pacemaker:remote`, the agent that manages the connection to a Pacemaker
+/// Remote node.
 pub fn is_connection(class: &str, provider: Option<&str>, kind: &str) -> bool {
     class.eq_ignore_ascii_case("ocf")
         && provider.is_some_and(|provider| provider.eq_ignore_ascii_case("pacemaker"))
@@ -84,13 +85,14 @@ pub fn is_connection(class: &str, provider: Option<&str>, kind: &str) -> bool {
 pub struct ActionRequest {
     /// Name of the task, such as `start`.
     pub operation: String,
-    /// The node it is for; a remote node may be reached through another.
+    /// The name of the node on which the action runs. For a Pacemaker Remote node, the request is sent to the cluster
+    /// node that hosts the connection.
     pub on_node: String,
     /// The resource's id, and its alternative id if it has one.
     pub resource: Option<(String, Option<String>)>,
     /// The agent that implements the resource.
     pub agent: Option<AgentName>,
-    /// Parameters and meta-attributes.
+    /// The resource parameters and meta-attributes to pass to the agent.
     pub attributes: BTreeMap<String, String>,
     /// Identifies the action and its transition.
     pub transition_key: String,
@@ -105,19 +107,19 @@ impl ActionRequest {
     }
 }
 
-/// One history entry with the resource it belongs to.
+/// One operation history entry (`lrm_rsc_op`), with the resource that it belongs to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistoryRecord {
     /// Id of the resource.
     pub resource: String,
-    /// The agent that implements it.
+    /// The agent that implements the resource.
     pub agent: AgentName,
-    /// Attributes of the `lrm_rsc_op` in their order.
+    /// The XML attributes of the `lrm_rsc_op` history entry, as ordered name-value pairs.
     pub entry: Vec<(String, String)>,
 }
 
 impl HistoryRecord {
-    /// The value of one attribute of the entry.
+    /// The value of one XML attribute of this operation history entry.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.entry.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
     }
@@ -131,8 +133,8 @@ pub enum Services {
     None,
     /// Resources are running. If the node is lost, it must be fenced before they start elsewhere.
     Running,
-    /// Resources are running that the node leaves behind or that the CIB does not show. Unless it reports otherwise
-    /// before it exits, the node must be fenced, even after a shutdown request.
+    /// The node is running resources that it will not stop before it exits, or that the CIB does not show. It must be
+    /// fenced when it leaves, even after a shutdown request, unless it reports another state first.
     Abandoned,
 }
 
@@ -157,7 +159,7 @@ pub enum RemoteState {
 pub enum ControllerPeer {
     /// Announces the sender's state and its DC; sent when the controllers' group membership changes.
     Hello {
-        /// The sender's DC, which may be the sender itself.
+        /// The node that the sender regards as the DC, which may be the sender itself.
         dc: Option<NodeId>,
         /// Whether the sender is waiting for a DC.
         pending: bool,
@@ -166,29 +168,29 @@ pub enum ControllerPeer {
     },
     /// A vote, or the answer to one, in the election of the DC.
     Ballot(ElectionBallot),
-    /// A node wants to join.
+    /// The sending controller asks the DC for a join offer.
     JoinAnnounce,
-    /// The DC offers membership.
+    /// The DC invites a node's controller to join; the first step of the join protocol.
     JoinOffer {
         /// The join round (join id); answers to earlier rounds are ignored.
         round: u32,
         /// The DC is shutting down.
         leaving: bool,
-        /// The DC's feature set.
+        /// The DC's CRM feature set version.
         feature_set: String,
     },
-    /// A node accepts the offer.
+    /// A node answers the DC's join offer by requesting to join.
     JoinRequest {
-        /// The round of the offer.
+        /// The join round (join id) of the DC's offer that this message follows from.
         round: u32,
-        /// The node's feature set.
+        /// The joining node's CRM feature set version.
         feature_set: String,
         /// The version of the node's CIB.
         generation: JoinGeneration,
     },
     /// The DC accepts or rejects a node's join request.
     JoinResult {
-        /// The round of the offer.
+        /// The join round (join id) of the DC's offer that this message follows from.
         round: u32,
         /// Whether the join request was accepted.
         accepted: bool,
@@ -197,18 +199,19 @@ pub enum ControllerPeer {
     },
     /// A node confirms its join and reports its `node_state`.
     JoinConfirm {
-        /// The round of the offer.
+        /// The join round (join id) of the DC's offer that this message follows from.
         round: u32,
         /// The `node_state` with the history of the node's resources.
         state: SharedDocument,
-        /// Operation history of Pacemaker Remote nodes, as fragments of each one's `node_state`: all operations since
-        /// the sender connected, and those still pending on nodes to which it is no longer connected.
+        /// The operation history of Pacemaker Remote nodes, as fragments of their `node_state` elements. For a
+        /// connected remote node it has all operations since the sender connected; for a disconnected one, only the
+        /// operations that are still pending.
         remote: Vec<SharedDocument>,
         /// The Pacemaker Remote nodes to which the sender is connected. An operation that the CIB shows as pending
         /// there, but that is not in `remote`, was started by another node and its result will never arrive.
         connected: Vec<String>,
     },
-    /// The DC wants an action executed.
+    /// The DC instructs a node's controller to execute an action of a transition.
     Invoke(ActionRequest),
     /// An action result that is sent directly to the requester instead of being recorded in the CIB.
     Acknowledge(HistoryRecord),
@@ -225,7 +228,7 @@ pub enum ControllerPeer {
     },
     /// Pacemaker Remote nodes that enter (true) or leave (false) maintenance.
     RemoteMaintenance(Vec<(String, bool)>),
-    /// A request of a client, passed on.
+    /// A client request, forwarded to the controller of another node.
     Request(Box<ControllerRequest>),
     /// Remove a node from the peer cache.
     Forget {
@@ -272,9 +275,9 @@ pub enum ControllerRequest {
     NodeInfo {
         /// The request id, echoed in the answer.
         token: u64,
-        /// Id of the node, if the client gives it.
+        /// The id of the node that the request is about, if the client specified one.
         id: Option<NodeId>,
-        /// Its name; the local node if neither is given.
+        /// The name of the node to query. If neither id nor name is given, the local node is queried.
         name: Option<String>,
     },
     /// List all nodes that the controller knows.
@@ -290,7 +293,7 @@ pub enum ControllerRequest {
         node: String,
         /// Id of the resource.
         resource: String,
-        /// The agent that implements it.
+        /// The agent that implements the resource.
         agent: Option<AgentName>,
     },
     /// Mark a resource as failed on a node.
@@ -301,7 +304,7 @@ pub enum ControllerRequest {
         node: String,
         /// Id of the resource.
         resource: String,
-        /// The agent that implements it.
+        /// The agent that implements the resource.
         agent: Option<AgentName>,
     },
     /// Erase the operation history of all resources on a node, so that they are probed again.
@@ -313,19 +316,19 @@ pub enum ControllerRequest {
     },
     /// Remove an offline node from the peer cache.
     ForgetNode {
-        /// Id of the node, if the client gives it.
+        /// The id of the node that the request is about, if the client specified one.
         id: Option<NodeId>,
-        /// Name of the node, if the client gives it.
+        /// The name of the node to remove, if the client specified one.
         name: Option<String>,
     },
     /// Shut down gracefully and leave the cluster.
     Shutdown,
 }
 
-/// A node in a listing.
+/// One node in the controller's answer to a node query or node list request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerListing {
-    /// Its id, as the CIB has it.
+    /// The node's id in the CIB.
     pub id: String,
     /// Name of the node.
     pub name: String,
@@ -333,43 +336,43 @@ pub struct PeerListing {
     pub member: bool,
     /// Whether the node's controller is running and in the controllers' process group.
     pub online: bool,
-    /// A Pacemaker Remote node.
+    /// Whether the node is a Pacemaker Remote node.
     pub is_remote: bool,
 }
 
-/// The controller's answer.
+/// The controller's answer to a client request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ControllerAnswer {
     /// Answer to a ping.
     State {
-        /// The request's token.
+        /// The id of the request that this message answers.
         token: u64,
         /// The node whose controller state is reported.
         node: String,
         /// The controller state, as `crmadmin -S` prints it.
         state: String,
-        /// The name of that controller's DC.
+        /// The name of the DC, as known to the controller that was pinged.
         dc: Option<String>,
     },
-    /// Answer to a question about one node.
+    /// The answer to a query for one node's id, name and membership state.
     Node {
-        /// The request's token.
+        /// The id of the request that this message answers.
         token: u64,
         /// The node; `None` if it is unknown.
         node: Option<PeerListing>,
         /// Whether the local partition has quorum.
         quorate: bool,
     },
-    /// Answer to a question about all nodes.
+    /// The answer to a request to list all nodes.
     Nodes {
-        /// The request's token.
+        /// The id of the request that this message answers.
         token: u64,
         /// The nodes that the controller knows.
         nodes: Vec<PeerListing>,
     },
     /// The request was carried out, or failed.
     Done {
-        /// The request's token.
+        /// The id of the request that this message answers.
         token: u64,
         /// Success, or the reason for the failure.
         result: Result<(), String>,

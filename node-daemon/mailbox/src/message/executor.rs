@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{AgentName, ExecutorPlace, HiddenValues};
 
-/// An operation to run.
+/// A resource operation, such as a start or monitor, for the executor to run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
     /// Id of the resource.
@@ -21,13 +21,13 @@ pub struct Operation {
     pub timeout_ms: u64,
     /// The delay before the operation starts, in milliseconds.
     pub start_delay_ms: u64,
-    /// Parameters and meta-attributes.
+    /// The resource parameters and meta-attributes to pass to the agent.
     pub parameters: HiddenValues,
     /// The transition key, echoed in the result.
     pub key: String,
 }
 
-/// An alert to send.
+/// A request to run an alert agent for one cluster event.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AlertRun {
     /// Id of the alert, for logs.
@@ -71,14 +71,15 @@ pub enum ExecutorRequest {
     /// Report completed and pending operations, so that a restarted controller can recover the state of running
     /// resources.
     Recall,
-    /// A barrier: the value is echoed back after the acceptances of all earlier requests.
+    /// An ordering barrier: the executor echoes this value after it has reported the acceptance of all earlier
+    /// requests.
     Echo(u32),
 }
 
-/// An operation that was accepted.
+/// The executor's report that it has accepted a resource operation, which is now queued or running.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Acceptance {
-    /// The resource that it acts on.
+    /// The id of the operation's resource.
     pub resource: String,
     /// The agent that implements the resource.
     pub agent: AgentName,
@@ -91,7 +92,7 @@ pub struct Acceptance {
 /// The result of an operation, with the history entries to record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperationEnd {
-    /// The resource that it acted on.
+    /// The id of the operation's resource.
     pub resource: String,
     /// The agent that implements the resource.
     pub agent: AgentName,
@@ -99,13 +100,13 @@ pub struct OperationEnd {
     pub action: String,
     /// The interval of the operation, in milliseconds.
     pub interval_ms: u32,
-    /// The transition key of the request.
+    /// The transition key with which the operation was requested.
     pub key: String,
     /// The executor's call id.
     pub call: u32,
     /// OCF exit code.
     pub exit: i32,
-    /// Execution status, by its number in the CIB.
+    /// The operation's execution status, as the numeric `op-status` of the CIB.
     pub status: i32,
     /// The agent's exit reason.
     pub reason: Option<String>,
@@ -115,7 +116,7 @@ pub struct OperationEnd {
     pub exec_ms: u64,
     /// The operation's timeout in milliseconds.
     pub timeout_ms: u64,
-    /// What to record: attributes of `lrm_rsc_op` elements.
+    /// The history entries to record in the CIB, each as the XML attributes of one `lrm_rsc_op` element.
     pub entries: Vec<Vec<(String, String)>>,
 }
 
@@ -135,15 +136,15 @@ pub enum ExecutorEvent {
         /// The interval of the operation, in milliseconds.
         interval_ms: u32,
     },
-    /// Answer to [`ExecutorRequest::Recall`].
+    /// The executor's completed and pending operations, in answer to [`ExecutorRequest::Recall`].
     Recalled {
-        /// The results that are still relevant, in order of completion.
+        /// The results of completed operations that later results have not superseded, in order of completion.
         ended: Vec<OperationEnd>,
-        /// The pending operations and their nodes. Those on Pacemaker Remote nodes will get no result, because the
-        /// connections are dropped.
+        /// The pending operations, each with the node on which it runs. Operations on Pacemaker Remote nodes will get
+        /// no result, because the executor drops those connections when it answers.
         under_way: Vec<(ExecutorPlace, Acceptance)>,
     },
-    /// Answer to [`ExecutorRequest::Echo`].
+    /// The echo of an [`ExecutorRequest::Echo`] barrier: all earlier requests have been acknowledged.
     Echo(u32),
     /// A resource was unregistered.
     Unregistered {

@@ -1,7 +1,8 @@
-//! The envelope for all messages that are newer than [`Body`].
+//! Messages that were added after [`Body`], the enum of messages between subsystems, was released.
 //!
-//! `Body` is exhaustive and encoded by position, so it cannot grow. An extension travels in its only opaque variant,
-//! [`Body::FencerPeer`], as a marker, a format version and the encoded value. No fencer message has that marker.
+//! `Body` is exhaustive and encoded by position, so it cannot get new variants. A new message is therefore wrapped in
+//! the only opaque variant, [`Body::FencerPeer`], as a marker, a format version and the encoded value. No real fencer
+//! message has that marker.
 
 use cluster_tenure::Refusal;
 use serde::{Deserialize, Serialize};
@@ -14,7 +15,7 @@ const MARKER: &[u8] = b"\0EXT";
 /// Changes only if an existing variant changes. A new variant goes to the end, and older nodes ignore it.
 const VERSION: u8 = 1;
 
-/// A message between the daemon's own subsystems.
+/// A message between the daemon's subsystems that is not a variant of [`Body`], because that enum cannot grow.
 #[doc(hidden)]
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -25,54 +26,65 @@ pub enum Extension {
     SubsystemDown(Room),
     /// From messaging: this subsystem of the local node receives messages from now on.
     SubsystemUp(Room),
-    /// From messaging, ahead of the group view: these nodes' processes have exited, but the nodes are still in the ring.
+    /// From the messaging subsystem: the processes on these nodes have exited, but the nodes are still cluster members.
+    /// Sent before the corresponding process group membership change.
     PeersExited(Vec<NodeId>),
-    /// To messaging: a request about tenures or claims.
+    /// To the messaging subsystem: a request about tenures (periods in which a node may be running resources) and
+    /// claims (permissions to run a resource on a node).
     TenureRequest(TenureRequest),
-    /// From messaging: an event about tenures or claims.
+    /// From the messaging subsystem: an event about tenures (periods in which a node may be running resources) and
+    /// claims (permissions to run a resource on a node).
     TenureEvent(TenureEvent),
-    /// From the DC to a controller: an action that needs a claim.
+    /// From the DC to a controller: execute an action that first needs a claim (permission to run a resource on a
+    /// node).
     Invoke {
-        /// As in `ControllerPeer::Invoke`.
+        /// The transition action to execute, as in `ControllerPeer::Invoke`.
         action: ActionRequest,
-        /// The conditions for granting the claim.
+        /// The conditions under which the cluster grants the claim (permission to run a resource on a node).
         terms: Terms,
     },
-    /// From the controller to the executor: an operation that needs a claim.
+    /// From the controller to the executor: run an operation that first needs a claim (permission to run a resource on
+    /// a node).
     Execute {
-        /// Where it is to run.
+        /// The node on which the operation is to run.
         place: ExecutorPlace,
-        /// As in `ExecutorRequest::Execute`.
+        /// The resource operation to run, as in `ExecutorRequest::Execute`.
         operation: Operation,
-        /// The conditions for granting the claim.
+        /// The conditions under which the cluster grants the claim (permission to run a resource on a node).
         terms: Terms,
     },
-    /// From the executor to the controller: an operation did not get its claim, and has not run.
+    /// From the executor to the controller: an operation did not run, because its claim (permission to run a resource
+    /// on a node) was refused.
     OperationRefused {
-        /// Where it was to run.
+        /// The node on which the refused operation was to run.
         place: ExecutorPlace,
-        /// The operation.
+        /// The resource operation that was refused.
         operation: Operation,
-        /// The reason.
+        /// Why the cluster refused permission to run the resource.
         refusal: Refusal,
     },
-    /// From a controller to the DC: an action did not get its claim, and has not run.
+    /// From a controller to the DC: an action did not run, because its claim (permission to run a resource on a node)
+    /// was refused.
     ActionRefused {
         /// The action's transition key.
         key: String,
-        /// The reason.
+        /// Why the cluster refused permission to run the resource.
         refusal: Refusal,
     },
-    /// From the DC to a controller: find out whether a claimed resource is running.
+    /// From the DC to a controller: probe a resource, to check whether the node's claim (permission to run it) is
+    /// stale.
     Reprobe {
-        /// Names the node and the resource.
+        /// The probe action, which identifies the node and the resource to check.
         probe: ActionRequest,
-        /// Whether `probe` itself may be run, if the scheduler does not probe there.
+        /// Whether the controller may execute `probe` directly, for a node on which the scheduler would not schedule a
+        /// probe.
         may_run: bool,
     },
-    /// From any node's messaging to all controllers: claims of this cluster node were released by force.
+    /// From the messaging subsystem of any node to all controllers: claims (permissions to run resources) of this
+    /// cluster node were forcibly released.
     ClaimsRevoked(NodeId),
-    /// To and from messaging: a message of `cluster-incident` about the record of events.
+    /// To and from the messaging subsystem: an encoded message of the `cluster-incident` crate about the cluster event
+    /// log.
     Events(Vec<u8>),
 }
 
@@ -84,7 +96,7 @@ impl From<Extension> for Body {
 }
 
 impl Body {
-    /// The extension that this body carries, if it is one.
+    /// Decodes the [`Extension`] message that this body wraps; `None` for any other body.
     #[doc(hidden)]
     pub fn extension(&self) -> Option<Extension> {
         let Body::FencerPeer(bytes) = self else { return None };

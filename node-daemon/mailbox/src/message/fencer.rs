@@ -4,12 +4,12 @@ use serde::{Deserialize, Serialize};
 
 use super::HiddenValues;
 
-/// How to fence.
+/// A fencing action: `off`, `reboot` or `on`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FenceVerb {
     /// Power the node off, or cut off its access to shared resources.
     Off,
-    /// Power-cycle the node, or cut it off and then let it return.
+    /// Reboot the node by power-cycling it, or by cutting off its access and then restoring it.
     Reboot,
     /// Power the node on, or unfence it.
     On,
@@ -25,7 +25,7 @@ impl FenceVerb {
         }
     }
 
-    /// Reads the name of an action.
+    /// Parses the name of a fencing action: `off`, `reboot` or `on`.
     pub fn from_name(name: &str) -> Option<FenceVerb> {
         [FenceVerb::Off, FenceVerb::Reboot, FenceVerb::On]
             .into_iter()
@@ -51,17 +51,17 @@ pub enum FencingTask {
     Fence {
         /// The node's name.
         target: String,
-        /// What to do with the node.
+        /// The fencing action to perform on the target node.
         action: FenceVerb,
-        /// The timeout in seconds, for devices that have none configured.
+        /// The fencing timeout in seconds, used for fence devices that have no timeout of their own.
         timeout_s: u32,
         /// The fencing delay in seconds; a negative value also disables the devices' configured delays.
         delay_s: i32,
         /// Succeed without fencing if the same action succeeded within this many seconds.
         tolerance_s: u32,
-        /// The node may fence itself.
+        /// Whether the target node may execute its own fencing.
         allow_self: bool,
-        /// The node is given by its id in the cluster.
+        /// Whether the target is specified by node id instead of by name.
         by_id: bool,
     },
     /// An administrator confirms manually that the node is off.
@@ -69,58 +69,58 @@ pub enum FencingTask {
         /// The node's name.
         target: String,
     },
-    /// Register a device and check that it responds.
+    /// Register a fence device and check that it responds.
     StartDevice {
-        /// Id of the device.
+        /// The id of the fence device.
         device: String,
-        /// Name of its fence agent.
+        /// The name of the device's fence agent.
         agent: String,
-        /// Parameters for the cluster and for the agent.
+        /// The fence device's parameters: both those that the fencer interprets and those for the fence agent.
         parameters: HiddenValues,
-        /// The timeout in seconds.
+        /// The timeout for the fence device's action, in seconds.
         timeout_s: u32,
     },
     /// Register a device without checking it.
     RegisterDevice {
-        /// Id of the device.
+        /// The id of the fence device.
         device: String,
-        /// Name of its fence agent.
+        /// The name of the device's fence agent.
         agent: String,
-        /// Parameters for the cluster and for the agent.
+        /// The fence device's parameters: both those that the fencer interprets and those for the fence agent.
         parameters: HiddenValues,
         /// Whether the device provides unfencing.
         unfences: bool,
     },
     /// Unregister a device that a client registered.
     StopDevice {
-        /// Id of the device.
+        /// The id of the fence device.
         device: String,
     },
     /// Run a read-only action of a device: monitor, list or status.
     AskDevice {
-        /// Id of the device.
+        /// The id of the fence device.
         device: String,
-        /// The read-only action.
+        /// The read-only action to run on the fence device: monitor, list or status.
         question: DeviceQuestion,
-        /// The timeout in seconds.
+        /// The timeout for the fence device's action, in seconds.
         timeout_s: u32,
     },
-    /// Add devices to a topology level.
+    /// Add fence devices to a fencing topology level.
     AddLevel {
-        /// Id of the level.
+        /// The id of the fencing topology level.
         id: String,
-        /// The nodes that the level is for.
+        /// The target nodes to which the fencing topology level applies.
         target: Option<LevelTarget>,
-        /// The index of the level, 1 to 9.
+        /// The index of the fencing topology level, 1 to 9.
         index: u32,
-        /// Devices in the order in which they must succeed.
+        /// The fence devices of the topology level, in execution order. All must succeed.
         devices: Vec<String>,
     },
     /// Remove a topology level.
     RemoveLevel {
-        /// The nodes of the level.
+        /// The target nodes to which the fencing topology level applies.
         target: LevelTarget,
-        /// The index of the level; 0 for all levels.
+        /// The index of the fencing topology level to remove; 0 for all levels.
         index: u32,
     },
     /// List the devices that can fence a node, or all devices.
@@ -160,11 +160,11 @@ pub enum LevelTarget {
     Node(String),
     /// Nodes whose name matches this regular expression.
     Pattern(String),
-    /// Nodes with an attribute of this value.
+    /// Nodes that have a given node attribute with a given value.
     Attribute {
         /// Name of the attribute.
         name: String,
-        /// The value it must have.
+        /// The value that the node attribute must have for the fencing level to apply.
         value: String,
     },
 }
@@ -172,9 +172,9 @@ pub enum LevelTarget {
 /// A device that the fencer knows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FenceDevice {
-    /// Id of the device.
+    /// The id of the fence device.
     pub id: String,
-    /// Name of its fence agent.
+    /// The name of the device's fence agent.
     pub agent: String,
     /// Whether the device has responded since it was registered.
     pub verified: bool,
@@ -202,11 +202,11 @@ pub struct FencingResult {
     pub ok: bool,
     /// Whether no device can fence the target, so that retrying is pointless.
     pub no_device: bool,
-    /// Exit status of the agent, or one that stands for the failure.
+    /// The fence agent's exit status, or a substitute code if the request failed without one.
     pub exit: i32,
     /// The execution status, as numbered in Pacemaker's protocol.
     pub status: i32,
-    /// Why it failed, in one line.
+    /// A one-line reason why the fencing request failed.
     pub reason: Option<String>,
     /// The output of the fence agent.
     pub output: String,
@@ -234,7 +234,7 @@ impl FencingResult {
     }
 }
 
-/// A completed or pending fencing operation.
+/// One entry of the fencing history: a completed or pending fencing operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FencingRecord {
     /// Id of the operation.
@@ -245,9 +245,9 @@ pub struct FencingRecord {
     pub action: String,
     /// The node whose fencer coordinates the operation.
     pub origin: String,
-    /// The node whose fencer ran the device.
+    /// The node that executed the fence agent.
     pub delegate: Option<String>,
-    /// Name of the client that asked for it.
+    /// The name of the client that requested the fencing.
     pub client: String,
     /// The state of the operation, as numbered in Pacemaker's protocol.
     pub state: u8,
@@ -257,33 +257,33 @@ pub struct FencingRecord {
     pub result: Option<FencingResult>,
 }
 
-/// The fencer's answer.
+/// The fencer's answer to a client request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FenceAnswer {
     /// The request has completed.
     Ended {
-        /// The request's token.
+        /// The id of the request that this message answers.
         token: u64,
         /// The result of the request.
         result: FencingResult,
     },
     /// Updates the timeout of a pending request.
     MayTake {
-        /// The request's token.
+        /// The id of the request that this message answers.
         token: u64,
-        /// Seconds from now.
+        /// The new timeout of the pending fencing request, in seconds from now.
         seconds: u32,
     },
-    /// Answer to [`FencingTask::ListDevices`].
+    /// The fence devices that [`FencingTask::ListDevices`] asked for.
     Devices {
-        /// The request's token.
+        /// The id of the request that this message answers.
         token: u64,
-        /// The devices, in the order in which they would be tried.
+        /// The matching fence devices, in the order in which the fencer would try them.
         devices: Vec<FenceDevice>,
     },
-    /// Answer to [`FencingTask::History`].
+    /// The fencing history that [`FencingTask::History`] asked for.
     History {
-        /// The request's token.
+        /// The id of the request that this message answers.
         token: u64,
         /// The completed and pending fencing operations.
         records: Vec<FencingRecord>,
@@ -299,9 +299,9 @@ pub struct FencerNotice {
     pub target: String,
     /// `off`, `reboot` or `on`.
     pub action: String,
-    /// The node whose fencer ran the device.
+    /// The node that executed the fence agent.
     pub delegate: Option<String>,
-    /// Name of the client that asked for it.
+    /// The name of the client that requested the fencing.
     pub client: String,
     /// The node whose fencer received the request.
     pub origin: String,
@@ -313,14 +313,14 @@ impl FencerNotice {
     /// The mark is kept in `result.reason`, because a new field would break programs that build a notice.
     const OUTDATED: &str = "The target may have come back since the operation began";
 
-    /// Marks a success as outdated: the target may have come back since the operation began.
+    /// Marks a successful fencing result as outdated, because the target may have rejoined since the fencing began.
     pub fn outdate(&mut self) {
         if self.result.ok {
             self.result.reason = Some(Self::OUTDATED.to_owned());
         }
     }
 
-    /// Whether it is a success that was marked by [`FencerNotice::outdate`].
+    /// Whether this is a successful fencing result whose target may have rejoined since; see [`FencerNotice::outdate`].
     pub fn is_outdated(&self) -> bool {
         self.result.reason.as_deref() == Some(Self::OUTDATED)
     }

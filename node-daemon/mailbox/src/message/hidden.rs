@@ -1,4 +1,4 @@
-//! Values that may be secret.
+//! Wrappers that keep possibly secret values, such as passwords, out of debug output.
 
 use std::collections::{BTreeMap, btree_map};
 use std::fmt;

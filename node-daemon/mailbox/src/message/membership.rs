@@ -16,7 +16,7 @@ pub struct NodeName {
 /// The cluster membership and its quorum state. Sent on every change, and to a subsystem when it starts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {
-    /// Sequence number of the ring.
+    /// The sequence number of this membership (the Totem ring).
     pub sequence: u64,
     /// The member nodes, in ascending order.
     pub members: Vec<NodeId>,
@@ -28,8 +28,8 @@ pub struct Membership {
     pub configured: Vec<NodeName>,
 }
 
-/// The number of further messages from this node to the subsystem's group, counted in sending order, that every member
-/// has now received. They survive the loss of this node.
+/// A delivery confirmation: this many more of the messages that this node sent to the subsystem's process group have
+/// reached every member, counted in sending order. Those messages survive the loss of this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stable(pub u64);
 

@@ -46,7 +46,7 @@ use serde::{Deserialize, Serialize};
 
 macro_rules! bodies {
     ($($(#[$doc:meta])* $name:ident($content:ty),)*) => {
-        /// The content of an envelope.
+        /// A message between subsystems, without its sender and recipient.
         #[derive(Debug, Clone, Serialize, Deserialize)]
         pub enum Body {
             $($(#[$doc])* $name($content),)*
@@ -74,47 +74,48 @@ bodies! {
     CibChanged(CibChanged),
     /// From the CIB manager to subscribers that want no diff: the configuration has changed.
     CibOutdated(CibOutdated),
-    /// From the store to the CIB manager: more changes are durable.
+    /// From the CIB's disk store to the CIB manager: further CIB changes are durable.
     CibKept(CibKept),
-    /// Between CIB managers.
+    /// A replication message between the CIB managers of different nodes.
     CibPeer(CibPeer),
-    /// To the attribute manager.
+    /// A request to the attribute manager.
     AttributesRequest(AttributesRequest),
-    /// From the attribute manager.
+    /// An answer or notification from the attribute manager.
     AttributesAnswer(AttributesAnswer),
-    /// Between attribute managers.
+    /// A message between the attribute managers of different nodes.
     AttributesPeer(AttributesPeer),
     /// To the executor, from the controller.
     ExecutorRequest(ExecutorRequest),
-    /// From the executor.
+    /// An event from the executor, such as the result of a resource operation.
     ExecutorEvent(ExecutorEvent),
-    /// To the executor, from clients of its own IPC protocol.
+    /// To the executor: a connection, message or disconnection of a local IPC client that the executor serves.
     RelayedClient(RelayedClient),
-    /// From the executor, to clients of its own IPC protocol.
+    /// From the executor: a response or event for a local IPC client that it serves.
     RelayAnswer(RelayAnswer),
     /// To the local executor, for forwarding to a Pacemaker Remote node.
     RemoteRequest(RemoteRequest),
     /// From the executor, about a connection to a Pacemaker Remote node.
     RemoteEvent(RemoteEvent),
-    /// To the fencer.
+    /// A request to the fencer.
     FenceRequest(FenceRequest),
-    /// From the fencer.
+    /// The fencer's answer to a request.
     FenceAnswer(FenceAnswer),
-    /// From the fencer, to the controller and to clients.
+    /// From the fencer to the controller and to clients: a fencing operation has completed.
     FencerNotice(FencerNotice),
-    /// From the fencer to clients, and to the executor when the fencer starts.
+    /// A notification from the fencer: to clients about device and history changes, and to the executor about a fencer
+    /// restart.
     FencerEvent(FencerEvent),
     /// Between fencers, in the fencer's own encoding.
     FencerPeer(Vec<u8>),
-    /// To the scheduler.
+    /// A request to the scheduler to calculate a transition.
     ScheduleRequest(ScheduleRequest),
-    /// From the scheduler.
+    /// The scheduler's answer, with the calculated transition.
     ScheduleAnswer(ScheduleAnswer),
-    /// Between controllers.
+    /// A message between the controllers of different nodes.
     ControllerPeer(Box<ControllerPeer>),
-    /// To the controller, from clients.
+    /// A client request to the controller.
     ControllerRequest(ControllerRequest),
-    /// From the controller, to clients.
+    /// The controller's answer to a client request.
     ControllerAnswer(ControllerAnswer),
     /// A health check from the watchdog subsystem.
     HealthQuestion(HealthQuestion),

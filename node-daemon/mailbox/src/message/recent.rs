@@ -11,7 +11,8 @@ use cib_model::Document;
 
 use crate::{AttributeValue, AttributesRequest, SharedDocument};
 
-/// How long a changed value may take to reach the CIB. The DC does not wait for it any longer than this.
+/// How long a changed node attribute may take to reach the CIB. The DC waits at most this long for it before running
+/// the scheduler.
 pub const WRITTEN_WITHIN: Duration = Duration::from_millis(500);
 
 /// The task of the question. It is answered with the values of each attribute, and then with `Accepted`.
@@ -24,12 +25,12 @@ pub fn question(token: u64) -> AttributesRequest {
     AttributesRequest { token, message: SharedDocument::new(message) }
 }
 
-/// Whether a request of the attribute manager is that [`question`].
+/// Whether a request to the attribute manager is the query for recently changed attributes that [`question`] creates.
 pub fn is_question(message: &Document) -> bool {
     message.root().attribute("task") == Some(TASK)
 }
 
-/// The recently changed attribute values received so far.
+/// The recently changed node attribute values that the DC has received from its attribute manager, by attribute name.
 #[derive(Debug, Default)]
 pub struct Recent(BTreeMap<String, Vec<AttributeValue>>);
 
@@ -39,7 +40,8 @@ impl Recent {
         self.0.insert(name, values);
     }
 
-    /// Whether a CIB contains all these values. Nodes without a `node_state` in it are ignored.
+    /// Whether `cib` already contains all the recently changed attribute values. Values of nodes that have no
+    /// `node_state` in `cib` are ignored.
     pub fn are_in(&self, cib: &Document) -> bool {
         if self.0.is_empty() {
             return true;

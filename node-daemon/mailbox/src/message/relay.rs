@@ -1,5 +1,5 @@
-//! Client messages relayed to and from the executor. It serves its own endpoint, and on a remote node also the
-//! cluster's endpoints.
+//! Messages that the IPC server relays between local clients and the executor. The executor serves its own IPC
+//! endpoint, and on a Pacemaker Remote node also the endpoints of the cluster's daemons.
 
 use serde::{Deserialize, Serialize};
 
@@ -27,11 +27,11 @@ pub enum RelayedClient {
     Said {
         /// The client's id.
         client: u64,
-        /// The message's number.
+        /// The IPC message id of the client's request.
         number: i32,
-        /// The flags of its frame.
+        /// The flags in the IPC header of the client's message.
         flags: u32,
-        /// The message as it was sent.
+        /// The text of the client's message, unchanged.
         text: HiddenText,
     },
     /// A client has disconnected.
@@ -50,16 +50,16 @@ pub enum RelayAnswer {
     Respond {
         /// The client's id.
         client: u64,
-        /// The message's number.
+        /// The IPC message id of the client's request.
         number: i32,
-        /// The answer as it is to be sent.
+        /// The response text to send to the client unchanged.
         text: HiddenText,
     },
     /// Send an event to a client.
     Tell {
         /// The client's id.
         client: u64,
-        /// The event as it is to be sent.
+        /// The event text to send to the client unchanged.
         text: HiddenText,
     },
     /// Disconnect a client.

@@ -7,9 +7,9 @@ use super::{ExecutorEvent, ExecutorRequest};
 /// The node on which an executor runs: the local node or a Pacemaker Remote node.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ExecutorPlace {
-    /// On this node.
+    /// The executor of the local node.
     Here,
-    /// On the Pacemaker Remote node of this name, to which this node is connected.
+    /// The executor of the named Pacemaker Remote node, to which the local node is connected.
     Remote(String),
 }
 
@@ -18,7 +18,7 @@ pub enum ExecutorPlace {
 pub struct RemoteRequest {
     /// The name of the Pacemaker Remote node.
     pub node: String,
-    /// The command.
+    /// The command for the connection to the Pacemaker Remote node.
     pub order: RemoteOrder,
 }
 
@@ -39,7 +39,7 @@ pub enum RemoteOrder {
 pub struct RemoteEvent {
     /// The name of the Pacemaker Remote node.
     pub node: String,
-    /// The event.
+    /// The event that occurred on the connection to the Pacemaker Remote node.
     pub news: RemoteNews,
 }
 

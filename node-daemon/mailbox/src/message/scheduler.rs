@@ -16,10 +16,10 @@ pub struct ScheduleRequest {
 /// The transition that the scheduler has calculated.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ScheduleAnswer {
-    /// The request's token.
+    /// The id of the request that this message answers.
     pub token: u64,
     /// The transition, or why there is none.
     pub transition: Result<SharedTransition, String>,
-    /// Where the input was saved.
+    /// The location of the saved scheduler input (`pe-input` file), if it was saved.
     pub input: Option<String>,
 }

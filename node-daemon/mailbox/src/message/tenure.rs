@@ -8,48 +8,51 @@ use serde::{Deserialize, Serialize};
 use super::{Body, ExecutorPlace, Extension};
 use crate::{NodeId, Outputs, Room};
 
-/// The conditions, derived from the configuration, under which an action is granted its claim on a resource.
+/// The conditions, derived from the configuration, under which the cluster grants an action its claim (permission to
+/// run a resource on a node).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Terms {
-    /// The maximum number of nodes that may hold the claim; `None` for no limit.
+    /// The maximum number of nodes that may hold the claim (permission to run the resource) at once; `None` for no
+    /// limit.
     pub limit: Option<u32>,
-    /// The condition that absent nodes must meet, such as having been fenced.
+    /// What must be true of absent nodes before the resource may start, for example that they have been fenced.
     pub requires: Requires,
-    /// Whether the partition must have quorum.
+    /// Whether the resource may start only in a partition with quorum.
     pub needs_quorum: bool,
 }
 
 impl Terms {
-    /// The strictest terms, used for an action that arrived without any.
+    /// The strictest conditions for permitting a resource to start, used for an action that arrived without any.
     pub const STRICTEST: Terms =
         Terms { limit: Some(1), requires: Requires::Fencing, needs_quorum: true };
 }
 
-/// An action that may run only after the cluster has granted a claim on its resource.
+/// A resource action that may run only after the cluster has granted a claim (permission to run a resource on a node).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GatedAction {
-    /// `start`
+    /// The resource action `start`.
     Start,
-    /// `promote`
+    /// The resource action `promote`.
     Promote,
-    /// `migrate_to`, with the name of the target.
+    /// The resource action `migrate_to`, with the name of the target node.
     MigrateTo(String),
-    /// `migrate_from`, with the name of the source.
+    /// The resource action `migrate_from`, with the name of the source node.
     MigrateFrom(String),
 }
 
 impl GatedAction {
-    /// The resource role that the action claims.
+    /// The resource role for which this action needs the cluster's permission (a claim).
     pub fn role(&self) -> Role {
         if *self == GatedAction::Promote { Role::Promoted } else { Role::Active }
     }
 }
 
-/// A request about tenures or claims, from a local subsystem to messaging.
+/// A request from a local subsystem to the messaging subsystem about tenures (periods in which a node may be running
+/// resources) and claims (permissions to run a resource on a node).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum TenureRequest {
-    /// Request a claim for an action. Answered with [`TenureEvent::Decided`].
+    /// Request a claim (permission to run a resource on a node) for an action. Answered with [`TenureEvent::Decided`].
     Claim {
         /// The action's transition key.
         key: String,
@@ -57,106 +60,123 @@ pub enum TenureRequest {
         place: ExecutorPlace,
         /// Id of the action's resource.
         resource: String,
-        /// The action.
+        /// The resource action that needs permission to run.
         action: GatedAction,
-        /// The conditions for granting the claim.
+        /// The conditions under which the cluster grants the claim (permission to run a resource on a node).
         terms: Terms,
     },
-    /// Report the resource roles that an operation's result confirms or rules out.
+    /// Report which roles a resource has and does not have, according to an operation's result, so that the claims
+    /// (permissions to run the resource) can be updated.
     Result {
         /// The node on which the operation ran.
         place: ExecutorPlace,
         /// Id of the action's resource.
         resource: String,
-        /// The roles that the resource has.
+        /// The roles in which the operation found or left the resource on this node.
         observed: Vec<Role>,
-        /// The roles that the resource does not have, whose claims are released.
+        /// The roles that the resource does not have on this node. The node's claims (permissions) for these roles are
+        /// released.
         released: Vec<Role>,
-        /// The last [`TenureEvent::Progress`] before the operation was queued.
+        /// The position in the history of claims (permissions to run resources) when the operation was queued, from the
+        /// last [`TenureEvent::Progress`] before that.
         began: Stamp,
     },
-    /// A `migrate_to` has succeeded.
+    /// Report that the `migrate_to` action of a live migration has succeeded.
     Arrived {
-        /// Name of its target.
+        /// The name of the migration's target node.
         target: String,
         /// Id of the action's resource.
         resource: String,
     },
-    /// Record which resource, if any, hosts a remote node as its guest.
+    /// Record which VM or container resource, if any, hosts a Pacemaker Remote node as a guest node.
     Machine {
         /// Name of the remote node.
         remote: String,
         /// Id of the VM or container resource; `None` if the node is not a guest node.
         machine: Option<String>,
     },
-    /// Open this node's tenure: from now on it may be running resources.
+    /// Record that this node may be running resources from now on. This opens its tenure, which lasts until it is
+    /// closed or the node is fenced.
     Open,
-    /// Close this node's tenure: it no longer runs resources.
+    /// Record that this node no longer runs resources. This closes its tenure, so it can leave without being fenced.
     Close {
-        /// Leave it open if the node holds a claim.
+        /// If true, the node's tenure (the period in which it may be running resources) stays open while the node still
+        /// holds a claim (permission) for any resource.
         only_if_idle: bool,
     },
-    /// A fence operation succeeded.
+    /// Report that fencing succeeded. The ticket identifies the target's tenure (the period in which it may be running
+    /// resources), which this ends.
     Fenced(Ticket),
-    /// Open or close the tenure on behalf of a node that has no replica of its own.
+    /// Open or close the tenure (the period in which it may be running resources) of another node, which does not track
+    /// tenures itself.
     Vouch {
         /// Id of the node.
         node: NodeId,
         /// Whether the node may run resources.
         is_open: bool,
     },
-    /// Remove the claims of a node on a resource.
+    /// Forcibly release a node's claims (permissions) to run a resource.
     Revoke {
         /// Name of the node.
         node: String,
         /// Id of the resource.
         resource: String,
     },
-    /// Answered with [`TenureEvent::Synced`] once all earlier changes of this node are applied and reported.
+    /// A barrier, answered with [`TenureEvent::Synced`] once all of this node's earlier requests to change tenures
+    /// (periods in which a node may be running resources) and claims (permissions to run a resource on a node) are
+    /// applied and reported.
     Sync(u64),
-    /// Answered with [`TenureEvent::Listing`].
+    /// List all tenures (periods in which a node may be running resources) and claims (permissions to run a resource on
+    /// a node). Answered with [`TenureEvent::Listing`].
     List,
 }
 
-/// An event about tenures or claims, from messaging to a local subsystem.
+/// An event from the messaging subsystem to a local subsystem about tenures (periods in which a node may be running
+/// resources) and claims (permissions to run a resource on a node).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum TenureEvent {
-    /// The tenures of all nodes. Sent to the controller and the fencer when they start and on each change.
+    /// The state of each node's tenure (the period in which it may be running resources). Sent to the controller and
+    /// the fencer when they start and on each change.
     Tenures(Summary),
-    /// The current position in the history of claims. Sent to the executor when it starts, and when a claim that it may
-    /// release changes.
+    /// The current position in the history of claims (permissions to run a resource on a node). Sent to the executor
+    /// when it starts, and whenever a claim changes that the executor may release.
     Progress(Stamp),
-    /// The answer to [`TenureRequest::Claim`].
+    /// The decision on a [`TenureRequest::Claim`], a request for permission to run a resource on a node.
     Decided {
         /// The action's transition key.
         key: String,
-        /// `None` if the claim is granted.
+        /// Why the claim (permission to run a resource on a node) was refused; `None` if it was granted.
         refusal: Option<Refusal>,
     },
-    /// The answer to [`TenureRequest::Sync`].
+    /// The answer to the barrier [`TenureRequest::Sync`]: all of this node's earlier requests have been applied.
     Synced(u64),
-    /// The answer to [`TenureRequest::List`].
+    /// The answer to [`TenureRequest::List`]: all tenures (periods in which a node may be running resources) and claims
+    /// (permissions to run a resource on a node).
     Listing(Listing),
 }
 
-/// All tenures and claims as one node has them.
+/// One node's view of all tenures (periods in which a node may be running resources) and claims (permissions to run a
+/// resource on a node).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Listing {
-    /// Members of an older release. While there are any, claims are not enforced.
+    /// The names of cluster members that run an older release. While there are any, starts do not require a claim
+    /// (permission to run a resource on a node).
     pub not_upgraded: Vec<String>,
-    /// All configured nodes, and the remote nodes that hold claims.
+    /// One entry for each configured node, and for each Pacemaker Remote node that holds a claim (permission to run a
+    /// resource on a node).
     pub holders: Vec<HolderListing>,
 }
 
-/// One node of a [`Listing`].
+/// One node's entry in a [`Listing`]: whether it may be running resources, and which ones it is permitted to run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct HolderListing {
     /// Name of the node.
     pub name: String,
-    /// The state of the node's tenure, and whether the node is a member; `None` for a remote node.
+    /// The state of the node's tenure (the period in which it may be running resources), and whether the node is a
+    /// cluster member; `None` for a Pacemaker Remote node.
     pub tenure: Option<(State, bool)>,
-    /// The claims that the node holds.
+    /// The node's claims: its permissions to run resources.
     pub claims: Vec<Claim>,
 }
 

@@ -27,7 +27,8 @@ pub enum Error {
     /// The state directory was created by the node with this id.
     #[error("the state directory belongs to node {0}")]
     OtherNode(u32),
-    /// The log is damaged, or is an old copy. Replace the node.
+    /// The node's log on disk is damaged, or was restored from an old copy. Replace the node with one that has an empty
+    /// state directory.
     #[error("the log is corrupt: {0}; empty the state directory and replace this node")]
     Corrupt(String),
     /// The state, a command or the log cannot be encoded or decoded by this version of the program.
@@ -63,7 +64,8 @@ pub enum RequestError {
     /// The command does not survive serialization and deserialization.
     #[error("failed to encode the command: {0}")]
     Encoding(String),
-    /// The command was applied, but this node skipped it by installing a snapshot.
+    /// The command was applied, but its result is unavailable, because this node received its effect in a snapshot
+    /// instead of applying it.
     #[error("the command was applied, but its result is unknown because this node fell behind")]
     ResultLost,
     /// The membership change is not possible.
@@ -81,7 +83,8 @@ pub enum RequestError {
 }
 
 impl RequestError {
-    /// False if the request is certain to have no effect, so that repeating it cannot apply it twice.
+    /// Whether the failed request may have taken effect or may still do so. If false, retrying it cannot apply it
+    /// twice.
     pub fn may_take_effect(&self) -> bool {
         !matches!(self, Self::Busy | Self::TooLong(_) | Self::Encoding(_) | Self::Refused(_))
     }

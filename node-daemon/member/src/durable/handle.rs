@@ -1,4 +1,4 @@
-//! A node on a thread of its own, and the async calls to it.
+//! Runs a node on its own thread, and provides an async API for it.
 
 use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -90,7 +90,8 @@ impl<S> Shared<S> {
     }
 }
 
-/// Async calls to a [`Node`] that runs on its own thread. Clones share the node, which shuts down after the last.
+/// An async handle to a [`Node`] that runs on its own thread. Clones share the node, which shuts down when the last
+/// clone is dropped.
 ///
 /// Dropping a call's future does not cancel a request that the node already has.
 pub struct Handle<S: StateMachine> {
@@ -111,7 +112,7 @@ impl<S: StateMachine> Clone for Handle<S> {
 pub struct Events(mpsc::Receiver<Event>);
 
 impl Events {
-    /// The next event.
+    /// Waits for the node's next event; `None` once the node has stopped.
     pub async fn next(&mut self) -> Option<Event> {
         self.0.recv().await
     }
@@ -250,10 +251,11 @@ impl<S: StateMachine> Handle<S> {
         Ok(())
     }
 
-    /// See [`Node::propose`].
+    /// Submits a command to the replicated state machine, and returns its result once it is committed; see
+    /// [`Node::propose`].
     ///
     /// # Errors
-    /// See [`RequestError::may_take_effect`] before you repeat the command.
+    /// When the request fails or times out. Check [`RequestError::may_take_effect`] before you retry the command.
     pub async fn propose(&self, command: S::Command) -> Result<S::Output, RequestError> {
         let bytes = encode_command::<S>(&command)?;
         self.request(Request::command(bytes)).await
@@ -270,12 +272,13 @@ impl<S: StateMachine> Handle<S> {
         Ok(self.read_local(read))
     }
 
-    /// Reads this node's copy without any message. It can be stale by any amount.
+    /// Reads this node's copy of the replicated state without contacting other nodes. The copy can be arbitrarily
+    /// stale.
     pub fn read_local<T>(&self, read: impl FnOnce(&S) -> T) -> T {
         read(&replicated::read(&self.shared.state))
     }
 
-    /// See [`Node::add_node`].
+    /// Adds a node to the cluster; see [`Node::add_node`].
     ///
     /// # Errors
     /// When the change is refused or times out.
@@ -283,7 +286,7 @@ impl<S: StateMachine> Handle<S> {
         self.change(Change::Add(id, address)).await
     }
 
-    /// See [`Node::replace_node`].
+    /// Replaces a cluster node with a process that has an empty state directory; see [`Node::replace_node`].
     ///
     /// # Errors
     /// When the change is refused or times out.
@@ -291,7 +294,7 @@ impl<S: StateMachine> Handle<S> {
         self.change(Change::Replace(id, address)).await
     }
 
-    /// See [`Node::remove_node`].
+    /// Removes a node from the cluster; see [`Node::remove_node`].
     ///
     /// # Errors
     /// When the change is refused or times out.
@@ -299,12 +302,12 @@ impl<S: StateMachine> Handle<S> {
         self.change(Change::Remove(id)).await
     }
 
-    /// See [`Node::leadership`].
+    /// The fencing token of the current leadership period, if this node is the leader now; see [`Node::leadership`].
     pub fn leadership(&self) -> Option<FencingToken> {
         self.published.borrow().lease?.token_at(now())
     }
 
-    /// Gives up leadership. When it returns, [`Handle::leadership`] no longer gives the old token.
+    /// Gives up leadership. Once this returns, [`Handle::leadership`] no longer returns the previous fencing token.
     pub async fn step_down(&self) {
         self.call(Call::StepDown).await;
         self.sync().await;
@@ -315,7 +318,8 @@ impl<S: StateMachine> Handle<S> {
         self.published.borrow().status.clone()
     }
 
-    /// Waits until [`Status::applied`] exceeds `applied`, and returns it. Use it to follow changes of the state.
+    /// Waits until this node's log position [`Status::applied`] exceeds `applied`, and returns the new position. Use it
+    /// to follow changes of the replicated state.
     ///
     /// It returns `None` if the node stops first.
     pub async fn changed_since(&self, applied: u64) -> Option<u64> {
@@ -323,13 +327,15 @@ impl<S: StateMachine> Handle<S> {
         Some(self.published.borrow().status.applied).filter(|latest| *latest > applied)
     }
 
-    /// A stream of events: from the node's start for the first caller, and from now for later ones.
+    /// Returns a stream of the node's events. The first caller gets all events since the node started; later callers
+    /// get only future events.
     pub fn events(&self) -> Events {
         let mut subscriptions = self.shared.subscriptions();
         subscriptions.first.take().unwrap_or_else(|| subscriptions.add())
     }
 
-    /// See [`Node::shutdown`]. When it returns, the address and the directory are free.
+    /// Stops the node; see [`Node::shutdown`]. Once this returns, the node's address and state directory are free for
+    /// reuse.
     ///
     /// # Errors
     /// As [`Handle::stopped`].

@@ -1,4 +1,4 @@
-//! The user's state, and the encoding of it and its commands.
+//! The application's replicated state machine, and the encoding of its state and commands.
 
 use bytes::Bytes;
 use serde::Serialize;

@@ -18,7 +18,7 @@ pub(super) fn to_bytes(value: &impl Serialize) -> Vec<u8> {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Message {
-    /// `None` from a node whose state directory belongs to no cluster yet.
+    /// The id of the sender's cluster; `None` if its state directory belongs to no cluster yet.
     pub cluster: Option<ClusterId>,
     pub body: Body,
 }
@@ -45,10 +45,10 @@ pub(super) enum Body {
 /// Sent to all connected nodes at each heartbeat, members or not.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Hello {
-    /// The nodes that the sender was started with, ascending.
+    /// The ids and addresses of the nodes that the sender was configured with at startup, by ascending id.
     pub listed: Vec<(u32, SocketAddr)>,
     pub applied: u64,
-    /// The members as of `applied`.
+    /// The cluster members as of the sender's last applied log entry (`applied`).
     pub members: Vec<Instance>,
 }
 
@@ -56,11 +56,11 @@ pub(super) struct Hello {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Batch {
     pub from: Instance,
-    /// How often the sender has opened its state directory.
+    /// The sender's start counter: the number of times it has opened its state directory.
     pub boot: u64,
-    /// The sender no longer waits for requests below this number.
+    /// The sequence number of the sender's oldest pending request; it no longer waits for any lower number.
     pub floor: u64,
-    /// The number of the first operation.
+    /// The sender's sequence number for the first operation in this batch.
     pub first: u64,
     pub operations: Vec<Operation>,
 }
@@ -142,7 +142,8 @@ pub(super) struct RaftMessage {
 }
 
 impl RaftMessage {
-    /// Without the snapshot, which the caller adds.
+    /// Converts a message of the `raft` crate to the wire form. Any snapshot in it is left out, and the caller must
+    /// attach it.
     pub fn new(message: &eraftpb::Message) -> Option<RaftMessage> {
         Some(RaftMessage {
             kind: KINDS.iter().position(|kind| *kind == message.msg_type)? as u8,
@@ -159,7 +160,8 @@ impl RaftMessage {
         })
     }
 
-    /// Without the snapshot, which the caller adds. `None` if the message is malformed.
+    /// Converts the wire form back to a message of the `raft` crate; `None` if it is malformed. The caller must attach
+    /// any snapshot.
     pub fn into_raft(self, from: Instance, to: Instance) -> Option<eraftpb::Message> {
         let msg_type = *KINDS.get(usize::from(self.kind))?;
         if msg_type == MessageType::MsgReadIndex && self.entries.is_empty() {

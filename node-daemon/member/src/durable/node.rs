@@ -1,4 +1,4 @@
-//! A node on sockets, a clock and a disk, driven by the caller's thread.
+//! A Raft node that uses real sockets, the system clock and a disk, and runs on the caller's thread.
 
 use std::net::SocketAddr;
 use std::ops::Deref;
@@ -26,10 +26,11 @@ pub(super) fn now() -> Duration {
     Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default()
 }
 
-/// One node of a cluster, with its copy of the state.
+/// One node of a cluster, with its copy of the replicated state.
 ///
 /// Call [`Node::turn`] at least every tenth of the failure timeout ([`Cluster::token`]); it blocks while it syncs the
-/// log. In an event loop, wait for the descriptor or [`Node::timeout`], then call `turn` with a time of zero.
+/// log to disk. In an event loop, wait until the node's file descriptor is readable or [`Node::timeout`] has passed,
+/// then call `turn` with a timeout of zero.
 pub struct Node<S: StateMachine> {
     pub(super) core: Core<S>,
     pub(super) transport: Transport,
@@ -100,7 +101,8 @@ impl<S: StateMachine> Node<S> {
         self.core.request_timeout = timeout;
     }
 
-    /// The longest time to wait for the descriptor before the next [`Node::turn`].
+    /// How long an event loop may wait for this node's file descriptor to become readable before it must call
+    /// [`Node::turn`].
     pub fn timeout(&self) -> Duration {
         if self.has_requests || self.transport.has_unread() {
             return Duration::ZERO;
@@ -108,7 +110,7 @@ impl<S: StateMachine> Node<S> {
         self.core.deadline().min(self.next_maintenance).saturating_sub(now())
     }
 
-    /// Waits until something happens or `longest` has passed, and handles it.
+    /// Runs one event loop iteration: waits up to `longest` for network input or a timer, and handles it.
     ///
     /// # Errors
     /// When the node cannot go on, for example because the disk is full. All requests and later calls then fail too.
@@ -175,29 +177,32 @@ impl<S: StateMachine> Node<S> {
         }
     }
 
-    /// Completes when [`Node::state`] has every command that was acknowledged anywhere before this call.
+    /// A read barrier: completes when [`Node::state`] includes every command that was acknowledged on any node before
+    /// this call.
     pub fn barrier(&mut self) -> Pending<()> {
         self.submit(Request::barrier())
     }
 
-    /// Adds a node. Start it with an empty directory; the request completes when it has caught up and votes.
+    /// Adds a node to the cluster. Start the new node with an empty state directory; the request completes when it has
+    /// caught up and become a voter.
     ///
-    /// After a timeout the cluster keeps waiting for the node, until it is removed.
+    /// If the request times out, the cluster keeps waiting for the new node until that node is removed.
     pub fn add_node(&mut self, id: u32, address: SocketAddr) -> Pending<()> {
         self.submit(Request::change(Change::Add(id, address)))
     }
 
-    /// Gives a node's place to a process with an empty directory, at the same address or another.
+    /// Replaces node `id` with a process that has an empty state directory, at the same address or another.
     pub fn replace_node(&mut self, id: u32, address: SocketAddr) -> Pending<()> {
         self.submit(Request::change(Change::Replace(id, address)))
     }
 
-    /// Removes a node, which may be dead, the leader, or this one. The removal waits while it would lose quorum.
+    /// Removes a node from the cluster; it may be dead, the leader, or this node. The removal is delayed for as long as
+    /// it would cost the cluster its quorum.
     pub fn remove_node(&mut self, id: u32) -> Pending<()> {
         self.submit(Request::change(Change::Remove(id)))
     }
 
-    /// Takes turns until a request of this node has its result.
+    /// Calls [`Node::turn`] until the `pending` request of this node completes, and returns its result.
     ///
     /// # Errors
     /// Those of the request.
@@ -226,34 +231,37 @@ impl<S: StateMachine> Node<S> {
         Ok(read(&self.state()))
     }
 
-    /// This node's copy of the state. It can be stale by any amount; see [`Node::read`].
+    /// This node's copy of the replicated state. It can be arbitrarily stale; use [`Node::read`] for a linearizable
+    /// read.
     pub fn state(&self) -> impl Deref<Target = S> {
         replicated::read(&self.core.replicated.state)
     }
 
-    /// The fencing token, if this node is the leader at this instant. No two nodes have one at the same time.
+    /// Returns the fencing token of the current leadership period, if this node is the leader at this instant. No two
+    /// nodes have a token at the same time.
     ///
-    /// The leader's state has every command that was acknowledged before its election.
+    /// The leader's state includes every command that was acknowledged before its election.
     pub fn leadership(&self) -> Option<FencingToken> {
         self.core.lease().filter(|_| self.failure.is_none())?.token_at(now())
     }
 
-    /// Gives up leadership at once, and hands it to another node during the next turns.
+    /// Gives up leadership immediately. The following calls to [`Node::turn`] transfer it to another node.
     pub fn step_down(&mut self) {
         self.core.resign();
     }
 
-    /// The cluster as of the last turn.
+    /// This node's view of the cluster, as of the last [`Node::turn`].
     pub fn status(&self) -> &Status {
         self.core.status()
     }
 
-    /// The next event. The node keeps the last 1,024.
+    /// The next queued event, such as a leader change. The node queues at most the latest 1,024 events.
     pub fn next_event(&mut self) -> Option<Event> {
         self.core.next_event()
     }
 
-    /// Stops the node, which stays a member. A leader first hands over, so that the others need no timeout.
+    /// Stops the node without removing it from the cluster. A leader first transfers leadership, so that the other
+    /// nodes need not wait for a timeout.
     ///
     /// # Errors
     /// As [`Node::turn`].

@@ -1,4 +1,5 @@
-//! Everything that the log determines: the user's state, the roster, and which requests were applied.
+//! The state that is derived from the Raft log: the application's state, the cluster membership, and which requests
+//! have been applied.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
@@ -26,7 +27,7 @@ pub(super) enum Outcome<T> {
 }
 
 pub(super) struct Replicated<S> {
-    /// Shared with async handles, which read it on their own threads.
+    /// The application's replicated state, shared with the async handles that read it from other threads.
     pub state: Arc<RwLock<S>>,
     pub roster: Roster,
     sessions: Sessions,
@@ -54,7 +55,8 @@ impl<S: StateMachine> Replicated<S> {
         Replicated { state, roster: Roster::default(), sessions: Sessions::new() }
     }
 
-    /// The roster and the sessions as postcard, then the user's state as CBOR.
+    /// Serialises a snapshot: the cluster membership and each sender's last applied request as postcard, then the
+    /// application's state as CBOR.
     pub fn snapshot(&self) -> Result<Bytes, Error> {
         encode(&*read(&self.state), to_bytes(&(&self.roster, &self.sessions)))
             .map_err(|reason| Error::Incompatible(format!("failed to encode the state: {reason}")))
@@ -69,13 +71,14 @@ impl<S: StateMachine> Replicated<S> {
         Ok(())
     }
 
-    /// The number of the last applied request of this process, or 0.
+    /// The sequence number of the last applied request from the process that `instance` and its start counter `boot`
+    /// identify; 0 if there is none.
     pub fn last_applied(&self, instance: Instance, boot: u64) -> u64 {
         self.sessions.get(&instance).filter(|one| one.boot == boot).map_or(0, |one| one.last)
     }
 
-    /// Applies each operation that is its sender's next. Senders repeat requests until they see them applied, so
-    /// this makes each take effect once and in order.
+    /// Applies the operations of a log entry, skipping any that is not the next in its sender's sequence. Senders
+    /// resend requests until they see them applied, so this ensures that each takes effect once and in order.
     pub fn apply(
         &mut self,
         batch: Batch,

@@ -18,7 +18,8 @@ const MAX_BYTES: usize = 64 << 20;
 /// A batch ends with the command that exceeds this size.
 const BATCH_BYTES: usize = 256 << 10;
 
-/// The result of a request, once the node has it: poll [`Pending::take`], pass it to `wait`, or `.await` it.
+/// The future result of a request to a node. Poll it with [`Pending::take`], pass it to the node's `wait` method, or
+/// `.await` it.
 ///
 /// Dropping it does not cancel the request.
 #[derive(Debug)]
@@ -150,7 +151,7 @@ impl<T> Requests<T> {
         self.writes.push_back((now, request));
     }
 
-    /// The number of the oldest write that is still awaited.
+    /// The sequence number of this node's oldest write request that has not completed.
     pub fn floor(&self) -> u64 {
         self.first
     }
@@ -163,7 +164,7 @@ impl<T> Requests<T> {
         self.sent = 0;
     }
 
-    /// The next unsent operations and the number of the first.
+    /// The next batch of operations to send to the leader, with the sequence number of the first.
     pub fn next_batch(&mut self) -> Option<(u64, Vec<Operation>)> {
         let (mut operations, mut size) = (Vec::new(), 0);
         for (_, request) in self.writes.range(self.sent..) {
@@ -205,7 +206,8 @@ impl<T> Requests<T> {
         }
     }
 
-    /// Ends the writes up to number `last`, which a snapshot contains.
+    /// Fails this node's write requests up to sequence number `last` with `ResultLost`: their effects arrived in a
+    /// snapshot, so their results are unavailable.
     pub fn skipped(&mut self, last: u64) {
         while self.first <= last
             && let Some((_, request)) = self.pop_write()
@@ -214,9 +216,11 @@ impl<T> Requests<T> {
         }
     }
 
-    /// The number of a read-index query that is due, for new barriers or with `repeat` for all unanswered ones.
+    /// The id of the next Raft read-index query to send, if one is due: for new read barriers, or with `repeat` for all
+    /// unanswered ones.
     ///
-    /// A repeated query has a new number: Raft would count late confirmations of the old one for it.
+    /// A repeated query gets a new id, because Raft would otherwise count late confirmations of the old query towards
+    /// it.
     pub fn next_query(&mut self, repeat: bool) -> Option<u64> {
         let last = self.barriers.back().filter(|last| last.index.is_none())?;
         if !repeat && last.query < self.next_query {
@@ -232,7 +236,8 @@ impl<T> Requests<T> {
         }
     }
 
-    /// Completes the barriers and membership changes that the state now satisfies.
+    /// Completes the pending read barriers and membership changes that are satisfied now that the log is applied up to
+    /// `applied`.
     pub fn complete(&mut self, applied: u64, roster: &Roster) {
         while self.barriers.front().and_then(|first| first.index).is_some_and(|at| at <= applied)
             && let Some(barrier) = self.barriers.pop_front()
@@ -253,7 +258,8 @@ impl<T> Requests<T> {
         }
     }
 
-    /// Fails the requests that were submitted up to `cutoff`. `error` is given the accepted change, if it is one.
+    /// Fails all pending requests that were submitted at or before `cutoff`. `error` builds each error; its argument is
+    /// the membership change, if the request is one that the cluster has accepted.
     pub fn fail_until(&mut self, cutoff: Duration, error: impl Fn(Option<Change>) -> RequestError) {
         while self.writes.front().is_some_and(|(since, _)| *since <= cutoff)
             && let Some((_, request)) = self.pop_write()

@@ -1,7 +1,7 @@
 //! The cluster's membership, which is part of the replicated state.
 //!
-//! A request changes only the wanted nodes. The leader then moves the Raft configuration towards them one step at a
-//! time, so a change survives the loss of the leader and of the requester.
+//! A membership request changes only the desired set of nodes. The leader then moves the Raft configuration towards
+//! that set one step at a time, so a change survives the loss of the leader and of the requester.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -59,7 +59,8 @@ impl Step {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Wanted {
     pub address: SocketAddr,
-    /// `None` until the leader has found a process at the address.
+    /// The identity of the process that is to fill this node's place; `None` until the leader has found one at the
+    /// node's address.
     pub instance: Option<Instance>,
 }
 
@@ -72,7 +73,7 @@ pub(super) struct Member {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(super) struct Roster {
     pub wanted: BTreeMap<u32, Wanted>,
-    /// The Raft configuration.
+    /// The members of the current Raft configuration.
     pub members: BTreeMap<Instance, Member>,
 }
 
@@ -98,7 +99,7 @@ impl Roster {
         self.wanted.get(&instance.node()).is_some_and(|wanted| wanted.instance == Some(instance))
     }
 
-    /// `None` for a node that is neither wanted nor a member.
+    /// Whether a node is a voter, joining or leaving; `None` if it is neither a member nor requested as one.
     pub fn role(&self, node: u32) -> Option<Role> {
         let mut own = self.members.keys().copied().filter(|instance| instance.node() == node);
         match self.wanted.get(&node) {
@@ -126,7 +127,8 @@ impl Roster {
         ConfState::from((ids(true), ids(false)))
     }
 
-    /// Applies a request, or returns the reason for its refusal. Repeating one that is in progress changes nothing.
+    /// Applies a membership change request, or returns why it is refused. Repeating a request that is in progress has
+    /// no effect.
     pub fn change(&mut self, change: Change) -> Result<(), String> {
         let (Change::Add(node, _) | Change::Replace(node, _) | Change::Remove(node)) = change;
         match (change, self.wanted.get(&node).copied()) {

@@ -28,13 +28,14 @@ impl fmt::Display for FencingToken {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Status {
-    /// The leader, if this node is in contact with one. To act as the leader, use `leadership`.
+    /// The id of the leader, if this node is in contact with one. Before acting as the leader, check the node's
+    /// `leadership` method instead, because this value can be stale.
     pub leader: Option<u32>,
-    /// Position in the log up to which this node's state is current. It rises with each change.
+    /// The index of the last log entry applied to this node's copy of the state. It increases with each change.
     pub applied: u64,
     /// The cluster's nodes, by ascending id. Empty until this node has joined.
     pub nodes: Vec<NodeStatus>,
-    /// Why this node cannot serve requests now.
+    /// Why this node cannot serve requests now; `None` if it can.
     pub stall: Option<Stall>,
 }
 
@@ -42,48 +43,48 @@ pub struct Status {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct NodeStatus {
-    /// Its id.
+    /// The node's id.
     pub id: u32,
-    /// Where it listens.
+    /// The address on which the node listens.
     pub address: SocketAddr,
-    /// Its part in the cluster.
+    /// Whether the node is a voter, is joining or is leaving.
     pub role: Role,
-    /// A message from it arrived within the failure timeout. True for the node itself.
+    /// Whether a message from this node arrived within the failure timeout. Always true for the local node.
     pub reachable: bool,
 }
 
-/// A node's part in the cluster.
+/// A node's membership state: voter, joining or leaving.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Role {
-    /// A full member.
+    /// The node is a full member, and votes.
     Voter,
-    /// It is being added or replaced, and votes once it has caught up.
+    /// The node is being added or replaced, and becomes a voter once it has caught up with the log.
     Joining,
-    /// It is being removed.
+    /// The node is being removed from the cluster.
     Leaving,
 }
 
-/// A change that a node has noticed.
+/// A change in leadership, membership or availability that a node reports to the application.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Event {
-    /// This node has become the leader, and its state is current. After a short lapse of its lease, with no other
-    /// leader in between, the token is the same as before.
+    /// This node has become the leader, and its state is current. If its leader lease only lapsed briefly and no other
+    /// node led in between, the fencing token is the same as before.
     Elected(FencingToken),
     /// This node is no longer the leader. The event may be late: check `leadership` before each action.
     Deposed,
-    /// The new value of [`Status::leader`].
+    /// The leader that this node is in contact with has changed; this is the new value of [`Status::leader`].
     LeaderChanged(Option<u32>),
-    /// The new value of [`Status::nodes`].
+    /// The cluster's nodes or their status have changed; this is the new value of [`Status::nodes`].
     NodesChanged(Vec<NodeStatus>),
     /// This node has been unable to serve requests for two failure timeouts, or the reason has changed.
     Stalled(Stall),
-    /// It serves requests again.
+    /// This node can serve requests again after a stall.
     Resumed,
     /// A fault that an operator should look into, such as a peer with another key.
     Warning(String),
-    /// So many events were dropped because they were not read.
+    /// This number of events was dropped, because the application did not read them in time.
     Missed(u64),
 }
 
@@ -117,29 +118,32 @@ impl fmt::Display for NodeStatus {
     }
 }
 
-/// Why there is no progress. It is displayed with what would help.
+/// Why a node cannot serve requests. Its `Display` text also suggests a remedy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Stall {
-    /// A new cluster needs all its nodes once, and these are unreachable.
+    /// A new cluster is created only when all its nodes are running, and the nodes with these ids are unreachable.
     Bootstrapping(Vec<u32>),
-    /// This peer was started with other nodes or addresses, so no cluster is created.
+    /// The peer with this id was started with a different list of nodes or addresses, so the cluster cannot be created.
     NodeListMismatch(u32),
-    /// The cluster exists, and has no node with this id.
+    /// The cluster already exists, and this node (with this id) has not been added to it.
     NotAdded(u32),
-    /// The cluster knows this node with another state directory.
+    /// The cluster knows this node's id with a different state directory, so the node must be replaced before it can
+    /// join.
     NotReplaced(u32),
     /// This node was removed.
     Removed,
-    /// These voters are unreachable, and the others are no majority.
+    /// The voters with these ids are unreachable, and the remaining voters are not a majority.
     NoQuorum(Vec<u32>),
     /// A majority is reachable, but no leader is.
     NoLeader,
     /// This node is receiving the state or the log from the leader.
     CatchingUp(u32),
-    /// This node is being added or replaced, and no process with an empty state directory answers at its address.
+    /// The node with this id is being added or replaced, but no process with an empty state directory answers at its
+    /// address.
     AwaitingNode(u32),
-    /// Without this node the reachable voters would be no majority.
+    /// The removal of the node with this id is delayed, because without it the reachable voters would not be a
+    /// majority.
     RemovalUnsafe(u32),
     /// There is a leader and a quorum, but the request took too long.
     Slow,

@@ -58,7 +58,7 @@ pub enum Request {
     Node {
         /// The node id; 0 is not a valid node.
         node: u32,
-        /// The version of the record that the client knows.
+        /// The version of the node status structure that the client expects in the response.
         version: u32,
     },
     /// Subscribe to shutdown requests, so that this client is asked before the node shuts down.
@@ -140,11 +140,11 @@ pub struct Link {
 pub struct NodeLinks {
     /// The id of the node.
     pub node: NodeId,
-    /// Its addresses, by link.
+    /// The node's addresses, in order of link number.
     pub addresses: Vec<IpAddr>,
-    /// Whether it can be reached.
+    /// Whether the local node can reach this node.
     pub reachable: bool,
-    /// The state of each link to it.
+    /// The status of each link from the local node to this node.
     pub links: Vec<Link>,
 }
 

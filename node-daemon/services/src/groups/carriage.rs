@@ -1,7 +1,7 @@
-//! Wraps client messages in ring messages, behind a one-byte type tag.
+//! Wraps CPG client messages for multicast on the Totem ring, by prefixing a one-byte type tag.
 //!
-//! A client message may be as long as the ring's limit, which leaves no space for the tag. Such a message is sent as
-//! two.
+//! A client message may be as long as the ring's maximum message size, which leaves no space for the tag. Such a
+//! message is sent as two ring messages.
 
 use bytes::Bytes;
 use cpg::group::MAX_MESSAGE;

@@ -1,4 +1,4 @@
-//! Iterations over a snapshot of the process groups.
+//! Lets CPG clients iterate over a snapshot of the process groups and their members.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -28,7 +28,7 @@ impl Part {
     }
 }
 
-/// The scope of an iteration.
+/// Which process groups and members a CPG iteration lists.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Selection {
     /// The names of all groups.
@@ -53,26 +53,26 @@ pub enum Request {
     },
     /// Leave the group that the connection is in.
     Leave,
-    /// Send a message to the group. It is never answered.
+    /// Multicast a message to the client's process group. This request gets no response.
     Multicast(Payload),
-    /// Send a part of a long message to the group.
+    /// Multicast one fragment of a large message to the client's process group.
     Fragment {
-        /// Bytes of the whole message.
+        /// The size of the whole fragmented message, in bytes.
         total: u32,
-        /// Where in it this part belongs.
+        /// Whether this is the first, a middle or the last fragment of the message.
         part: Part,
-        /// The bytes of the part.
+        /// The bytes of this message fragment.
         payload: Payload,
     },
     /// Query the members of a group.
     Members(GroupName),
-    /// The id of this node.
+    /// Query the id of the local node.
     LocalId,
-    /// Begin an iteration; the answer has its number.
+    /// Start an iteration over process groups. The response contains the iteration's handle.
     Iterate(Selection),
     /// Get the next entry of an iteration.
     Next(u64),
-    /// End the iteration with this number.
+    /// End the iteration over process groups that has this handle.
     EndIteration(u64),
     /// The client is disconnecting and wants no further events.
     Finalize,
@@ -121,9 +121,9 @@ impl Request {
 /// A response of the CPG service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
-    /// Whether the client is now in the group.
+    /// The result of a request to join a process group.
     Joined(Code),
-    /// Whether the client has left its group.
+    /// The result of a request to leave a process group.
     Left(Code),
     /// The response to a message fragment.
     Fragment(Code),
@@ -131,18 +131,19 @@ pub enum Answer {
     Members(Vec<Member>),
     /// The id of this node.
     LocalId(u32),
-    /// The number of a new iteration.
+    /// The handle of a newly started iteration over process groups, or an error code.
     Iteration(Result<u64, Code>),
-    /// A group and a member of it, or no member when names alone are wanted.
+    /// The next entry of an iteration: a group name and one member. The member is `None` if the iteration lists only
+    /// group names.
     Next(Result<(GroupName, Option<Member>), Code>),
-    /// Whether there was an iteration of that number.
+    /// The result of a request to end an iteration; an error if its handle is unknown.
     IterationEnded(Code),
-    /// The response to a finalize request.
+    /// The response to a client's announcement that it is disconnecting (`cpg_finalize`).
     Finalized,
 }
 
 impl Answer {
-    /// The answer as it is sent.
+    /// Encodes the response in the wire format of corosync's CPG library.
     pub fn encode(&self) -> Packet {
         let only = |id, code| Layout::new(id, HEADER, code);
         match self {
@@ -181,31 +182,31 @@ fn put_members(layout: Layout, at: usize, members: impl Iterator<Item = (Member,
     members.enumerate().fold(layout, put)
 }
 
-/// Something that a member of a group sees.
+/// An event that the CPG service delivers to a member of a process group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
-    /// The membership of its group has changed.
+    /// The membership of the client's process group has changed.
     View(View),
-    /// A message to its group.
+    /// A message that was multicast to the client's process group.
     Message {
-        /// The group that the member is in.
+        /// The name of the process group to which the message was sent.
         group: GroupName,
-        /// Who sent it.
+        /// The group member that sent the message.
         sender: Member,
-        /// The bytes as they were sent.
+        /// The message bytes, as the sender multicast them.
         payload: Bytes,
     },
-    /// A part of a long message to its group.
+    /// One fragment of a large message that was multicast to the client's process group.
     Fragment {
-        /// The group that the member is in.
+        /// The name of the process group to which the message was sent.
         group: GroupName,
-        /// Who sent it.
+        /// The group member that sent the message.
         sender: Member,
-        /// Bytes of the whole message.
+        /// The size of the whole fragmented message, in bytes.
         total: u32,
-        /// Where in it this part belongs.
+        /// Whether this is the first, a middle or the last fragment of the message.
         part: Part,
-        /// The bytes of the part.
+        /// The bytes of this message fragment.
         payload: Bytes,
     },
     /// The current ring membership, initially and after each change.
@@ -213,7 +214,7 @@ pub enum Event {
 }
 
 impl Event {
-    /// The event as it is sent.
+    /// Encodes the event in the wire format of corosync's CPG library.
     pub fn encode(self) -> Packet {
         match self {
             Event::View(view) => {

@@ -10,11 +10,11 @@ use super::Value;
 pub struct Changes(pub i32);
 
 impl Changes {
-    /// Keys that are deleted.
+    /// Notify the tracking client when a cmap key is deleted.
     pub const DELETED: i32 = 1;
-    /// Keys whose type or value changes.
+    /// Notify the tracking client when the type or value of a cmap key changes.
     pub const CHANGED: i32 = 2;
-    /// Keys that are new.
+    /// Notify the tracking client when a cmap key is added.
     pub const ADDED: i32 = 4;
     /// The tracker's name is a key prefix instead of a whole key.
     pub const PREFIX: i32 = 8;
@@ -39,13 +39,13 @@ pub enum Request {
     Delete(String),
     /// Get the value of a key, if it fits in this many bytes. Zero requests only its type and length.
     Get(String, u64),
-    /// Add a step to the integer value of a key.
+    /// Add a signed amount to the integer value of the named cmap key.
     Add(String, i32),
     /// Start an iteration over the keys with this prefix.
     Iterate(String),
     /// Get the next key of an iteration.
     Next(u64),
-    /// End the iteration with this number.
+    /// End the iteration over cmap keys that has this handle.
     EndIteration(u64),
     /// Subscribe to changes of a key or key prefix.
     Track {
@@ -56,7 +56,7 @@ pub enum Request {
         /// The client's context value, echoed in every event.
         context: u64,
     },
-    /// End the tracker with this number.
+    /// Cancel the subscription to key changes that has this handle.
     StopTracking(u64),
     /// Select a database; `None` if the requested one does not exist.
     Select(Option<Which>),

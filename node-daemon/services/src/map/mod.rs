@@ -17,7 +17,7 @@ const MAX_HANDLES: usize = 256;
 /// Longest value that is given out.
 const MAX_VALUE: u64 = 1 << 20;
 
-/// The values by name.
+/// The contents of a cmap database: the values by key name.
 pub type Entries = BTreeMap<String, Value>;
 
 #[derive(Debug)]

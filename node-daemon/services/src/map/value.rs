@@ -27,7 +27,7 @@ pub enum Value {
     Double(f64),
     /// Text, which ends with a NUL on the wire.
     Text(String),
-    /// Any bytes.
+    /// A binary value of arbitrary bytes.
     Binary(Vec<u8>),
 }
 
@@ -36,7 +36,7 @@ const NAMES: [&str; 12] =
     ["i8", "u8", "i16", "u16", "i32", "u32", "i64", "u64", "flt", "dbl", "str", "bin"];
 
 impl Value {
-    /// The number of the type, from 1 on.
+    /// The numeric code of the value's type in the cmap protocol; codes start at 1.
     pub fn kind(&self) -> u8 {
         match self {
             Value::I8(_) => 1,
@@ -59,7 +59,7 @@ impl Value {
         NAMES[usize::from(self.kind()) - 1]
     }
 
-    /// The value as clients get it: text ends with a NUL.
+    /// Encodes the value as it is sent to cmap clients. A string gets a terminating NUL.
     pub fn bytes(&self) -> Vec<u8> {
         match self {
             Value::I8(number) => number.to_ne_bytes().to_vec(),
@@ -122,7 +122,7 @@ impl Value {
         })
     }
 
-    /// An integer plus `step`, wrapping on overflow; `None` for other types.
+    /// Returns this integer value plus `step`, wrapping on overflow; `None` if the value is not an integer.
     pub fn stepped(&self, step: i32) -> Option<Value> {
         Some(match self {
             Value::I8(number) => Value::I8(number.wrapping_add(step as i8)),

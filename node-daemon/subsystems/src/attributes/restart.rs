@@ -30,8 +30,9 @@ pub(super) struct Snapshots {
 }
 
 impl Attributes {
-    /// Makes this node's values survive a restart of the manager. `save` gets a snapshot when they change, and must
-    /// not block. `previous` is the last one saved since the node's messaging started.
+    /// Makes this node's transient attributes survive a restart of the attribute manager. `save` is called with a
+    /// snapshot whenever they change, and must not block. `previous` is the last snapshot saved since the node's
+    /// messaging subsystem started.
     #[doc(hidden)]
     #[must_use]
     pub fn with_snapshots(

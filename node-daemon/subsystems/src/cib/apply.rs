@@ -20,7 +20,7 @@ pub fn empty(schema: &str) -> Document {
     document
 }
 
-/// The digest by which replicas are compared.
+/// The digest of a CIB, which nodes use to compare their replicas.
 pub fn digest_of(document: &Document) -> String {
     digest::on_wire(document.root())
 }

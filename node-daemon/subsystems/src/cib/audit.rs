@@ -1,4 +1,4 @@
-//! Who changed the configuration, and which elements, for the node's record of events.
+//! Records in the node's event log who changed the configuration, and which elements changed.
 
 use cib_model::Element;
 use cib_model::manager::{CibPeer, Input, UpdateOrigin};

@@ -20,7 +20,7 @@ pub(super) struct Backlog {
 }
 
 impl Backlog {
-    /// Queues a message, or returns it if it must be handled immediately.
+    /// Queues a CIB replication message from another node, or returns the message if it must be handled immediately.
     pub fn keep(&mut self, now: Duration, from: NodeId, message: CibPeer) -> Option<CibPeer> {
         let CibPeer::Apply { updates, .. } = &message else { return Some(message) };
         let elements = updates.iter().try_fold(self.elements + 1, |sum, update| match update {

@@ -8,7 +8,7 @@ use cluster_mailbox::{Address, CibUpdate, Room};
 
 use crate::fencer::{WatchdogCheck, concerns_watchdog};
 
-/// Finds the groups of a user.
+/// A function that returns the names of a user's groups, for ACL checks.
 pub type GroupsOf = fn(&str) -> Vec<String>;
 
 /// Whether the CIB manager that receives this update must check it locally before multicasting it.

@@ -37,7 +37,8 @@ pub struct Record {
 }
 
 impl Record {
-    /// The record of a patch, if it can be applied to a CIB without a status.
+    /// Creates the journal record for a CIB patch, leaving out status changes; `None` if the patch cannot be applied to
+    /// a CIB without a status section.
     pub fn of(patch: &Patch, certificate: Certificate) -> Option<Record> {
         Some(Record { patch: without_status(patch)?, certificate })
     }
@@ -61,7 +62,7 @@ fn sum(salt: &str, patch: &str, certificate: &str) -> String {
     digest::md5_hex(format!("{salt} {certificate} {patch}"))
 }
 
-/// Identifies a journal: which of the two files it uses, and its sequence number.
+/// Identifies a CIB journal: which of the two alternating journal files it uses, and its sequence number.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Turn {
     /// The file that continues the CIB on disk.
@@ -216,8 +217,8 @@ fn continued(bytes: &[u8], header: &str, file: usize) -> Option<Found> {
     Some(Found { turn: Turn { file, number }, salt, certificate, records: records.to_vec() })
 }
 
-/// Applies the readable records of the journal in `directory` to `base`. Returns the resulting CIB, its certificate,
-/// and the journal's identity.
+/// Applies the readable records of the journal in `directory` to the CIB `base`. Returns the resulting CIB, its
+/// certificate (last quorate version), and the journal's identity.
 pub fn replay(directory: &impl Directory, base: Document) -> (Document, Certificate, Turn) {
     let files = [0, 1].map(|file| read(directory, file).unwrap_or_default());
     let highest = files.iter().filter_map(|bytes| number(bytes)).max().unwrap_or(0);

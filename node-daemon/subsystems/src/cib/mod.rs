@@ -40,7 +40,7 @@ pub struct CibManager {
 }
 
 impl CibManager {
-    /// Creates the CIB manager of a node, and loads the CIB from `store`.
+    /// Creates the CIB manager of node `me`, and loads the CIB from `store`.
     pub fn new(me: NodeId, name: &str, mut store: Box<dyn Store>, schema: &str) -> CibManager {
         let (document, certificate) = match store.load() {
             Loaded::Found(document, _) if planted(Mutation::ForgetCertificate) => {
@@ -87,7 +87,7 @@ impl CibManager {
         self
     }
 
-    /// See [`Settings::pack_above`].
+    /// Sets the cluster size above which operation history is compressed in memory; see [`Settings::pack_above`].
     pub fn with_packing_above(mut self, nodes: usize) -> CibManager {
         self.manager.pack_above(nodes);
         self

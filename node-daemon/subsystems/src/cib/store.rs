@@ -73,24 +73,26 @@ pub trait Store: Send {
     /// The number of calls to [`Store::save`] and [`Store::certify`] whose data is durable.
     fn kept(&self) -> u64;
 
-    /// Whether the store can persist further changes. The store must notify its owner when this changes.
+    /// Whether the store can persist further CIB changes. The store must notify the CIB manager when this changes.
     fn health(&self) -> Health {
         Health::Well
     }
 
-    /// Requests a notification of the owner once everything saved so far is durable. A store that always notifies can
-    /// ignore this call.
+    /// Asks the store to notify the CIB manager once everything saved so far is durable. A store that always notifies
+    /// can ignore this call.
     fn announce(&mut self) {}
 
     /// Marks the end of a batch of saves. A store that writes in the background starts writing now.
     fn begin(&mut self) {}
 
-    /// The record of changes that were acknowledged without a majority, if there is one.
+    /// Reads the stored record of CIB changes that this node acknowledged without a majority of the nodes, if there is
+    /// one.
     fn load_local_changes(&mut self) -> Option<Document> {
         None
     }
 
-    /// Updates the record of changes acknowledged without a majority. The update is durable before the next save is.
+    /// Updates the stored record of CIB changes that this node acknowledged without a majority of the nodes. The update
+    /// becomes durable before the next saved CIB does.
     fn store_local_changes(&mut self, operation: LocalChanges) {
         if matches!(operation, LocalChanges::Superseded(_)) {
             log::warn!(
@@ -323,7 +325,8 @@ impl<D: Directory> CibFiles<D> {
         appended.map_err(|error| self.named(&error))
     }
 
-    /// The record of changes that were acknowledged without a majority, if there is one.
+    /// Reads the stored record of CIB changes that this node acknowledged without a majority of the nodes, if there is
+    /// one.
     #[doc(hidden)]
     pub fn read_local_changes(&self) -> Option<Document> {
         let error =

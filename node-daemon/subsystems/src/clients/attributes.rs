@@ -1,4 +1,4 @@
-//! The attribute manager's endpoint. Its messages are passed on unchanged.
+//! The IPC endpoint for clients of the attribute manager. Their messages are forwarded unchanged.
 
 use cib_model::Document;
 use cluster_ipc::frame::flag;

@@ -1,4 +1,4 @@
-//! The CIB manager's endpoints.
+//! The IPC endpoints for clients of the CIB manager.
 
 use cib_model::operation::{CallOptions, SECTIONS};
 use cib_model::patch::Patch;

@@ -1,4 +1,4 @@
-//! The controller's endpoint.
+//! The IPC endpoint for clients of the controller.
 
 use cib_model::{Document, Element};
 use cluster_ipc::parts::Message;

@@ -1,4 +1,4 @@
-//! The envelope of controller and supervisor messages.
+//! The XML wrapper around IPC messages between clients and the controller or the supervisor.
 
 use cib_model::{Document, Element};
 use cluster_mailbox::Now;
@@ -29,13 +29,13 @@ impl Request {
         })
     }
 
-    /// The element that the envelope carries.
+    /// The payload element inside the XML wrapper of a controller or supervisor message.
     pub fn payload(document: &Document) -> Option<Element<'_>> {
         let root = document.root();
         root.child("crm_xml")?.children().next()
     }
 
-    /// The answer of a system on a node; `payload` is XML text.
+    /// Builds the XML reply that a daemon, such as the controller, sends to a client; `payload` is XML text.
     pub fn answer(
         &self,
         session: &Session,

@@ -1,7 +1,7 @@
-//! The CIB as clients of the 2.1 series understand it.
+//! Converts the CIB for clients of Pacemaker 2.1.
 //!
-//! They know `in_ccm` and `crmd` of a `node_state` only as booleans. Newer clients expect the time
-//! since when these hold, with which the older ones would show the node as offline.
+//! Those clients understand the `node_state` attributes `in_ccm` and `crmd` only as booleans. Newer clients expect
+//! timestamps there, which would make the older ones show the node as offline.
 
 use std::borrow::Cow;
 

@@ -49,9 +49,9 @@ pub enum Action {
     Send {
         /// The client's session.
         session: SessionId,
-        /// The socket on which they go.
+        /// The channel on which to send the frames: responses or events.
         channel: Channel,
-        /// Whole frames, in order.
+        /// The encoded IPC frames to send, in order.
         frames: Vec<Vec<u8>>,
     },
     /// Close the connection of a session.
@@ -137,7 +137,7 @@ impl Clients {
         Clients { on_remote_node: true, ..self }
     }
 
-    /// A client has connected; frames for it have at most `size` bytes.
+    /// Registers a newly connected client. `size` is the maximum size of a frame sent to it, in bytes.
     pub fn connected(&mut self, endpoint: Endpoint, access: Access, size: usize) -> SessionId {
         let id = SessionId(self.next_session);
         self.next_session += 1;
@@ -185,7 +185,7 @@ impl Clients {
         self.actions.pop_front()
     }
 
-    /// A client has sent a message.
+    /// Handles a message from the client of session `id`.
     pub fn received(&mut self, now: Now, id: SessionId, message: Message, out: &mut Outputs) {
         self.dispatch(now, id, message, out);
         self.fail_unanswerable(now, out);
@@ -267,7 +267,7 @@ impl Clients {
         self.patience.front().map(|(at, _)| *at).into_iter().chain(self.sbd.exit_at()).min()
     }
 
-    /// Answers requests for the supervisor's state for which the controller took too long.
+    /// Answers pending client queries for the supervisor's state when the controller has not responded in time.
     pub fn handle_timeout(&mut self, now: Now) {
         while let Some((at, token)) = self.patience.front().copied()
             && at <= now.elapsed

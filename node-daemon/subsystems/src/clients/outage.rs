@@ -1,7 +1,7 @@
-//! Fails requests whose subsystem has exited or is not running. The outcome of such a request is unknown.
+//! Fails client requests to a subsystem that has exited or is not running. The outcome of such a request is unknown.
 //!
-//! CIB clients get an error reply. Clients of the other protocols could take a reply for success or for an empty
-//! list, so their connections are closed, as when the Pacemaker daemon dies.
+//! CIB clients get an error reply. Clients of the other protocols could mistake any reply for success or for an empty
+//! list, so their connections are closed, as they would be if a Pacemaker daemon died.
 
 use cluster_mailbox::{CibAnswer, CibError, Extension, Now, Outputs, RelayAnswer, Room};
 

@@ -1,5 +1,5 @@
-//! Endpoints that the executor serves: its own, and on a remote node also the cluster's. Messages are relayed
-//! unchanged.
+//! Relays client messages unchanged to the executor. The executor serves its own IPC endpoint, and on a Pacemaker
+//! Remote node also the endpoints of the cluster's daemons.
 
 use cluster_ipc::frame::flag;
 use cluster_mailbox::{HiddenText, Outputs, RelayAnswer, RelayedClient, Room};
@@ -38,7 +38,7 @@ impl Clients {
         }
     }
 
-    /// Forwards the queued messages.
+    /// Forwards the queued client messages to the executor.
     pub fn send_relayed(&mut self, out: &mut Outputs) {
         for word in self.relayed.drain(..) {
             out.here(Room::Executor, word);

@@ -1,4 +1,4 @@
-//! Replies of the CIB manager other than the CIB and its sections.
+//! Builds the CIB manager's replies to clients, except replies that contain the CIB or a section of it.
 
 use cib_model::operation::{CallOptions, Context, Operation, OperationError, Request, process};
 use cib_model::{Document, Element};

@@ -1,7 +1,7 @@
-//! The handshake with sbd, which pings the supervisor's endpoint every second.
+//! The startup and shutdown handshake with sbd, which pings the supervisor's IPC endpoint every second.
 //!
-//! sbd resets a host whose node disappears, unless a ping was answered with `shutdown_complete` first. Its
-//! watcher crashes on that answer while it is connected to the CIB, so that connection has to be gone by then.
+//! sbd resets a host whose cluster daemons disappear, unless a ping was first answered with `shutdown_complete`. sbd's
+//! Pacemaker watcher crashes if it gets that answer while connected to the CIB, so the CIB connection is closed first.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,7 +18,7 @@ const SETTLE: Duration = Duration::from_millis(900);
 
 #[derive(Debug, Default)]
 pub(super) struct Handshake {
-    /// The node does not start its controller before sbd's first ping.
+    /// Whether the node is waiting for sbd's first ping before it starts its controller.
     pub awaits_ping: bool,
     sessions: BTreeSet<SessionId>,
     /// When the stop was requested.
@@ -35,12 +35,13 @@ impl Handshake {
         self.sessions.remove(&session);
     }
 
-    /// Whether an endpoint is still served.
+    /// Whether an IPC endpoint is still served. During shutdown, only the supervisor's endpoint is.
     pub fn serves(&self, endpoint: Endpoint) -> bool {
         self.stopped.is_none() || endpoint == Endpoint::Supervisor
     }
 
-    /// The supervisor's state while there is no controller, if the handshake decides it.
+    /// The state to report to sbd during startup or shutdown: `wait_for_ping`, `shutting_down` or `shutdown_complete`.
+    /// `None` at other times.
     pub fn state(&self, now: Duration) -> Option<&'static str> {
         match self.stopped {
             Some(at) if now < at + SETTLE => Some("shutting_down"),
@@ -49,7 +50,7 @@ impl Handshake {
         }
     }
 
-    /// When the subsystem exits, once it was asked to.
+    /// The time at which the IPC server exits; `None` until it has been asked to stop.
     pub fn exit_at(&self) -> Option<Duration> {
         self.stopped.map(|at| if self.sessions.is_empty() { at } else { at + STOP_LIMIT })
     }

@@ -69,7 +69,7 @@ impl Server {
         Server { clients: self.clients.on_remote_node(), ..self }
     }
 
-    /// The same. If `awaits`, it reports the state `wait_for_ping` until sbd has pinged.
+    /// If `awaits` is true, makes the server report the state `wait_for_ping` until sbd has pinged it.
     pub fn awaiting_sbd(mut self, awaits: bool) -> Server {
         self.clients.sbd.awaits_ping = awaits;
         self

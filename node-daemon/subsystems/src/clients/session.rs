@@ -1,4 +1,4 @@
-//! One client.
+//! The state of one client connection.
 
 use std::collections::BTreeSet;
 
@@ -18,23 +18,23 @@ pub struct SessionId(pub u64);
 pub(super) struct Session {
     pub endpoint: Endpoint,
     pub access: Access,
-    /// The Pacemaker Remote node on which it runs; none for this node.
+    /// The Pacemaker Remote node on which the client runs; `None` for a local client.
     pub remote: Option<String>,
-    /// The executor's id for a proxied client, which has no local socket.
+    /// The executor's id for the client, if it is proxied from a Pacemaker Remote node and so has no local socket.
     pub proxy: Option<u64>,
-    /// Bytes of the largest frame it takes.
+    /// The maximum size of an IPC frame that the client accepts, in bytes.
     pub size: usize,
-    /// Of the last message received.
+    /// The IPC header layout of the last message received from the client.
     pub layout: Layout,
     /// Name that the client gave itself.
     pub client: Option<String>,
     /// Identifies the connection in messages.
     pub uuid: String,
-    /// Number of the last event.
+    /// The sequence number of the last event sent to the client.
     pub events: i32,
     /// The number of requests in flight.
     pub pending: usize,
-    /// Its subscription to changes of the CIB.
+    /// The client's subscription to CIB changes, if it has one.
     pub subscriber: Option<Subscriber>,
     /// The fencing notifications to which the client subscribed.
     pub fencing: BTreeSet<News>,
@@ -59,12 +59,12 @@ impl Session {
         }
     }
 
-    /// The client's name for logs and records, or its process if it gave no name.
+    /// The client's name for logs and records, or a description of its process if it gave no name.
     pub fn name(&self) -> String {
         self.client.clone().unwrap_or_else(|| self.access.pid.to_string())
     }
 
-    /// The user for whom a request is made. A privileged client may name another than its own.
+    /// The user on whose behalf a request runs. Only a privileged client may choose a different user with `wanted`.
     pub fn user(&self, wanted: Option<&str>) -> Option<String> {
         if let Some(remote) = &self.remote {
             // Another machine's users are not those of this one, so its name stands for all of

@@ -1,8 +1,8 @@
-//! Notifies subscribers of CIB changes, each only of what ACLs let it read.
+//! Notifies subscribed clients of CIB changes, filtered by each client's ACLs.
 //!
-//! While ACLs are off, and for users whom they never restrict, the CIB manager's patch is passed on. Otherwise the CIB
-//! is queried as the user, who gets the difference from the previous answer. The manager sends patches and answers in
-//! order, so an answer covers all patches that arrived before it.
+//! If ACLs are disabled or never apply to the user, the CIB manager's patch is forwarded. Otherwise the CIB is queried
+//! as that user, and the client gets the difference from the previous query result. The CIB manager sends patches and
+//! query results in order, so a result includes all patches that arrived before it.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ use super::tag::Tag;
 /// A client's subscription.
 #[derive(Debug)]
 pub(super) struct Subscriber {
-    /// None for a user whom ACLs never restrict.
+    /// The subscriber's user name for ACL filtering; `None` for a user to whom ACLs never apply.
     pub user: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! The supervisor's endpoint.
+//! The IPC endpoint for clients of the supervisor (Pacemaker's `pacemakerd`).
 
 use std::time::Duration;
 

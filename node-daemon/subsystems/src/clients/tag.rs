@@ -1,4 +1,5 @@
-//! Writing small XML around big: an answer's envelope without copying the CIB into another document.
+//! Writes an XML wrapper element around already serialised XML, so that a reply can contain the CIB without copying it
+//! into another document.
 
 use cib_text::escape::{Place, escape};
 
@@ -30,12 +31,12 @@ impl Tag {
         }
     }
 
-    /// An element without content.
+    /// Serialises this tag as an empty XML element.
     pub fn closed(self) -> String {
         self.text + "/>"
     }
 
-    /// An element around XML text.
+    /// Serialises this tag as an XML element that contains `content`, which is XML text.
     pub fn around(self, content: &str) -> String {
         if content.is_empty() {
             return self.closed();

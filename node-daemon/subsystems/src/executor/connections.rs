@@ -108,7 +108,7 @@ impl Connections {
         Connections { links, core: queue(), table: BTreeMap::new(), told: VecDeque::new() }
     }
 
-    /// Closes and forgets all connections.
+    /// Closes all connections to Pacemaker Remote nodes and drops their state.
     pub fn forget_all(&mut self, now: Now) {
         for node in std::mem::take(&mut self.table).into_keys() {
             self.links.order(now, &node, LinkOrder::Close);
@@ -117,7 +117,7 @@ impl Connections {
         self.told.clear();
     }
 
-    /// Queues an action of a connection.
+    /// Queues an action, such as start or monitor, of a Pacemaker Remote connection resource.
     pub fn execute(
         &mut self,
         now: Now,
@@ -135,7 +135,7 @@ impl Connections {
         queued
     }
 
-    /// Cancels an action of a connection.
+    /// Cancels an action of a Pacemaker Remote connection resource.
     pub fn cancel(
         &mut self,
         now: Now,
@@ -151,7 +151,7 @@ impl Connections {
         cancelled
     }
 
-    /// Whether a resource is a connection.
+    /// Whether a resource is a known connection to a Pacemaker Remote node.
     pub fn has(&self, resource: &ResourceId) -> bool {
         self.core.resource(resource).is_some()
     }
@@ -175,25 +175,25 @@ impl Connections {
         false
     }
 
-    /// Sends a message to a proxied client, if its remote node is connected.
+    /// Sends a message to a client process on a Pacemaker Remote node, if that node is connected.
     pub fn tell_program(&mut self, now: Now, node: &str, message: ProxyMessage) {
         if self.is_open(node) {
             self.links.order(now, node, LinkOrder::Program(message));
         }
     }
 
-    /// Whether a connection is there.
+    /// Whether the connection to the named Pacemaker Remote node is open.
     pub fn is_open(&self, node: &str) -> bool {
         let phase = self.table.get(node).map(|connection| &connection.phase);
         matches!(phase, Some(Phase::Open { .. }))
     }
 
-    /// See [`Links::settle`].
+    /// Registers the connections to Pacemaker Remote nodes with `mio`; see [`Links::settle`].
     pub fn settle(&mut self, registry: &Registry, first: usize) -> io::Result<()> {
         self.links.settle(registry, first)
     }
 
-    /// Declares a connection lost.
+    /// Declares the connection to the named Pacemaker Remote node lost.
     pub fn give_up(&mut self, now: Now, node: &str) {
         if self.is_open(node) {
             self.links.order(now, node, LinkOrder::Close);
@@ -230,7 +230,7 @@ impl Connections {
             .min()
     }
 
-    /// The next event to report.
+    /// The next event on a connection to a Pacemaker Remote node, if there is one.
     pub fn poll(&mut self, now: Now) -> Option<Told> {
         while let Some((node, event)) = self.links.poll_event() {
             self.link_event(now, node, event);

@@ -68,7 +68,8 @@ impl Conversation {
         self.messages.pop_front()
     }
 
-    /// A message was sent with this number.
+    /// Records the sequence number with which a message was sent to the remote executor, so that the reply can be
+    /// matched to it.
     pub fn sent(&mut self, number: u32, about: Asked) {
         if !matches!(about, Asked::Nothing) {
             self.asked.insert(number, about);

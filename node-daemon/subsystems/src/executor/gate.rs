@@ -1,6 +1,8 @@
-//! The start gate: no agent starts, promotes or migrates a resource without a claim, and results release claims.
+//! Prevents double starts: the executor starts, promotes or migrates a resource only with a claim (permission to run a
+//! resource on a node), and releases claims according to operation results.
 //!
-//! It is in force once messaging has sent its first [`TenureEvent::Progress`], which precedes any action.
+//! The check is enforced once the messaging subsystem has sent its first [`TenureEvent::Progress`], which precedes any
+//! action.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -43,7 +45,8 @@ impl Gate {
         self.progress = Some(stamp);
     }
 
-    /// Returns the request if it may be carried out now.
+    /// Returns an executor request if it may run now. Otherwise holds it back until the cluster has decided on a
+    /// pending claim (permission to run a resource on a node).
     pub fn admit(&mut self, asked: Asked, out: &mut Outputs) -> Option<Asked> {
         if self.progress.is_none() {
             return Some(asked);
@@ -79,7 +82,8 @@ impl Gate {
         }
     }
 
-    /// Takes the operation whose claim was decided.
+    /// Removes and returns the held-back operation with this transition key, after its claim (permission to run a
+    /// resource on a node) was granted or refused.
     pub fn decided(&mut self, key: &str, is_granted: bool) -> Option<(ExecutorPlace, Operation)> {
         let (place, operation) = self.waiting.remove(key)?;
         if is_granted {
@@ -88,7 +92,8 @@ impl Gate {
         Some((place, operation))
     }
 
-    /// The requests to admit again after a decision.
+    /// Takes the executor requests that were queued behind a pending claim (permission to run a resource on a node), so
+    /// that they can be resubmitted after the decision.
     pub fn take_deferred(&mut self) -> VecDeque<Asked> {
         std::mem::take(&mut self.deferred)
     }
@@ -107,7 +112,9 @@ impl Gate {
         self.in_flight.entry(id).or_default().insert(operation.key.clone(), queued);
     }
 
-    /// Reports what a result shows. It must precede the result itself, on which the next start may rest.
+    /// Reports to the messaging subsystem which resource roles an operation's result confirms or rules out. Call it
+    /// before sending the result itself, because the result may trigger a start that needs the released claim
+    /// (permission to run the resource).
     pub fn ended(&mut self, place: &ExecutorPlace, end: &OperationEnd, out: &mut Outputs) {
         if self.progress.is_none() || !needs_claims(&end.agent) {
             return;

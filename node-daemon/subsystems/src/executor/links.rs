@@ -19,7 +19,7 @@ pub enum LinkOrder {
     Open {
         /// Host name or address of the remote node.
         server: String,
-        /// TCP port at which its executor listens.
+        /// The TCP port on which the Pacemaker Remote node's executor listens.
         port: u16,
         /// The connection timeout.
         within: Duration,
@@ -49,7 +49,7 @@ pub enum LinkOrder {
     Unregister(ResourceId),
     /// Accept the remote node's shutdown request: it may exit once the connection is closed.
     LetGo,
-    /// A message for a proxied client on the remote node.
+    /// A message for a client process on the Pacemaker Remote node whose connection to a cluster daemon is proxied.
     Program(ProxyMessage),
 }
 
@@ -65,7 +65,7 @@ pub enum LinkEvent {
     },
     /// The attempt to connect failed.
     Failed {
-        /// What went wrong, for logs and results.
+        /// Why the connection attempt failed, for logs and operation results.
         reason: String,
         /// Whether a retry would also fail, for example because the key is wrong.
         is_final: bool,
@@ -87,7 +87,7 @@ pub enum LinkEvent {
     TakenOver,
     /// The remote node requests a graceful shutdown.
     Leaving,
-    /// A message from a proxied client on the remote node to a cluster daemon.
+    /// A message to a cluster daemon, proxied from a client process on the Pacemaker Remote node.
     Program(ProxyMessage),
     /// An established connection was lost.
     Lost,

@@ -61,7 +61,8 @@ pub trait LocalExecutor {
     /// When too many agents are running.
     fn alert(&mut self, now: Now, alert: Alert) -> Result<(), ExecuteError>;
 
-    /// Delivers the fencer's answer to the request that was made for `run`.
+    /// Delivers the fencer's answer for the fence device operation `run`, which the executor had delegated to the
+    /// fencer.
     fn fence_answered(&mut self, now: Now, run: RunId, outcome: Outcome);
 
     /// Reports that the fencer has restarted and lost its pending requests.
@@ -79,10 +80,10 @@ pub trait LocalExecutor {
     /// The next event; `None` when all were taken.
     fn poll_event(&mut self) -> Option<Event>;
 
-    /// The next request to the fencer.
+    /// The next fence device request that the executor needs sent to the fencer.
     fn poll_fence(&mut self) -> Option<FenceRequest>;
 
-    /// The next run that came close to its timeout.
+    /// The next report of an agent execution that came close to its timeout.
     #[doc(hidden)]
     fn poll_slow_run(&mut self) -> Option<SlowRun> {
         None
@@ -132,7 +133,8 @@ impl RealExecutor {
         Ok(RealExecutor { driver, requests, began, no_alert_user, mark: None })
     }
 
-    /// Sets the boot mark, in which the executor records that resources may be running on this node.
+    /// Sets the marker file in which the executor records that resources have been started on this node since it
+    /// booted.
     #[must_use]
     pub fn with_boot_mark(self, mark: BootMark) -> RealExecutor {
         RealExecutor { mark: Some(mark), ..self }

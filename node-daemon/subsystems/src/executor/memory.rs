@@ -7,7 +7,7 @@ use cluster_mailbox::{Acceptance, ExecutorPlace, Operation, OperationEnd};
 use lrm::history;
 use lrm::outcome::ExecStatus;
 
-/// See the [module](self).
+/// The completed and pending operations that the executor reports to a restarted controller. See the [module](self).
 #[derive(Debug, Default)]
 pub struct Memory {
     ended: Vec<OperationEnd>,
@@ -16,7 +16,7 @@ pub struct Memory {
 }
 
 impl Memory {
-    /// An operation was accepted.
+    /// Records that the executor has accepted an operation, which is now pending.
     pub fn begun(&mut self, place: &ExecutorPlace, operation: &Operation, accepted: &Acceptance) {
         let id = (place.clone(), operation.resource.clone(), operation.key.clone());
         self.under_way.insert(id, accepted.clone());
@@ -56,7 +56,7 @@ impl Memory {
         }
     }
 
-    /// A resource of this node is forgotten.
+    /// Drops the recorded operations of a resource on the local node.
     pub fn forget(&mut self, resource: &str) {
         self.ended.retain(|end| end.resource != resource);
     }
@@ -69,8 +69,9 @@ impl Memory {
         self.under_way.retain(|(place, _, _), _| !there(place));
     }
 
-    /// Returns all recorded state, leaving out remote nodes that are no longer `connected`, for which another node has
-    /// newer state. All connections are dropped with this call.
+    /// Returns the recorded operations for a restarted controller. Pacemaker Remote nodes that are no longer
+    /// `connected` are left out, because another node has newer state for them. This call also treats all remote
+    /// connections as dropped.
     pub fn recall(
         &mut self,
         connected: impl Fn(&str) -> bool,

@@ -67,7 +67,7 @@ pub struct ExecutorRoom<E> {
 }
 
 impl<E: LocalExecutor> ExecutorRoom<E> {
-    /// The executor of the node of this name.
+    /// Creates the executor subsystem of the named node. `local` is the backend that runs agents.
     pub fn new(name: &str, local: E) -> ExecutorRoom<E> {
         ExecutorRoom {
             name: name.to_owned(),

@@ -1,4 +1,4 @@
-//! Connections with Pacemaker Remote nodes over the network: TLS with the key that the cluster shares.
+//! TLS connections to Pacemaker Remote nodes, authenticated with the cluster's pre-shared key.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;

@@ -62,7 +62,8 @@ impl Programs {
         }
     }
 
-    /// The controller registers a resource.
+    /// Records that the controller has registered a resource, so that it belongs to the cluster and no longer to a
+    /// local IPC client.
     pub fn yield_to_cluster(&mut self, resource: ResourceId, call: CallId) {
         self.own.remove(&resource);
         self.clusters.insert(resource);

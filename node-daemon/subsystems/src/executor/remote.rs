@@ -1,4 +1,4 @@
-//! Operations on Pacemaker Remote nodes: as on this one, through a connection.
+//! Runs resource operations on Pacemaker Remote nodes, through the connections to their executors.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The executor's part of the node's record of events.
+//! Writes agent executions that came close to their timeout to the node's event log.
 
 use cluster_incident::event::{Event, SlowOperation};
 use cluster_incident::millis;

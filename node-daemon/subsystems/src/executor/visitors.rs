@@ -32,7 +32,8 @@ impl Visitors {
         self.table.iter().find(|(_, visitor)| is_it(visitor)).map(|(client, _)| *client)
     }
 
-    /// Handles a message from a proxied client. Returns an immediate reply, if there is one.
+    /// Handles a message from a proxied client (a process on a Pacemaker Remote node that uses the cluster's daemons).
+    /// Returns an immediate reply, if there is one.
     pub fn hear(
         &mut self,
         node: &str,

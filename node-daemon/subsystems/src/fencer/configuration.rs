@@ -1,4 +1,4 @@
-//! The fencing part of a CIB, as one node sees it.
+//! Extracts one node's fencing configuration from a CIB.
 
 use std::time::Duration;
 
@@ -32,7 +32,8 @@ pub fn watchdog_option(document: &Document) -> Option<&str> {
     cluster_fence_config::watchdog_option(document)
 }
 
-/// Whether an update may change the watchdog fencing timeout. Assumes that ids contain the name of their option.
+/// Whether a CIB update may change the watchdog fencing timeout. Assumes that the id of an `nvpair` contains the name
+/// of its option.
 pub fn concerns_watchdog(update: &CibUpdate) -> bool {
     let tells = |document: &Document| {
         let mut attributes = document.root().descendants().flat_map(|element| element.attributes());

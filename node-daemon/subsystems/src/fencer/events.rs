@@ -1,4 +1,4 @@
-//! The fencer's part of the node's record of events. Unfencing is no incident, and is left out.
+//! Writes fencing operations to the node's event log. Unfencing is routine, and is left out.
 
 use cluster_incident::event::Event;
 use cluster_mailbox::{FenceVerb, FencingTask, Outputs};

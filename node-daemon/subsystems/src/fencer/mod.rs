@@ -152,8 +152,8 @@ impl<A: FenceAgents> FencerRoom<A> {
         self
     }
 
-    /// Sets the boot mark, which records whether resources were started on this node. If they were, quorum counts as
-    /// lost until it is regained, because events while the fencer was down are unknown.
+    /// Sets the marker file that records whether resources were started on this node since it booted. If they were, the
+    /// fencer treats quorum as lost until it sees quorum again, because it cannot know what happened while it was down.
     #[must_use]
     pub fn with_boot_mark(mut self, mark: BootMark) -> Self {
         if mark.is_set() {
@@ -177,7 +177,8 @@ impl<A: FenceAgents> FencerRoom<A> {
         self
     }
 
-    /// Whether this node's watchdog may be fed. False when unreachable nodes rely on this node self-fencing.
+    /// Whether this node's watchdog may still be fed. False when this node must self-fence, because nodes that cannot
+    /// reach it assume that it will.
     pub fn may_live(&self) -> bool {
         let has_lost = match self.quorum {
             Quorum::Held => false,

@@ -1,6 +1,7 @@
-//! Ties each fence operation to the tenure that its target had when the operation began.
+//! Ties each fencing operation to the target's tenure (the period in which it may be running resources) at the time the
+//! operation began, so that a late result is not applied to a node that has since rejoined.
 //!
-//! Every fencer reports every success, so that the result outlives the node that asked for it.
+//! Every fencer reports every success, so that the result survives the loss of the requesting node.
 
 use std::collections::BTreeMap;
 
@@ -11,13 +12,15 @@ use fencing::name::OperationId;
 
 #[derive(Debug, Default)]
 pub(super) struct Tickets {
-    /// `None` until messaging has sent one.
+    /// The state of each node's tenure (the period in which it may be running resources); `None` until the messaging
+    /// subsystem has reported it.
     pub tenures: Option<Summary>,
     pending: BTreeMap<OperationId, Ticket>,
 }
 
 impl Tickets {
-    /// Takes a ticket for each operation that has just begun, and drops those of operations that have ended.
+    /// For each newly started fencing operation, records a ticket that identifies the target's current tenure (the
+    /// period in which it may be running resources). Drops the tickets of completed operations.
     pub fn follow(&mut self, history: &History, names: &BTreeMap<NodeId, String>) {
         self.pending.retain(|id, _| history.get(*id).is_some_and(|one| one.state.is_pending()));
         for record in history.iter().filter(|record| record.state.is_pending()) {
@@ -27,7 +30,9 @@ impl Tickets {
         }
     }
 
-    /// The ticket of an operation that has ended. A manual confirmation ends as it begins.
+    /// Removes and returns the ticket of a completed fencing operation, which identifies the target's tenure (the
+    /// period in which it may be running resources) when the operation began. A manual confirmation completes
+    /// immediately, so it uses the current tenure.
     pub fn take(&mut self, record: &Record, names: &BTreeMap<NodeId, String>) -> Option<Ticket> {
         self.pending.remove(&record.id).or_else(|| self.present(record, names))
     }

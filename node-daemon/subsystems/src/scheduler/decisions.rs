@@ -1,4 +1,4 @@
-//! Logs the scheduler's decisions and warnings. What still holds from the last transition is not repeated.
+//! Logs the scheduler's decisions and warnings, except those that are unchanged since the previous transition.
 
 use std::collections::BTreeSet;
 

@@ -58,7 +58,7 @@ pub struct Input {
     pub cib: SharedDocument,
     /// The time of the calculation, in epoch seconds.
     pub epoch: i64,
-    /// The series in which it is numbered.
+    /// The file series (normal, warning or error) in which the scheduler input is saved.
     pub series: Series,
     /// The maximum number of files in the series; negative for no limit, 0 to save none.
     pub limit: i64,

@@ -32,7 +32,7 @@ pub struct Scheduler {
 }
 
 impl Scheduler {
-    /// A scheduler whose dates are read at this offset from UTC, in seconds.
+    /// Creates a scheduler that evaluates dates in the time zone `utc_offset`, in seconds east of UTC.
     pub fn new(utc_offset: i32) -> Scheduler {
         Scheduler {
             transitions: 0,
@@ -50,7 +50,8 @@ impl Scheduler {
         self
     }
 
-    /// Logs a warning, once each, for the unsupported features that the function finds in an input.
+    /// Sets a function that finds unsupported features in the scheduler's input CIB. Each feature is logged once as a
+    /// warning.
     #[doc(hidden)]
     #[must_use]
     pub fn warning_of(mut self, unsupported: fn(&cib_model::Document) -> Vec<String>) -> Scheduler {

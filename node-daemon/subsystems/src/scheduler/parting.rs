@@ -1,7 +1,8 @@
-//! Adds final probes before connections to Pacemaker Remote nodes are stopped.
+//! Adds final probes to a transition before it stops connections to Pacemaker Remote nodes.
 //!
-//! Without quorum these connections are stopped, and the transition has no probes on those nodes. But their history is
-//! erased on every reconnect, so a resource that was not probed since then would keep running.
+//! When quorum is lost, the scheduler stops these connections and schedules no probes on the remote nodes. But a remote
+//! node's operation history is erased on every reconnect, so a resource that was not probed since then would be left
+//! running.
 
 use std::sync::Arc;
 

@@ -5,7 +5,7 @@ use crate::actions::effective::Effective;
 use crate::actions::order::Order;
 use crate::model::ids::{ActionId, ResourceId};
 
-/// Something that may change the flags of an action.
+/// A scheduling event that may change an action's flags, such as `optional` or `runnable`.
 #[derive(Debug, Clone, Copy)]
 pub enum Event {
     // While actions are made.
@@ -13,19 +13,20 @@ pub enum Event {
     Requested { optional: bool, unmanaged: bool, admission: Admission },
     /// The action is required, whether or not its resource is managed.
     Needed,
-    /// A start that leads to the resource's next role.
+    /// The action is a start that is needed to bring the resource to its next role.
     Starts,
-    /// A stop that leads to the resource's next role, or is part of a possible restart.
+    /// The action is a stop that is needed to bring the resource to its next role, or is part of a possible restart.
     Stops,
-    /// A stop on a node where history shows the resource inactive after all.
+    /// The action is a stop on a node where the operation history shows that the resource is already inactive.
     FoundInactive,
-    /// Its resource has no node.
+    /// The action's resource is not assigned to any node.
     LeftWithoutNode,
-    /// A promotion on a node where the resource cannot start.
+    /// The action is a promotion on a node where the resource cannot start.
     NotStartable,
-    /// A recurring operation, with the start after which it runs; none for `role=Stopped`.
+    /// The action is a recurring operation. Holds the start action that it follows; `None` for a monitor with
+    /// `role=Stopped`.
     Watches(Option<ActionId>),
-    /// A monitor with `role=Stopped` comes after this stop.
+    /// The action is a monitor with `role=Stopped` that is ordered after the given stop action.
     WatchesAfter(ActionId),
     /// The action is a pseudo-action that only marks a point in the transition.
     Marker,
@@ -33,23 +34,28 @@ pub enum Event {
     Concludes { possible: bool },
     /// The action must be in the graph for the controller, even if it is optional.
     Announced,
-    /// The action is implied by fencing or, for a guest node, by the stop of its launcher.
+    /// The action need not be executed, because fencing its node (or, for a guest node, stopping the VM or container)
+    /// has the same effect.
     ImpliedByFencing,
-    /// A start or promotion on the node where `multiple-active=stop_unexpected` keeps the resource.
+    /// The action is a start or promotion on the node where `multiple-active=stop_unexpected` leaves the resource
+    /// running, so it need not be executed.
     AlreadyDone,
-    /// It is part of a live migration.
+    /// The action is part of a live migration.
     Migrates,
-    /// The stop of a clone or bundle of which no instance restarts.
+    /// The action is the stop of a clone or bundle, and none of the instances is restarting.
     NothingRestarts,
 
     // While orderings are applied.
-    /// It is the first action of a relation of one kind.
+    /// One ordering flag is being applied, and the action is the `first` action of that ordering.
     Before(Link),
-    /// It is the later action of a relation of one kind, or a part of that.
+    /// One ordering flag is being applied, and the action is the `then` action of that ordering, or the corresponding
+    /// action of a group member or clone instance.
     After(Link),
-    /// It is itself the first action of a relation with all these kinds.
+    /// The action itself, rather than its parent resource's action, is ordered before `then` with all the ordering
+    /// flags in `kinds`.
     DirectlyBefore { then: ActionId, kinds: Order, then_required: bool },
-    /// It is itself the later action of a relation with all these kinds.
+    /// The action itself, rather than its parent resource's action, is the `then` action of an ordering. The link holds
+    /// all flags of that ordering.
     DirectlyAfter(Link),
     /// The action is superfluous if the given later action is required.
     YieldsTo(ActionId),
@@ -57,8 +63,8 @@ pub enum Event {
     Recount,
     /// The given input is runnable, which brings the count of runnable inputs to the given number.
     Counted(ActionId, u32),
-    /// The action belongs to a collective, and `part` to one of its members. `awaited`: the collective's action depends
-    /// on `part`.
+    /// The action belongs to a group, clone or bundle, and `part` is an action of one of its members. `awaited` is true
+    /// if the action depends on `part`.
     Part { part: ActionId, state: Effective, awaited: bool },
     /// The action belongs to a clone or bundle, and none of its instances' actions is runnable. Holds the last of those
     /// actions.
@@ -67,11 +73,12 @@ pub enum Event {
     PrimaryBlocked(ResourceId),
 }
 
-/// A relation, seen from one of its actions.
+/// An ordering between two actions, from the point of view of the action that is being updated.
 #[derive(Debug, Clone, Copy)]
 pub struct Link {
     pub other: ActionId,
     pub kind: Order,
-    /// The first of the two actions, with what follows from its parts.
+    /// Whether the ordering's `first` action is optional and runnable, taking into account the members of a group,
+    /// clone or bundle.
     pub first: Effective,
 }

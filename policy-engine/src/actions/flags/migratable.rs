@@ -1,4 +1,4 @@
-//! `migratable`: the action is part of a live migration, or does not stand in the way of one.
+//! The `migratable` flag: the action is part of a live migration, or does not prevent one.
 
 use super::Link;
 use super::conditions::{is_required_while_promoted, restarts};

@@ -1,4 +1,5 @@
-//! The five flags of an action, and the only function that changes them.
+//! The five flags of an action (`optional`, `runnable`, `pseudo`, `migratable` and `forced`), and the only function
+//! that changes them.
 //!
 //! Other code reports an [`Event`] to [`Graph::update`]. The effect on each flag is decided only by the function `rule`
 //! in the file named after that flag. A rule sees the action as it was before the event, and returns the new value, or
@@ -19,7 +20,7 @@ pub use runnable::Admission;
 use crate::actions::Graph;
 use crate::model::ids::ActionId;
 
-/// State of an action.
+/// The flags of an action, such as whether it is optional, runnable or a pseudo-action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Flags {
     optional: bool,
@@ -56,7 +57,7 @@ impl Flags {
 }
 
 impl Graph<'_, '_> {
-    /// Applies the rule of each flag to an action. Returns true if one has changed.
+    /// Updates the flags of an action in response to `event`. Returns `true` if any flag changed.
     #[inline(always)]
     pub fn update(&mut self, id: ActionId, event: Event) -> bool {
         let action = &self.actions[id];

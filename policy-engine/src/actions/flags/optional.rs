@@ -1,4 +1,4 @@
-//! `optional`: the action need not be done. One that is not optional is called required.
+//! The `optional` flag: the action does not have to be executed. An action that is not optional is called required.
 
 use super::Link;
 use super::conditions::{is_required_while_promoted, restarts, waits_in_vain};

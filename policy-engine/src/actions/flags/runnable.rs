@@ -86,16 +86,16 @@ fn follows_blocked_stop(graph: &Graph<'_, '_>, link: Link) -> bool {
 #[derive(Debug, Clone, Copy)]
 pub enum Admission {
     AsBefore,
-    /// It has no node, or one that is down or still joining.
+    /// The action has no node, or its node is down or still joining the cluster.
     NoNode,
-    /// It needs neither quorum nor fencing.
+    /// The action is allowed, because it requires neither quorum nor fencing.
     Unconditional {
         possible: bool,
     },
     Granted,
     /// `no-quorum-policy=demote`: the resource may run, but not be promoted.
     OnlyUnpromoted,
-    /// With the reason for the summary.
+    /// The action is not allowed without quorum. Holds the reason shown in the transition summary.
     NoQuorum(&'static str),
 }
 

@@ -1,5 +1,5 @@
-//! Orderings of a mandatory anti-colocation: one resource leaves a node, or a role, before the
-//! other gets there.
+//! Orderings implied by a mandatory anti-colocation: one resource must stop or be demoted on a node before the other
+//! starts or is promoted there.
 
 use crate::actions::Graph;
 use crate::actions::order::Order;

@@ -9,7 +9,7 @@ use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, ResourceId};
 use crate::model::task::Task;
 
-/// Declares the relations of one ordering.
+/// Declares the action orderings for one `rsc_order` constraint.
 pub fn create(graph: &mut Graph<'_, '_>, ordering: &Ordering<'_>) {
     let from = graph.deferred.len();
     match &ordering.ordered {

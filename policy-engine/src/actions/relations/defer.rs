@@ -1,5 +1,4 @@
-//! Relations that are recorded before their actions exist, and their equivalents for live
-//! migration.
+//! Deferred orderings, which are recorded before their actions exist, and the equivalent orderings for live migration.
 
 use crate::actions::Graph;
 use crate::actions::order::Order;
@@ -7,7 +6,7 @@ use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, ResourceId};
 use crate::model::task::{Key, Task};
 
-/// One side of a deferred relation: a key of a resource, or an action.
+/// One side of a deferred ordering: either an operation key of a resource, or an existing action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum End {
     /// Action(s) of the resource with this key.
@@ -17,13 +16,13 @@ pub enum End {
 }
 
 impl End {
-    /// The actions of a resource that do a task once.
+    /// Refers to a resource's non-recurring actions with the given task.
     pub fn of(resource: ResourceId, task: Task) -> End {
         End::Key(resource, Key::op(task))
     }
 }
 
-/// A relation between actions that may not exist yet; it is applied once all are created.
+/// An ordering between actions that may not exist yet. It is applied after all actions have been created.
 #[derive(Debug, Clone, Copy)]
 pub struct Deferred {
     pub first: End,
@@ -32,8 +31,8 @@ pub struct Deferred {
 }
 
 impl Graph<'_, '_> {
-    /// Records a relation between actions that may not exist yet. If one of the resources can be
-    /// migrated, equivalent relations with the migration actions follow at once.
+    /// Records an ordering between actions that may not exist yet. If either resource can be live-migrated, also
+    /// records the equivalent orderings for its migration actions.
     pub fn defer(&mut self, first: End, then: End, flags: Order) {
         self.deferred.push(Deferred { first, then, flags });
         let (Some(f), Some(t)) = (self.resource_of(first), self.resource_of(then)) else {
@@ -48,7 +47,7 @@ impl Graph<'_, '_> {
         }
     }
 
-    /// The resource of one side of a relation.
+    /// The resource that one side of a deferred ordering refers to, if any.
     pub fn resource_of(&self, end: End) -> Option<ResourceId> {
         match end {
             End::Key(r, _) => Some(r),

@@ -1,5 +1,5 @@
-//! Orderings that every resource has without being configured, such as stop before start. They
-//! follow from the cluster as it was found, whatever the placement.
+//! Implicit orderings that every resource has, such as stop before start. They depend only on the input CIB, not on
+//! where resources are placed.
 
 use crate::actions::Graph;
 use crate::actions::flags::Event;
@@ -11,7 +11,7 @@ use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::Task;
 
-/// Creates the implicit orderings of every top-level resource, in list order.
+/// Creates the implicit orderings, such as stop before start, of every top-level resource in scheduling order.
 pub fn create(graph: &mut Graph<'_, '_>) {
     // Room for the six to ten that a resource usually has.
     graph.deferred.reserve(10 * graph.cluster.resources.len());

@@ -1,5 +1,4 @@
-//! Which actions come before which others. The relations are declared here, mostly before their
-//! actions exist; `ordering` applies them.
+//! Declares the orderings between actions, mostly before those actions exist. The `ordering` module applies them later.
 
 pub(super) mod anti_colocation;
 pub(super) mod configured;

@@ -1,4 +1,4 @@
-//! Adds the scores of location constraints to the node tables.
+//! Adds the scores of location constraints to each resource's node scores.
 
 use crate::cluster::Cluster;
 use crate::cluster::resource::Variant;

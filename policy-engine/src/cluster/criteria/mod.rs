@@ -1,5 +1,5 @@
-//! Scores that are known before any resource is placed. The order of the steps is part of the
-//! result.
+//! Computes the node scores that are known before any resource is placed. Reordering the steps in this module changes
+//! the result.
 
 mod discovery;
 mod locations;

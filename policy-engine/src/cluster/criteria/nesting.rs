@@ -1,4 +1,4 @@
-//! Colocations and bans that follow from what a resource is in: a group, a bundle, a guest.
+//! Implicit colocations and bans for resources inside a group, a bundle or a guest node.
 
 use crate::cluster::Cluster;
 use crate::cluster::constraint::Colocation;
@@ -90,8 +90,8 @@ fn ban(cluster: &mut Cluster<'_>, r: ResourceId, banned: impl Fn(&Node<'_>) -> b
 }
 
 impl Cluster<'_> {
-    /// The connection of the node inside which a launched resource runs: its launcher is that
-    /// connection, or launches it.
+    /// The Pacemaker Remote connection of the guest node that resource `r` runs in, if any. The container resource of
+    /// `r` is either that connection or the resource that starts the guest node.
     pub fn enclosing_connection(&self, r: ResourceId) -> Option<ResourceId> {
         let is_connection = |r: &ResourceId| self.resource(*r).flags.remote_connection;
         let launcher = self.resource(r).launcher.filter(|_| !is_connection(&r))?;

@@ -20,7 +20,7 @@ use std::collections::BTreeSet;
 pub struct Redefinition<'d> {
     pub resource: ResourceId,
     pub node: NodeId,
-    /// The `lrm_resource` or `lrm_rsc_op` that shows it.
+    /// The `lrm_resource` or `lrm_rsc_op` element that differs from the current configuration.
     pub element: Element<'d>,
     pub remedy: Remedy,
 }
@@ -28,9 +28,10 @@ pub struct Redefinition<'d> {
 /// The action that a [`Redefinition`] requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Remedy {
-    /// The history is of a resource that was removed, or of another agent.
+    /// The resource's history must be deleted, because the resource was removed from the configuration or its agent
+    /// changed.
     CleanUp,
-    /// The resource runs with another agent.
+    /// The active resource must be restarted, because its agent changed.
     Replace,
     /// The recurring operation must be cancelled, for this reason.
     Cancel(&'static str),
@@ -38,7 +39,8 @@ pub enum Remedy {
     Repeat,
     /// The recurring operation must be rescheduled.
     Reschedule,
-    /// The agent can reload the parameters, unless its start is still pending.
+    /// The agent must reload the changed parameters. `start_pending` is true if the resource's start is still pending,
+    /// which prevents a reload.
     Reload { start_pending: bool },
     /// The recorded failures belong to an old definition and must be cleared. Holds the reason for the summary.
     ClearFailures(&'static str),
@@ -61,8 +63,8 @@ pub(in crate::cluster) fn find(cluster: &mut Cluster<'_>) {
     cluster.notes.extend(&notes);
 }
 
-/// The redefinitions of bundle connections whose address is that of the host, which only placement
-/// tells.
+/// Detects parameter changes of bundle connections that use their host's address. That address is known only after
+/// placement, so these connections are checked last.
 pub fn of_connections<'d>(placed: &impl Situation<'d>, notes: &mut Notes) -> Vec<Redefinition<'d>> {
     let mut comparison = Comparison::new(placed, digest::Cache::default());
     for &DeferredCheck { resource, node, element, active } in &placed.cluster().deferred_checks {

@@ -17,9 +17,9 @@ use std::rc::Rc;
 /// Result of comparing a recorded operation with its present definition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// Same parameters.
+    /// The recorded digest matches the configured parameters.
     Match,
-    /// The entry has no digest.
+    /// The history entry has no digest to compare.
     Unknown,
     /// Parameters changed, none of them known to need a restart.
     Mismatch,
@@ -101,7 +101,7 @@ impl<'d> Cache<'d> {
         }
     }
 
-    /// Do the parameters differ only in secret ones?
+    /// Whether the recorded operation differs from the configuration only in private (secret) parameters.
     pub fn only_secrets_changed(
         &mut self,
         at: &impl Situation<'d>,
@@ -140,7 +140,7 @@ pub struct UnfencingDigests {
     pub secure: String,
 }
 
-/// Digests, each with the parameters that it covers.
+/// An operation's parameter digests for display, each with the parameters that it covers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shown {
     /// The digest of all parameters.
@@ -175,7 +175,8 @@ pub fn unfencing<'d>(
     }
 }
 
-/// Digests of any operation, with some parameters replaced.
+/// Computes the parameter digests of an operation for display, with caller-supplied values overriding the configured
+/// parameters.
 pub fn shown<'d>(
     at: &impl Situation<'d>,
     r: ResourceId,

@@ -11,21 +11,21 @@ pub mod status {
     pub const PENDING: i32 = -1;
     /// The agent ran to completion; its exit code gives the result.
     pub const DONE: i32 = 0;
-    /// Cancelled; such entries are ignored.
+    /// The operation was cancelled. The scheduler ignores history entries with this status.
     pub const CANCELLED: i32 = 1;
     /// The agent does not support the action.
     pub const NOT_SUPPORTED: i32 = 3;
-    /// Failed, but the node can still be used.
+    /// The operation failed with a soft error: it may be retried on the same node.
     pub const ERROR: i32 = 4;
-    /// Failed so that the node cannot be used.
+    /// The operation failed with a hard error: the resource cannot run on this node.
     pub const HARD: i32 = 5;
-    /// Failed so that no node can be used.
+    /// The operation failed with a fatal error: the resource cannot run on any node.
     pub const FATAL: i32 = 6;
     /// The agent is not installed.
     pub const NOT_INSTALLED: i32 = 7;
     /// The executor cannot be reached.
     pub const NOT_CONNECTED: i32 = 8;
-    /// There is no fence device that can do it.
+    /// No fence device is able to fence the target node.
     pub const NO_FENCE_DEVICE: i32 = 10;
     /// Secret parameters are not available.
     pub const NO_SECRETS: i32 = 11;
@@ -33,7 +33,7 @@ pub mod status {
 
 /// Exit codes of agents.
 pub mod rc {
-    /// Success; of a monitor, that the resource runs.
+    /// Success. For a monitor, this means that the resource is running.
     pub const OK: i32 = 0;
     /// Invalid parameter.
     pub const INVALID: i32 = 2;
@@ -45,41 +45,41 @@ pub mod rc {
     pub const NOT_INSTALLED: i32 = 5;
     /// The resource is not configured in a way that could work anywhere.
     pub const NOT_CONFIGURED: i32 = 6;
-    /// The resource is stopped.
+    /// The resource is not running.
     pub const NOT_RUNNING: i32 = 7;
-    /// Running promoted.
+    /// The resource is running in the promoted role.
     pub const PROMOTED: i32 = 8;
-    /// Failed while promoted.
+    /// The resource failed in the promoted role.
     pub const FAILED_PROMOTED: i32 = 9;
-    /// Running, degraded.
+    /// The resource is running, but degraded.
     pub const DEGRADED: i32 = 190;
-    /// Running promoted, degraded.
+    /// The resource is running in the promoted role, but degraded.
     pub const DEGRADED_PROMOTED: i32 = 191;
 }
 
-/// Fields of an entry. Invalid numbers are treated as absent. Fields that are rarely needed are
+/// A parsed operation history entry (`lrm_rsc_op`). Invalid numbers are treated as absent. Rarely used attributes are
 /// read on demand.
 #[derive(Debug, Clone, Copy)]
 pub struct Entry<'d> {
-    /// The `lrm_rsc_op`.
+    /// The source `lrm_rsc_op` element.
     pub element: Element<'d>,
-    /// `id`; empty if absent.
+    /// The history entry's `id` attribute; empty if absent.
     pub id: &'d str,
-    /// `operation_key`, or the id where that is absent or empty.
+    /// The history entry's `operation_key` attribute, or its `id` if that attribute is absent or empty.
     pub key: &'d str,
-    /// `operation`; empty if absent.
+    /// The operation name, such as `start`; empty if the attribute is absent.
     pub task: &'d str,
     /// `interval`, in milliseconds; 0 if it does not recur.
     pub interval_ms: u64,
-    /// `rc-code`.
+    /// The agent's exit code (`rc-code`).
     pub rc: Option<i32>,
-    /// `op-status`.
+    /// The execution status (`op-status`).
     pub status: Option<i32>,
-    /// Third number of `transition-key`; −1 if there is none.
+    /// The expected exit code, from the third field of `transition-key`; −1 if there is none.
     pub expected_rc: i32,
 }
 
-/// The entries of one resource on one node: a single probe, mostly.
+/// The history entries of one resource on one node. Usually there is only one, for a probe.
 pub type Entries<'d> = SmallVec<[Entry<'d>; 2]>;
 
 /// Attributes returned as written.
@@ -130,12 +130,12 @@ impl<'d> Entry<'d> {
         }
     }
 
-    /// `call-id`; −1 while pending.
+    /// The executor's sequence number for the operation (`call-id`); −1 while the operation is pending.
     pub fn call_id(&self) -> i64 {
         self.call_id_text().and_then(parse_integer).unwrap_or(-1)
     }
 
-    /// `last-rc-change`, epoch seconds.
+    /// The time at which the operation's exit code last changed (`last-rc-change`), in seconds since the epoch.
     pub fn last_change(&self) -> Option<i64> {
         LrmRscOp(self.element).last_rc_change().get()
     }
@@ -145,25 +145,25 @@ impl<'d> Entry<'d> {
         LrmResource(lrm_resource).entries().map(|op| Entry::read(*op)).collect()
     }
 
-    /// A monitor that does not recur.
+    /// Whether the entry records a probe, that is, a non-recurring monitor.
     pub fn is_probe(&self) -> bool {
         self.task == "monitor" && self.interval_ms == 0
     }
 
-    /// A probe that failed because the agent or something that it needs is missing: the resource
-    /// cannot be active here.
+    /// Whether the entry is a probe that failed because the agent or one of its dependencies is missing. Such a failure
+    /// counts as "not running", because the resource cannot be active on that node.
     pub fn is_maskable(&self) -> bool {
         self.is_probe()
             && (matches!(self.rc, Some(rc::NOT_INSTALLED | rc::INVALID))
                 || self.status == Some(status::NOT_INSTALLED))
     }
 
-    /// The entry that keeps the last failure.
+    /// Whether this is the history entry that records the resource's most recent failure (`last_failure`).
     pub fn is_last_failure(&self) -> bool {
         self.id.ends_with("_last_failure_0")
     }
 
-    /// Finished with exit code 0.
+    /// Whether the operation completed with exit code 0.
     pub fn succeeded(&self) -> bool {
         self.rc == Some(rc::OK) && self.status == Some(status::DONE)
     }

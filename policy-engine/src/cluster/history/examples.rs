@@ -1,4 +1,4 @@
-//! What history is read into, from small CIBs.
+//! Tests that read operation history from small CIBs and check the resulting cluster state.
 
 use super::definition_changes;
 use crate::cluster::demand::Demand;

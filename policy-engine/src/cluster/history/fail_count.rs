@@ -14,14 +14,14 @@ use std::ops::Bound;
 /// Failures of a resource on a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct FailCount {
-    /// INFINITY if the resource must not be tried again.
+    /// The fail count; INFINITY if the resource must not be tried on the node again.
     pub count: Score,
-    /// Epoch of the last one; 0 if there is none.
+    /// The time of the last failure in seconds since the epoch; 0 if there was none.
     pub last_failure: i64,
 }
 
 impl<'d> Cluster<'d> {
-    /// Failures of a resource on a node as they are recorded, however old.
+    /// The recorded fail count of a resource on a node, ignoring `failure-timeout`.
     pub fn recorded_failures(&self, resource: ResourceId, node: NodeId) -> FailCount {
         let count = sum_attributes(self, resource, node, "fail-count-");
         let last_failure =
@@ -29,8 +29,8 @@ impl<'d> Cluster<'d> {
         FailCount { count, last_failure }
     }
 
-    /// The same, but none if the last is older than the failure timeout. That does not apply after
-    /// a failure with `on-fail=block`; `entry` limits the search for one to one history entry.
+    /// The fail count of a resource on a node, or zero if the last failure is older than `failure-timeout`. A failure
+    /// with `on-fail=block` never expires; if `entry` is given, only that history entry is checked for such a failure.
     pub fn fail_count(
         &self,
         resource: ResourceId,
@@ -74,8 +74,8 @@ impl<'d> Cluster<'d> {
         r.migration_threshold != Score::ZERO && !r.flags.ignoring_failures
     }
 
-    /// Has the resource failed on the node at least `migration-threshold` times? Outside bundles,
-    /// failures of what it launches count, too.
+    /// Whether the resource has failed on the node at least `migration-threshold` times. For a container resource
+    /// outside a bundle, failures of the resources that it contains also count.
     pub fn reached_migration_threshold(&self, resource: ResourceId, node: NodeId) -> bool {
         self.has_migration_threshold(resource)
             && self.counted_failures(resource, node) >= self.resource(resource).migration_threshold
@@ -107,8 +107,9 @@ fn attributes<'c>(
         .map(|(_, value)| value)
 }
 
-/// Does `RSC(:[0-9]+)?#.+_[0-9]+` match the whole text? A `.` in RSC stands for any character. An
-/// instance number is allowed only for resources that are not unique.
+/// Whether `text`, the suffix of a fail count attribute name, refers to `resource`: it must match
+/// `RESOURCE(:[0-9]+)?#.+_[0-9]+` in full. A `.` in the resource id matches any character. An instance number is
+/// allowed only if `unique` is false.
 pub fn names(text: &str, resource: &str, unique: bool) -> bool {
     let (text, resource) = (text.as_bytes(), resource.as_bytes());
     if text.len() <= resource.len() {

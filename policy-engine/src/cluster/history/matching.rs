@@ -7,7 +7,7 @@ use crate::model::notes::Level;
 use cib_model::Element;
 use cib_model::elements::LrmResource;
 
-/// The id without instance number.
+/// Strips the clone instance number (`:N`) from a resource id.
 pub fn without_number(id: &str) -> &str {
     match id.rsplit_once(':') {
         Some((base, n)) if !n.is_empty() && n.bytes().all(|b| b.is_ascii_digit()) => base,

@@ -33,7 +33,7 @@ use crate::model::ids::{NodeId, ResourceId};
 use cib_model::ElementId;
 use foldhash::HashSet;
 
-/// State that history unpacking passes to later steps.
+/// State collected while reading the operation history, for use by later steps of reading the cluster.
 #[derive(Debug, Default)]
 pub struct Memory<'d> {
     /// Digests that were computed once and are needed again.

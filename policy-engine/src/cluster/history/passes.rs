@@ -13,7 +13,7 @@ use cib_model::elements::NodeState;
 /// What is collected until all node states are read.
 #[derive(Debug, Default)]
 pub(super) struct Run {
-    /// Launchers of bundles that have to be stopped because their contents failed.
+    /// The container resources of bundles that must be stopped because a resource inside them failed.
     pub failed_launchers: Vec<ResourceId>,
 }
 

@@ -1,5 +1,5 @@
-//! Corrects a recorded result by what was expected: the exit code "not running", for example, is a
-//! success for a probe and a failure for a monitor.
+//! Maps a recorded operation result to success or failure, given the expected result. For example, the exit code "not
+//! running" is a success for a probe but a failure for a recurring monitor.
 
 use super::entry::{Entry, rc, status};
 use super::interpret::record_failed;

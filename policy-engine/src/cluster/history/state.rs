@@ -20,9 +20,9 @@ use cib_model::{Element, Score};
 pub(super) struct Reading<'d> {
     pub resource: ResourceId,
     pub node: NodeId,
-    /// The most severe handling among the failures that no later success has cleared.
+    /// The most severe `on-fail` policy among the failures that no later successful operation has cleared.
     pub level: OnFail,
-    /// The latest failure.
+    /// The history entry of the resource's most recent failure on the node.
     pub last_failure: Option<Entry<'d>>,
 }
 

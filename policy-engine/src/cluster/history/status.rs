@@ -1,4 +1,4 @@
-//! Where history is in the document.
+//! Finds the operation history elements in the CIB's status section.
 
 use super::entry::Entry;
 use cib_model::elements::{NodeState, Status};
@@ -20,7 +20,7 @@ pub fn lrm_resources(state: Element<'_>) -> impl Iterator<Item = Element<'_>> {
     list.into_iter().flat_map(|list| list.resources()).map(|resource| *resource)
 }
 
-/// The `lrm_resource` elements of one id on the node of one name; both exact.
+/// The `lrm_resource` elements with the id `resource` on the node named `node`. Both names must match exactly.
 pub fn find<'d>(document: &'d Document, node: &str, resource: &str) -> Vec<Element<'d>> {
     node_states(document)
         .into_iter()

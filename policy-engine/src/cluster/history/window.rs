@@ -1,21 +1,22 @@
-//! The part of the history since the last start, which shows what monitors are running.
+//! Finds the history entries since a resource's last start, which show the recurring monitors that are active.
 
 use super::entry::Entry;
 use crate::cluster::Cluster;
 use crate::cluster::demand::{Demand, Site};
 use crate::model::ids::{NodeId, ResourceId};
 
-/// Positions in a list of entries, oldest first. `None` counts as before all entries.
+/// The indexes of a resource's last start and last stop in its history entries, sorted oldest first. `None` sorts
+/// before every entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Window {
-    /// The latest start, or the first entry that shows the resource active.
+    /// The index of the last start, or of the first history entry that shows the resource as active.
     pub start: Option<usize>,
-    /// The latest successful stop.
+    /// The index of the last successful stop in the resource's history entries.
     pub stop: Option<usize>,
 }
 
 impl Window {
-    /// Finds both positions in one scan.
+    /// Finds the last start and the last stop in history entries that are sorted oldest first.
     pub fn of(sorted: &[Entry<'_>]) -> Window {
         let mut window = Window::default();
         let (mut monitor, mut role) = (None, None);
@@ -36,12 +37,12 @@ impl Window {
         window
     }
 
-    /// Has it been stopped since it was started?
+    /// Whether the resource has been stopped since it was last started.
     pub fn is_closed(self) -> bool {
         self.start < self.stop
     }
 
-    /// Does the entry at this position belong to what is active now?
+    /// Whether the history entry at `index` belongs to the resource's current period of activity, since its last start.
     pub fn contains(self, index: usize) -> bool {
         let index = Some(index);
         index >= self.start && !(self.is_closed() && index <= self.stop)

@@ -1,5 +1,5 @@
-//! Blocks of name/value pairs (`meta_attributes`, `instance_attributes`, ...) and what their rules
-//! may look at, which depends on where the block is.
+//! Evaluates blocks of name/value pairs (`meta_attributes`, `instance_attributes`, ...). The inputs available to a
+//! block's rule depend on the element that contains the block.
 
 use crate::cluster::Cluster;
 use crate::model::ids::NodeId;
@@ -13,7 +13,7 @@ use std::rc::Rc;
 /// look at.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Context<'a> {
-    /// Node attributes are those of this node.
+    /// The node whose attributes are used to evaluate rules.
     pub node: Option<NodeId>,
     /// Agent of the resource that the block belongs to.
     pub resource: Option<ResourceInput<'a>>,

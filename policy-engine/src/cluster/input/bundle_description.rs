@@ -15,7 +15,7 @@ pub(super) struct Mount<'a> {
     pub source: &'a str,
     pub target: &'a str,
     pub options: Option<&'a str>,
-    /// Each replica has a subdirectory of the source.
+    /// Whether each replica mounts its own subdirectory of the source directory (`source-dir-root`).
     pub per_replica: bool,
 }
 
@@ -26,7 +26,7 @@ pub(super) struct BundleDescription<'a> {
     pub promoted_max: u32,
     pub replicas: u32,
     pub replicas_per_host: u32,
-    /// More than one replica per host was asked for.
+    /// Whether the bundle is configured with more than one replica per host.
     pub unique: bool,
     pub run_command: Option<&'a str>,
     pub options: Option<&'a str>,
@@ -37,7 +37,7 @@ pub(super) struct BundleDescription<'a> {
     pub interface: Option<&'a str>,
     pub control_port: Option<&'a str>,
     pub add_host: bool,
-    /// Source and target port.
+    /// The port mappings, as pairs of host port and container port.
     pub ports: Vec<(&'a str, &'a str)>,
     pub mounts: Vec<Mount<'a>>,
     pub primitive: Option<Element<'a>>,
@@ -46,7 +46,7 @@ pub(super) struct BundleDescription<'a> {
 }
 
 impl<'a> BundleDescription<'a> {
-    /// Reads the element. The error says why the bundle cannot be used.
+    /// Parses a `bundle` element. The error describes why the bundle cannot be used.
     pub fn read(bundle: Element<'a>) -> Result<BundleDescription<'a>, String> {
         let bundle = Bundle(bundle);
         let id = bundle.xml_id().unwrap_or_default();
@@ -122,17 +122,17 @@ impl<'a> BundleDescription<'a> {
         Ok(())
     }
 
-    /// Port of the connection.
+    /// The TCP port of the Pacemaker Remote connection to the bundle's containers.
     pub fn port(&self) -> &'a str {
         self.control_port.unwrap_or("3121")
     }
 
-    /// `P-clone`, or `P-master` when replicas can be promoted.
+    /// The id of the bundle's implicit clone: `id` followed by `-clone`, or by `-master` if replicas can be promoted.
     pub fn clone_id(&self, id: &str) -> String {
         format!("{id}-{}", if self.promoted_max > 0 { "master" } else { "clone" })
     }
 
-    /// Addresses of the replicas: the first verbatim, then counting up.
+    /// The IP address of each replica: `ip-range-start` as written for the first, then consecutive addresses.
     pub fn addresses(&self) -> Vec<Option<String>> {
         let mut address = self.ip_range_start.map(str::to_owned);
         (0..self.replicas)

@@ -1,4 +1,4 @@
-//! Instance counts for the header of the summary.
+//! Counts resource instances for the cluster summary in status output.
 
 use crate::cluster::Cluster;
 use crate::cluster::situation::Situation;

@@ -1,5 +1,5 @@
-//! Pacemaker Remote nodes: created for the connection resources in the configuration, and linked
-//! with them.
+//! Creates a Pacemaker Remote node for each connection resource in the configuration, and links the node to its
+//! connection.
 
 use super::generate::connection::{Guest, is_connection};
 use super::nodes;

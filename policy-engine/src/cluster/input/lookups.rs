@@ -23,7 +23,7 @@ struct Named {
     by_history: SmallVec<[ResourceId; 2]>,
 }
 
-/// Indexes over the document and the resources made from it.
+/// Lookup indexes over the CIB document and the resources created from it.
 pub struct Lookups<'d> {
     /// Resolves `id-ref` in the document.
     pub references: References<'d>,
@@ -58,7 +58,7 @@ impl<'d> Lookups<'d> {
         section.flat_map(|constraints| constraints.children_named("rsc_location"))
     }
 
-    /// The location constraint that has this id, or whose rule has.
+    /// The location constraint that has this id, or that contains a rule with this id.
     pub fn location(&self, id: &str) -> Option<Element<'d>> {
         let index = self.locations.get_or_init(|| {
             let mut index = HashMap::new();
@@ -78,7 +78,7 @@ impl<'d> Lookups<'d> {
         self.references.resolve(constraint.child("rule")?).ok()
     }
 
-    /// Empty indexes over a document and what was generated for it.
+    /// Creates empty indexes for a CIB (`document`) and the implicit resource XML generated from it (`generated`).
     pub fn new(document: &'d Document, generated: &'d Document) -> Lookups<'d> {
         let numbered = |e: Element<'d>| Some((e.attribute("of")?.parse().ok()?, e));
         Lookups {
@@ -120,7 +120,7 @@ impl<'d> Lookups<'d> {
 }
 
 impl<'d> Cluster<'d> {
-    /// The first resource in list order, depth first, whose own or history id is `id`.
+    /// The first resource, in depth-first order, whose id or whose id in the operation history equals `id`.
     pub fn find_resource(&self, id: &str) -> Option<ResourceId> {
         let Named { own, by_history } = self.lookups.by_id.get(id)?;
         match (own.as_slice(), by_history.as_slice()) {
@@ -155,20 +155,20 @@ impl<'d> Cluster<'d> {
 
 /// Names as users give them.
 impl Cluster<'_> {
-    /// The resource with this id; for what is cloned, its first instance.
+    /// The resource with this id. For the id of a cloned primitive or group, returns the first instance.
     pub fn resource_named(&self, id: &str) -> Option<ResourceId> {
         let cloned = || self.resources.iter().position(|r| r.base_id == id).map(ResourceId::from);
         self.find_resource(id).or_else(cloned)
     }
 
-    /// The message for an unknown resource.
+    /// Formats the error message for a resource id that does not exist.
     pub fn no_such_resource(&self, id: &str) -> String {
         let configured = self.resources.iter().filter(|r| !r.flags.removed);
         let hint = did_you_mean(nearest(id, configured.map(|r| &*r.base_id)));
         format!("there is no resource {id}{hint}")
     }
 
-    /// The message for an unknown node.
+    /// Formats the error message for a node name that does not exist.
     pub fn no_such_node(&self, name: &str) -> String {
         let hint = did_you_mean(nearest(name, self.nodes.iter().map(|node| &*node.name)));
         format!("there is no node {name}{hint}")

@@ -1,4 +1,4 @@
-//! Readers for the sections of the CIB, all but the history of resources.
+//! Reads all sections of the CIB except the operation history.
 
 mod blocks;
 mod bundle_description;

@@ -58,7 +58,8 @@ impl<'d> Cluster<'d> {
         values
     }
 
-    /// Notes when a rule of an operation changes its result.
+    /// Records when a date-based rule of an operation next changes its result, so that the scheduler runs again at that
+    /// time.
     pub fn note_operation_recheck(
         &self,
         resource: ResourceId,

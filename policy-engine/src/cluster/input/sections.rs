@@ -19,7 +19,7 @@ pub(super) struct Sections<'d> {
 }
 
 impl<'d> Sections<'d> {
-    /// Looks at every element once.
+    /// Finds the CIB sections that the scheduler reads, in a single pass over the document.
     pub fn find(document: &'d Document) -> Sections<'d> {
         let mut found = Sections::default();
         let mut several = Vec::new();

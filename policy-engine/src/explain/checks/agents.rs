@@ -48,7 +48,7 @@ pub struct Agent {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Parameter {
     pub name: String,
-    /// Required, and without a default.
+    /// Whether the agent parameter is required and has no default.
     pub required: bool,
     pub unique: bool,
 }

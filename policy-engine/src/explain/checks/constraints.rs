@@ -1,4 +1,4 @@
-//! Constraints that are left over, incomplete or contradictory.
+//! Finds constraints that are incomplete, contradictory, or left over from a manual move or ban.
 
 use super::{Code, Finding};
 use crate::cluster::Cluster;

@@ -97,7 +97,7 @@ codes! {
     DuplicateOperation = "duplicate-operation", Error;
     /// A fencing level names a resource that is not a fence device.
     InvalidFencingLevel = "invalid-fencing-level", Error;
-    /// No recurring monitor watches a resource, or its promoted role.
+    /// A resource, or its promoted role, has no recurring monitor.
     NoMonitor = "no-monitor", Warning;
     /// A constraint from a manual move or ban is still there.
     LeftoverConstraint = "leftover-constraint", Warning;
@@ -107,7 +107,7 @@ codes! {
     Contradiction = "contradiction", Error;
     /// Orderings form a cycle.
     DependencyCycle = "dependency-cycle", Error;
-    /// Two resources are ordered, and may run on different nodes.
+    /// Two resources have an ordering constraint but no colocation, so they may run on different nodes.
     OrderWithoutColocation = "order-without-colocation", Warning;
     /// A constraint or setting requires the promotion of a resource that is not promotable.
     NotPromotable = "not-promotable", Warning;

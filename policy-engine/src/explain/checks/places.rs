@@ -1,7 +1,7 @@
-//! Resources that no node can run though all are up, and constraints without effect.
+//! Finds resources that cannot run anywhere even with all nodes online, and constraints that have no effect.
 //!
-//! A resource counts as stranded only if it gets no node under the most favourable run-time state, and
-//! none under the recorded one.
+//! A resource is reported only if it gets no node under both the most favourable run-time state and the state recorded
+//! in the CIB.
 
 use super::constraints::node_attributes;
 use super::{Code, Finding};

@@ -1,4 +1,4 @@
-//! Primitives against the metadata of their agents.
+//! Checks each primitive's configuration against its agent's metadata.
 
 use super::agents::{Agent, AgentLookup, Cache, full_name};
 use super::{Code, Finding, pairs, settings};

@@ -1,4 +1,4 @@
-//! Cluster options and meta attributes against the tables of known ones.
+//! Checks cluster options and meta-attributes for unknown names and invalid values.
 
 use super::{Code, Finding, pairs};
 use crate::cluster::input::present_name;

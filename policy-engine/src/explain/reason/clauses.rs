@@ -1,4 +1,4 @@
-//! One cause of a score, as a clause.
+//! Describes one cause of a node score as a clause for an explanation sentence.
 
 use super::{Decider, origin};
 use crate::cluster::situation::Situation;

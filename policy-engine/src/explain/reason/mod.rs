@@ -22,13 +22,13 @@ const DEPTH: u8 = 3;
 /// Names in a list before the rest is counted.
 const NAMES: usize = 4;
 
-/// What is the case with a resource, and why.
+/// A resource's resulting state (such as running on a node) and the main reason for it.
 #[derive(Debug, Clone)]
 pub struct Decided {
     subject: String,
     /// A predicate, such as `runs on anna`.
     state: String,
-    /// A clause that can follow "because".
+    /// The reason for the resource's state, as a clause that can follow "because".
     pub cause: String,
 }
 
@@ -42,7 +42,7 @@ impl Decided {
     }
 }
 
-/// Finds deciding reasons in the traces of one run of the scheduler.
+/// Finds the main reason for each resource's node and role in the traces of one scheduler run.
 pub struct Decider<'t, 'd> {
     graph: &'t Graph<'t, 'd>,
     pub(super) chains: Chains<'t>,

@@ -1,4 +1,4 @@
-//! Why a primitive is on its node, or on none.
+//! Explains why a primitive is assigned to its node, or to no node.
 
 use super::clauses::Objection;
 use super::{Decider, origin};
@@ -31,12 +31,12 @@ impl Parts {
         self.0.iter().find(|(known, _)| *known == cause).map_or(0, |(_, sum)| *sum)
     }
 
-    /// The cause that takes the most away.
+    /// The cause that lowers the resource's score on this node the most.
     pub fn worst(&self) -> Option<Cause> {
         self.0.iter().filter(|(_, sum)| *sum < 0).min_by_key(|(_, sum)| *sum).map(|part| part.0)
     }
 
-    /// The cause that puts this score furthest ahead of another.
+    /// The cause that contributes most to this node's score lead over `rival`, the score breakdown of another node.
     pub fn advantage(&self, rival: &Parts) -> Option<Cause> {
         let causes = self.0.iter().chain(&rival.0).map(|(cause, _)| *cause);
         let leads = causes.map(|cause| (self.of(cause) - rival.of(cause), cause));

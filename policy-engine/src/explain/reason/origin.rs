@@ -1,4 +1,4 @@
-//! Where settings and the inputs of rules come from.
+//! Describes where a resource's settings and the node attributes in rules are defined, for explanations.
 
 use crate::actions::Graph;
 use crate::cluster::Cluster;
@@ -31,7 +31,7 @@ pub fn of_meta<'d>(cluster: &Cluster<'d>, r: ResourceId, name: &str) -> String {
     }
 }
 
-/// Why a resource is to be stopped wherever it could run.
+/// Describes the setting that requires a resource to be stopped on all nodes.
 pub fn of_stop(graph: &Graph<'_, '_>, r: ResourceId) -> String {
     let cluster = graph.cluster;
     let resource = cluster.resource(r);
@@ -52,7 +52,7 @@ pub fn of_stop(graph: &Graph<'_, '_>, r: ResourceId) -> String {
     }
 }
 
-/// Why the cluster leaves a resource alone.
+/// Describes why a resource is unmanaged.
 pub fn of_unmanaged(cluster: &Cluster<'_>, r: ResourceId) -> String {
     let resource = cluster.resource(r);
     let in_maintenance =
@@ -79,7 +79,8 @@ pub fn constraint<'d>(cluster: &Cluster<'d>, location: LocationId) -> Option<Ele
     cluster.lookups.location(&cluster.location(location).id)
 }
 
-/// The node attributes behind a location's score, such as `pingd is 0`; none if it reads none.
+/// Describes the node attributes that a location constraint's rule reads on `node`, such as `pingd is 0`; `None` if the
+/// rule reads none.
 pub fn rule_inputs(cluster: &Cluster<'_>, location: LocationId, node: NodeId) -> Option<String> {
     let attributes = &cluster.node(node).attributes;
     let mut names: Vec<&str> = match constraint(cluster, location) {

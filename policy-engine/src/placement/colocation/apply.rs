@@ -14,9 +14,9 @@ use cib_model::Score;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
     None,
-    /// The node on which it runs.
+    /// The colocation affects the node on which the dependent runs.
     Location,
-    /// Whether it is promoted.
+    /// The colocation affects whether the dependent is promoted.
     Role,
 }
 

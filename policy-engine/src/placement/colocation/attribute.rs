@@ -10,7 +10,8 @@ use foldhash::{HashMap, HashMapExt};
 use std::borrow::Cow;
 use std::rc::Rc;
 
-/// By attribute, the class of each node's value.
+/// For each colocation node attribute, an integer per node that represents the node's value. Nodes with equal values
+/// (ignoring case) get the same integer.
 #[derive(Debug, Default)]
 pub struct AttributeClasses {
     by_name: Vec<(String, Rc<[u32]>)>,

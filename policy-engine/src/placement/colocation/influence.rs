@@ -4,7 +4,8 @@ use crate::cluster::situation::Situation;
 use crate::model::ids::{ColocationId, ResourceId};
 use crate::placement::Placement;
 
-/// Does the colocation count when the primary, or the given instance of it, is placed?
+/// Whether the dependent's node preferences affect the placement of the colocation's primary, or of the given instance
+/// of the primary.
 pub fn has_influence(
     placement: &Placement<'_, '_>,
     c: ColocationId,

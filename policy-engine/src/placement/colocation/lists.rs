@@ -53,7 +53,7 @@ fn position(
     })
 }
 
-/// The other resource of a colocation.
+/// The resource at the other end of a colocation: the dependent or the primary, depending on `direction`.
 pub fn other(placement: &Placement<'_, '_>, id: ColocationId, direction: Direction) -> ResourceId {
     let c = placement.colocation(id);
     match direction {

@@ -1,5 +1,5 @@
-//! Adds the preferences of dependents to the node table of their primary, and in turn those of
-//! their own dependents.
+//! Adds the node preferences of colocated dependents, and recursively of their dependents, to the primary's node
+//! scores.
 
 use super::influence::has_influence;
 use super::{attribute, lists};
@@ -15,13 +15,14 @@ use cib_model::Score;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Mode {
-    /// Ignores a dependent whose preferences would leave no usable node, together with everything
-    /// merged through it.
+    /// Whether to ignore a dependent, and its own dependents, if their preferences would leave the primary with no
+    /// usable node.
     pub rollback: bool,
-    /// Preferences may lower the score of a node but not make it negative. Used for clones, whose
+    /// Whether dependents' preferences may lower a node's score but never make it negative. Used for clones, whose
     /// instances need several nodes.
     pub positive_only: bool,
-    /// Which colocations of a dependent are followed further.
+    /// Which of a dependent's own colocations to follow recursively: those in which it is the primary, or the
+    /// dependent.
     pub direction: Direction,
 }
 

@@ -25,7 +25,7 @@ pub fn section(cluster: &Cluster<'_>, display: &Display) -> Option<Entry> {
     (!lists.is_empty()).then(|| Entry::list("Node Attributes", lists))
 }
 
-/// Listings leave out attributes that the cluster itself uses.
+/// Whether status listings show the node attribute `name`. Attributes that the cluster uses internally are hidden.
 pub fn is_shown(name: &str) -> bool {
     !HIDDEN.iter().any(|h| name.starts_with(h))
 }

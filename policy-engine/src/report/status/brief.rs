@@ -7,7 +7,7 @@ use crate::model::ids::ResourceId;
 use crate::report::text::Entry;
 use std::collections::BTreeMap;
 
-/// Lines `active/total agent: Active NODE` of a list of primitives.
+/// Formats the brief status of a list of primitives, as lines of the form `active/total agent: Active NODE`.
 pub fn counts(
     cluster: &Cluster<'_>,
     primitives: &[ResourceId],

@@ -8,7 +8,7 @@ use crate::cluster::situation::Situation;
 use crate::model::ids::ResourceId;
 use crate::report::text::Entry;
 
-/// Existing parts of a bundle, replica by replica.
+/// The component resources of a bundle (IP addresses, containers and so on), replica by replica.
 #[doc(hidden)]
 pub fn parts(cluster: &Cluster<'_>, b: ResourceId) -> Vec<ResourceId> {
     let Some(bundle) = cluster.resource(b).as_bundle() else {
@@ -17,7 +17,7 @@ pub fn parts(cluster: &Cluster<'_>, b: ResourceId) -> Vec<ResourceId> {
     bundle.replicas.iter().flat_map(Replica::parts).collect()
 }
 
-/// The entries for a bundle.
+/// The status listing entries for a bundle.
 pub fn entries(cluster: &Cluster<'_>, b: ResourceId, display: &Display) -> Vec<Entry> {
     let res = cluster.resource(b);
     let Some(bundle) = res.as_bundle() else {

@@ -22,7 +22,7 @@ enum Shown {
     Nothing,
 }
 
-/// The entries for a clone.
+/// The status listing entries for a clone.
 pub fn entries(cluster: &Cluster<'_>, c: ResourceId, display: &Display) -> Vec<Entry> {
     let mut instances = cluster.resource(c).children.clone();
     instances.retain(|i| !cluster.filtered.unlisted.contains(i));

@@ -6,7 +6,7 @@ use crate::cluster::Cluster;
 use crate::model::ids::ResourceId;
 use crate::report::text::Entry;
 
-/// The entries for a group; none if no member is shown.
+/// The status listing entries for a group; empty if no member is shown.
 pub fn entries(cluster: &Cluster<'_>, g: ResourceId, display: &Display) -> Vec<Entry> {
     let res = cluster.resource(g);
     let filtered = &cluster.filtered;
@@ -45,7 +45,8 @@ pub fn entries(cluster: &Cluster<'_>, g: ResourceId, display: &Display) -> Vec<E
     vec![Entry::list(title, members)]
 }
 
-/// ` (DESCRIPTION)` if descriptions are asked for and there is one.
+/// The suffix ` (DESCRIPTION)` for a resource's status line; empty unless the resource has a description and `display`
+/// enables descriptions.
 pub fn described(cluster: &Cluster<'_>, r: ResourceId, display: &Display) -> String {
     match description(cluster, r) {
         Some(text) if display.description => format!(" ({text})"),

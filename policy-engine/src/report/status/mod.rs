@@ -109,7 +109,7 @@ pub fn listing(cluster: &Cluster<'_>, display: &Display) -> Vec<Entry> {
     selected(cluster, display, &Selection::default())
 }
 
-/// As [`listing`], for a cluster that was limited to a selection.
+/// Like [`listing`], but for a cluster that was filtered to the nodes and resources in `selection`.
 #[doc(hidden)]
 pub fn selected(cluster: &Cluster<'_>, display: &Display, selection: &Selection) -> Vec<Entry> {
     let sections = [

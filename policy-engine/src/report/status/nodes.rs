@@ -62,7 +62,7 @@ fn list_of(cluster: &Cluster<'_>, id: NodeId) -> Option<usize> {
     }
 }
 
-/// A node's name as shown; with node ids, guests have the name of their host as well.
+/// A node's name for status listings. If `display` enables node ids, a guest node's name also includes its host's name.
 pub fn display_name(cluster: &Cluster<'_>, id: NodeId, display: &Display) -> String {
     let n = cluster.node(id);
     let mut out = n.name.to_string();

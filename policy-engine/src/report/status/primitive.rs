@@ -15,7 +15,7 @@ pub fn displayable_role(cluster: &Cluster<'_>, r: ResourceId) -> Role {
     if role == Role::Started && promotable { Role::Unpromoted } else { role }
 }
 
-/// The line of a primitive, with its own name and location.
+/// Formats the status line of a primitive, using its own id and node.
 #[doc(hidden)]
 pub fn line(cluster: &Cluster<'_>, r: ResourceId, display: &Display) -> String {
     let res = cluster.resource(r);
@@ -27,7 +27,7 @@ pub fn line(cluster: &Cluster<'_>, r: ResourceId, display: &Display) -> String {
     line_as(cluster, r, res.printable_id(), node, display)
 }
 
-/// The line of a primitive with another name and location, as bundles show it.
+/// Formats the status line of a primitive with a caller-supplied name and node, as needed for bundle replicas.
 pub fn line_as(
     cluster: &Cluster<'_>,
     r: ResourceId,
@@ -83,7 +83,7 @@ pub fn line_as(
     out
 }
 
-/// `class:provider:type`.
+/// The resource's agent, formatted as `class:provider:type`.
 #[doc(hidden)]
 pub fn agent_text(cluster: &Cluster<'_>, r: ResourceId) -> String {
     let res = cluster.resource(r);

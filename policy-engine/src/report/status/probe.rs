@@ -4,7 +4,7 @@
 use crate::cluster::Cluster;
 use crate::model::ids::{NodeId, ResourceId};
 
-/// Is the history entry such a probe?
+/// Whether the history entry is a probe that failed because the agent or one of its dependencies is missing.
 pub fn is_masked(element: cib_model::Element<'_>) -> bool {
     let number = |name: &str| element.attribute(name).and_then(|v| v.parse::<i64>().ok());
     element.attribute("operation") == Some("monitor")
@@ -12,7 +12,8 @@ pub fn is_masked(element: cib_model::Element<'_>) -> bool {
         && (matches!(number("rc-code"), Some(5 | 2)) || number("op-status") == Some(7))
 }
 
-/// The exit code of such a probe of a resource, on one node or on any.
+/// The exit code of the resource's probe that failed because the agent or a dependency is missing. Searches only `node`
+/// if one is given.
 pub fn masked_failure(cluster: &Cluster<'_>, r: ResourceId, node: Option<NodeId>) -> Option<i32> {
     let top = cluster.top(r);
     let id: &str = if cluster.resource(top).is_clone() {
@@ -24,7 +25,7 @@ pub fn masked_failure(cluster: &Cluster<'_>, r: ResourceId, node: Option<NodeId>
     masked_failure_of(cluster, id, node)
 }
 
-/// The same for the id that history uses.
+/// Like [`masked_failure`], but takes the resource's id in the operation history.
 pub fn masked_failure_of(cluster: &Cluster<'_>, id: &str, node: Option<NodeId>) -> Option<i32> {
     let found = cluster.failed_operations.iter().find(|f| {
         if !is_masked(f.element) {

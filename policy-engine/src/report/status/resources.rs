@@ -52,7 +52,7 @@ fn listing_order(cluster: &Cluster<'_>) -> Vec<ResourceId> {
     cluster.order.clone()
 }
 
-/// The entries of a resource of any kind.
+/// The status listing entries for a primitive, group, clone or bundle.
 pub fn resource(cluster: &Cluster<'_>, r: ResourceId, display: &Display) -> Vec<Entry> {
     let internal =
         cluster.resource(r).meta("internal_rsc").and_then(cib_model::scalar::parse_boolean);
@@ -117,7 +117,7 @@ pub fn description<'a>(cluster: &'a Cluster<'_>, r: ResourceId) -> Option<&'a st
     definition.element.attribute("description")
 }
 
-/// `(a, b)` after a title, or nothing.
+/// Formats `words` as a parenthesised suffix such as `(a, b)` for a resource's title; empty if there are none.
 pub fn suffix(words: &[String]) -> String {
     if words.is_empty() { String::new() } else { format!(" ({})", words.join(", ")) }
 }

@@ -1,5 +1,4 @@
-//! The CIB of a simulated cluster. It is changed in the same way as the managers of a live cluster
-//! change theirs.
+//! The CIB of a simulated cluster, which is updated in the same way as the CIB of a live cluster.
 
 mod results;
 
@@ -45,7 +44,7 @@ pub enum WorkingError {
     NoProvider(String),
 }
 
-/// The agent of a resource, for a new history.
+/// A resource's agent, needed to create its `lrm_resource` history element.
 #[derive(Debug, Clone, Copy)]
 pub struct Agent<'t> {
     /// Standard, such as `ocf`.
@@ -113,12 +112,14 @@ impl Index {
 }
 
 impl Working {
-    /// Begins with a document. `now`, in epoch seconds, is the time of all new entries.
+    /// Creates a simulated CIB from `document`. `now`, in seconds since the epoch, is the timestamp of all new status
+    /// entries.
     pub fn new(document: Arc<Document>, now: i64) -> Working {
         Working { document, create_nodes: false, live: false, now, index: None, changed: false }
     }
 
-    /// The same for a simulation of several transitions, in which each reads the results of the last.
+    /// Like [`Working::new`], but for a simulation of several transitions, in which each scheduler run reads the
+    /// results of the previous transition.
     pub fn live(document: Arc<Document>, now: i64) -> Working {
         Working { live: true, ..Working::new(document, now) }
     }
@@ -160,7 +161,8 @@ impl Working {
         self.edit().append_element(parent, name)
     }
 
-    /// Ends an update. If it has changed anything, `num_updates` is raised as by a CIB manager.
+    /// Completes an update of the simulated CIB. If anything changed, increments `num_updates` as the CIB manager
+    /// would.
     pub fn commit(&mut self) {
         if std::mem::take(&mut self.changed) {
             self.raise("num_updates");
@@ -424,8 +426,8 @@ impl Working {
         set
     }
 
-    /// The history of a resource on a node. It is looked up under both names and created if there
-    /// is none.
+    /// Finds a resource's `lrm_resource` element on a node, under the id `display` or `preferred`. Creates the element
+    /// if it does not exist.
     pub fn history(
         &mut self,
         state: ElementId,

@@ -35,7 +35,7 @@ pub struct Recorded<'t> {
 }
 
 impl Working {
-    /// Adds a result to a history.
+    /// Records an operation result in the `lrm_resource` element `history`.
     pub fn record(&mut self, history: ElementId, result: &Recorded<'_>) {
         if self.live && result.task == "notify" {
             return;
@@ -149,8 +149,9 @@ impl Working {
         }
     }
 
-    /// Removes pending entries that a later result in the same history has overtaken. A controller has
-    /// overwritten these; under the ids of older releases they would be repeated for ever.
+    /// Removes pending history entries that a later result for the same resource has superseded. A live controller
+    /// overwrites such entries, but those with ids from older releases would otherwise make the simulation repeat the
+    /// operation forever.
     pub fn remove_overtaken(&mut self) {
         let Some(status) = self.document.root().child("status").map(Element::id) else { return };
         self.remove_below(status, |element| {
@@ -162,8 +163,8 @@ impl Working {
         });
     }
 
-    /// Among several histories of one clone on a node, the one that an action is meant for: that of an
-    /// active instance, else the first. With `anonymous`, instance numbers do not count.
+    /// Chooses the `lrm_resource` element for an action's result when a node has several for one clone: that of an
+    /// active instance, otherwise the first. If `anonymous` is set, instance numbers are ignored.
     pub fn ambiguous_history(
         &mut self,
         state: ElementId,

@@ -1,5 +1,5 @@
-//! The attributes of an action in the graph: parameters, meta-attributes, and what agents are told
-//! about clones and guests.
+//! Builds an action's attributes for the transition graph: its parameters, its meta-attributes, and the variables that
+//! describe clones and guest nodes to the agent.
 
 use crate::actions::action::Action;
 use crate::actions::{Graph, remote};
@@ -128,7 +128,7 @@ impl Shared {
     }
 }
 
-/// Attributes of actions. Those that several actions have in common are stored once.
+/// Builds the attributes of transition graph actions, storing those that several actions share only once.
 pub struct CommonAttributes<'d> {
     /// By resource; the last entry is for actions without resource.
     kinds: Vec<Vec<(Kind, Arc<Common>)>>,
@@ -158,7 +158,7 @@ impl<'d> CommonAttributes<'d> {
         }
     }
 
-    /// Attributes of an action, and parameters that cannot be attributes.
+    /// Returns an action's attributes, and separately its parameters whose names are not valid XML attribute names.
     pub fn of(
         &mut self,
         graph: &Graph<'_, 'd>,

@@ -1,4 +1,5 @@
-//! Elements of the graph for actions, and the nodes that an action takes down.
+//! Builds the transition graph element for each action, including the list of nodes that the action fences or shuts
+//! down.
 
 use super::attributes::CommonAttributes;
 use crate::actions::action::Action;
@@ -11,7 +12,8 @@ use crate::model::task::{Key, NotifyPhase, Task};
 use crate::transition::{ActionKind, ActionRef, ActionResource, GraphAction};
 use std::sync::Arc;
 
-/// Elements created so far. Those that several actions contain are created once.
+/// A cache of the transition graph elements built so far, so that an element that several actions contain is built only
+/// once.
 pub struct Elements<'d> {
     /// By action.
     heads: Vec<Option<Arc<ActionRef>>>,
@@ -37,7 +39,7 @@ impl<'d> Elements<'d> {
         }
     }
 
-    /// The part of an action that is also shown where others wait for it.
+    /// The action's identifying fields, which also appear in the inputs of the actions that depend on it.
     pub fn head(&mut self, graph: &Graph<'_, '_>, id: ActionId) -> Arc<ActionRef> {
         if let Some(known) = &self.heads[id.index()] {
             return Arc::clone(known);
@@ -51,7 +53,7 @@ impl<'d> Elements<'d> {
         self.attributes.notes
     }
 
-    /// Creates the part described at [`Elements::head`].
+    /// Builds an action's identifying fields like [`Elements::head`], without caching them.
     pub fn new_head(&mut self, graph: &Graph<'_, '_>, a: &Action<'_>) -> ActionRef {
         let (kind, with_node) = match a.task {
             Task::Stonith if a.pseudo() => (ActionKind::Pseudo, true),
@@ -93,7 +95,7 @@ impl<'d> Elements<'d> {
         }
     }
 
-    /// The complete element of an action.
+    /// Builds the complete transition graph representation of an action, including its resource and attributes.
     pub fn full(
         &mut self,
         graph: &Graph<'_, 'd>,

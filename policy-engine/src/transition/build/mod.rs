@@ -1,4 +1,4 @@
-//! Writes the selected actions out as steps.
+//! Converts the actions selected for the transition into its steps (synapses).
 
 mod attributes;
 mod element;
@@ -14,7 +14,8 @@ use crate::ordering::{Pick, Selected};
 use element::Elements;
 use sweep::Sweeper;
 
-/// The transition of this number, and the notes of all stages.
+/// Builds the transition with the number `transition_id`. Also returns the log messages and recheck time of all
+/// scheduler stages.
 pub fn build(selected: &Selected<'_, '_>, transition_id: u32) -> (Transition, Notes) {
     let graph = selected.graph();
     let actions = selected.picks().iter().filter(|pick| matches!(pick, Pick::Action(_)));

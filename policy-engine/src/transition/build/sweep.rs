@@ -1,4 +1,5 @@
-//! Probes that are kept together (see [`crate::actions::sweeps`]) go into the outline of the transition.
+//! Adds the compactly stored initial probes (see [`crate::actions::sweeps`]) to a transition without expanding them
+//! into individual steps.
 
 use super::element::Elements;
 use crate::actions::Graph;
@@ -11,14 +12,14 @@ use crate::transition::{Awaited, Kind, Outline, Place, Rows, Run};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Adds probes to an outline.
+/// Adds initial probes in compact form to a transition that is being built.
 pub struct Sweeper {
-    /// How many steps there are of such probes.
+    /// The number of transition steps (synapses) that the initial probes added so far will expand to.
     pub steps: usize,
 }
 
 impl Sweeper {
-    /// Nothing added yet.
+    /// Prepares `outline` to receive the graph's initial probes. No probes are added yet.
     pub fn new(graph: &Graph<'_, '_>, outline: &mut Outline) -> Sweeper {
         outline.kinds = vec![None; graph.sweeps.columns()];
         Sweeper { steps: 0 }
@@ -50,7 +51,7 @@ impl Sweeper {
         }
     }
 
-    /// Adds a resource's probes on some nodes behind the steps that are there.
+    /// Appends a resource's initial probes on the nodes in `rows` after the transition's existing steps.
     pub fn add<'d>(
         &mut self,
         graph: &Graph<'_, 'd>,
@@ -67,7 +68,8 @@ impl Sweeper {
         outline.runs.push(Run { after: outline.steps.len(), column, rows });
     }
 
-    /// Notes for which such probes the step of `then` waits, which is about to be added.
+    /// Records the initial probes that are inputs of the action `then`. Call it just before the step for `then` is
+    /// added to `outline`.
     pub fn await_probes(&self, graph: &Graph<'_, '_>, outline: &mut Outline, then: ActionId) {
         let (step, nodes) = (outline.steps.len(), graph.sweeps.nodes());
         let (relations, then) = (graph.sweeps.before(then), &graph.actions[then]);

@@ -1,9 +1,10 @@
-//! The qnetd client state machine: connects, performs the handshake, reports rings and renews the lease.
+//! The qnetd client state machine: connects to the arbiter (`corosync-qnetd`), performs the handshake, reports rings
+//! and sends heartbeats.
 //!
-//! The arbiter's vote is a lease. The client sends an echo request twice per heartbeat interval, and withdraws the
-//! votes when the newest answered request is one interval old. The arbiter received that request no earlier than it was
-//! sent and declares the node dead only 1.5 intervals later, so it never grants the votes to another partition while
-//! they still count here.
+//! The arbiter's vote is a lease. The client sends an echo request twice per heartbeat interval, and stops counting the
+//! quorum device's votes when the newest answered request is one interval old. The arbiter declares a node dead only
+//! 1.5 intervals after receiving its last request, so it never grants the votes to another partition while this node
+//! still counts them.
 //!
 //! A NACK is acknowledged only after the quorum service has been notified, because the acknowledgement lets the arbiter
 //! grant the votes to another partition.
@@ -44,7 +45,7 @@ pub enum Input<'a> {
     Checked {
         /// The round number from [`Output::Check`].
         round: u32,
-        /// All commands succeeded in time.
+        /// Whether all heuristics commands succeeded within their timeout.
         passed: bool,
     },
     /// The deadline returned by `poll_timeout` has been reached.
@@ -63,7 +64,7 @@ pub enum Output {
     Secure,
     /// Run the heuristics, cancelling any that are still running; answer with [`Input::Checked`].
     Check {
-        /// The round number to return with the result.
+        /// An id for this heuristics run, to be returned in [`Input::Checked`].
         round: u32,
         /// A command that runs longer than this is killed and counts as failed.
         timeout: Duration,
@@ -71,7 +72,7 @@ pub enum Output {
     /// Close the connection or abort the connection attempt, and cancel running heuristics. Report no further events
     /// for either.
     Disconnect,
-    /// Write this to the log.
+    /// Write this notice to the log.
     Notice(NetNotice),
 }
 
@@ -85,7 +86,7 @@ pub enum NetNotice {
     },
     /// The result of the heuristics has changed.
     Checked {
-        /// All commands succeeded in time.
+        /// Whether all heuristics commands succeeded within their timeout.
         passed: bool,
     },
     /// The arbiter is disconnected, and its votes are withdrawn. Reported once per cause.
@@ -94,9 +95,9 @@ pub enum NetNotice {
     /// The arbiter granted or denied its votes for a ring.
     #[doc(alias = "Vote")]
     Word {
-        /// The ring that the arbiter has decided about.
+        /// The ring to which the arbiter's decision applies.
         ring: RingId,
-        /// Whether the votes count.
+        /// Whether this node's partition gets the quorum device's votes.
         cast: bool,
     },
 }
@@ -127,7 +128,7 @@ pub enum Problem {
     TooManyNodes {
         /// The arbiter's maximum message size, in bytes.
         limit: u32,
-        /// The length of this node's list, in bytes.
+        /// The size of the node list message that this node needs to send, in bytes.
         needed: usize,
     },
     /// The arbiter sent a malformed message.
@@ -183,7 +184,8 @@ enum Purpose {
     Regular,
 }
 
-/// The client of one node, without I/O. After every call drain [`poll_output`](Client::poll_output).
+/// The qnetd client state machine of one node, without I/O. After every call, drain
+/// [`poll_output`](Client::poll_output).
 #[derive(Clone, Debug)]
 pub struct Client {
     settings: NetSettings,
@@ -247,13 +249,13 @@ impl Client {
         matches!(self.phase, Phase::Online(_))
     }
 
-    /// The oldest output that was not taken yet.
+    /// Returns the next action for the caller to perform, or `None` if there is none.
     #[must_use]
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
 
-    /// Feeds one input. `now` is the time since any fixed instant; it must not go back.
+    /// Processes one input event. `now` is monotonic time since an arbitrary origin.
     pub fn handle(&mut self, now: Duration, input: Input<'_>) {
         // First of all: after a pause the lease may be over, whatever has arrived meanwhile.
         self.expire(now);

@@ -31,7 +31,7 @@ pub type Wake = Arc<dyn Fn() + Send + Sync>;
 /// Why the quorum device could not be created.
 #[derive(Debug, thiserror::Error)]
 pub enum NetDeviceError {
-    /// The registry cannot be shared, or [`NetSettings::check`] fails.
+    /// The `mio` registry could not be cloned, or [`NetSettings::check`] failed.
     #[error(transparent)]
     System(#[from] io::Error),
     /// TLS is enabled, but its certificate or key cannot be loaded.
@@ -39,9 +39,8 @@ pub enum NetDeviceError {
     Tls(#[from] TlsError),
 }
 
-/// The quorum device with its connection. The owner of the event loop calls
-/// [`turn`](QuorumDevice::turn) when the token is ready, after a wake, and at
-/// [`poll_timeout`](QuorumDevice::poll_timeout).
+/// A quorum device that is connected to `corosync-qnetd` over TCP. Call [`turn`](QuorumDevice::turn) when its `mio`
+/// token is ready, after its [`Wake`] callback has run, and at [`poll_timeout`](QuorumDevice::poll_timeout).
 pub struct NetDevice {
     client: Client,
     registry: Registry,
@@ -70,10 +69,11 @@ enum Connection {
 }
 
 impl NetDevice {
-    /// A device that will connect with the first ring.
+    /// Creates the quorum device. It connects to qnetd when the first ring is reported.
     ///
     /// # Errors
-    /// When the settings cannot work, the registry cannot be shared, or TLS is wanted and its file cannot be used.
+    /// Fails if the settings are invalid, the `mio` registry cannot be cloned, or TLS is enabled and the certificate
+    /// cannot be loaded.
     pub fn new(
         settings: NetSettings,
         registry: &Registry,
@@ -85,10 +85,11 @@ impl NetDevice {
         NetDevice::with_credentials(settings, credentials, registry, token, wake, tell)
     }
 
-    /// As [`NetDevice::new`], with the result of [`Credentials::of`], so that it does not block.
+    /// Like [`NetDevice::new`], but takes TLS credentials already loaded with [`Credentials::of`], so it does not
+    /// block.
     ///
     /// # Errors
-    /// When the settings cannot work, or the registry cannot be shared.
+    /// Fails if the settings are invalid or the `mio` registry cannot be cloned.
     pub fn with_credentials(
         settings: NetSettings,
         credentials: Option<Credentials>,
@@ -110,7 +111,7 @@ impl NetDevice {
         })
     }
 
-    /// The state machine that the driver runs, to read its state.
+    /// Read-only access to the qnetd client state machine.
     #[must_use]
     pub fn client(&self) -> &Client {
         &self.client

@@ -13,9 +13,9 @@ use crate::device::QuorumDevice;
 const CONNECTION: Token = Token(0);
 const WAKE: Token = Token(1);
 
-/// A [`NetDevice`] with a descriptor and a clock. Wait for the descriptor, at most for
-/// [`timeout`](Self::timeout), call [`turn`](Self::turn) with a time of zero, then take all of
-/// [`QuorumDevice::poll`] through [`act`](Self::act).
+/// Wraps a [`NetDevice`] in a single file descriptor with its own clock, for any event loop. Wait until the descriptor
+/// is readable or [`timeout`](Self::timeout) has passed, call [`turn`](Self::turn) with a zero timeout, then drain
+/// [`QuorumDevice::poll`] inside [`act`](Self::act).
 pub struct EmbeddedDevice {
     device: NetDevice,
     poll: Poll,
@@ -24,7 +24,7 @@ pub struct EmbeddedDevice {
 }
 
 impl EmbeddedDevice {
-    /// A device that will connect with the first ring.
+    /// Creates the quorum device. It connects to qnetd when the first ring is reported.
     ///
     /// # Errors
     /// As [`NetDevice::new`].
@@ -45,7 +45,7 @@ impl EmbeddedDevice {
         })
     }
 
-    /// Calls the device with the present time of its clock.
+    /// Calls the closure `act` with the wrapped [`NetDevice`] and the current time.
     pub fn act<R>(&mut self, act: impl FnOnce(&mut NetDevice, Duration) -> R) -> R {
         act(&mut self.device, self.started.elapsed())
     }
@@ -56,10 +56,10 @@ impl EmbeddedDevice {
         self.device.poll_timeout().map(|at| at.saturating_sub(self.started.elapsed()))
     }
 
-    /// Waits until something happens or `longest` has passed, and handles it.
+    /// Waits at most `longest` for network events or timers, and processes them.
     ///
     /// # Errors
-    /// When waiting fails.
+    /// Fails if polling fails.
     pub fn turn(&mut self, longest: Option<Duration>) -> io::Result<()> {
         let wait = self.timeout().into_iter().chain(longest).min();
         match self.poll.poll(&mut self.ready, wait) {

@@ -10,10 +10,10 @@ const MAX_COMMANDS: usize = 32;
 const TIMEOUT: std::ops::RangeInclusive<u64> = 1000..=120_000;
 const INTERVAL: std::ops::RangeInclusive<u64> = 1000..=3_600_000;
 
-/// One command: the program and its arguments; no shell is involved.
+/// One qdevice heuristics command: an executable and its arguments, run without a shell.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct CheckCommand {
-    /// `NAME` of its `exec_NAME` key.
+    /// The command's name: the `NAME` part of its `exec_NAME` key in corosync.conf.
     pub name: String,
     /// Absolute path of the program.
     pub program: String,
@@ -31,7 +31,7 @@ pub struct Checks {
     pub timeout: Duration,
     /// The timeout of a run at a membership change or on connecting.
     pub sync_timeout: Duration,
-    /// Time between regular checks (`mode: on`); `None` with `mode: sync`.
+    /// The interval between periodic heuristics runs (`mode: on`); `None` with `mode: sync`.
     pub interval: Option<Duration>,
 }
 

@@ -17,12 +17,13 @@ const CONNECT_TIMEOUT: std::ops::RangeInclusive<u64> = 1000..=120_000;
 const TIMEOUT: Duration = Duration::from_secs(10);
 const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How the arbiter decides.
+/// The algorithm with which qnetd chooses the partition that gets the quorum device's votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum NetAlgorithm {
-    /// `ffsplit`: one partition of at least half the nodes gets the one vote.
+    /// `ffsplit`: one partition with at least half of the nodes gets the quorum device's single vote.
     FiftyFifty,
-    /// `lms`: the best partition gets the votes, down to a single node.
+    /// `lms` (last man standing): the partition that qnetd ranks highest gets the quorum device's votes, even if it is
+    /// a single node.
     LastManStanding,
 }
 
@@ -41,7 +42,7 @@ impl NetAlgorithm {
     }
 }
 
-/// Which addresses of the arbiter's name are tried.
+/// The IP version used to connect to the qnetd host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum IpVersion {
     /// IPv6 first, then IPv4.
@@ -63,7 +64,7 @@ pub enum TlsMode {
     Required,
 }
 
-/// Settings of the client.
+/// The settings of the qnetd client (`quorum.device` in corosync.conf).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct NetSettings {
     /// The id of the local node.
@@ -78,11 +79,11 @@ pub struct NetSettings {
     pub port: u16,
     /// The IP version to use for the arbiter's address.
     pub ip_version: IpVersion,
-    /// How the arbiter chooses the partition that gets the votes.
+    /// The algorithm with which the arbiter chooses the partition that gets the quorum device's votes.
     pub algorithm: NetAlgorithm,
-    /// Which of two equal partitions gets the votes.
+    /// The rule that decides which of two equal partitions gets the quorum device's votes.
     pub tie_breaker: TieBreaker,
-    /// Prefer, between equal partitions, the one that had the vote before.
+    /// Whether a tie goes to the partition that currently has the quorum device's votes.
     pub keep_active: bool,
     /// The maximum time between two polls of the device (`device.timeout`).
     pub timeout: Duration,
@@ -101,7 +102,7 @@ pub struct NetSettings {
 /// An error in the `quorum.device` configuration.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NetError {
-    /// A model that does not exist.
+    /// `quorum.device.model` names an unknown model.
     #[error("quorum.device.model: '{0}' is not accepted, expected 'net'")]
     Model(String),
     /// The name or address of the arbiter is not configured.
@@ -115,10 +116,10 @@ pub enum NetError {
     /// The nodelist is missing; the arbiter needs the list of all nodes.
     #[error("nodelist is missing; quorum.device.model 'net' needs it")]
     NoNodes,
-    /// No longer returned: heuristics without a command, or with too many, are off.
+    /// Never returned. Heuristics with no commands or too many commands are now disabled instead of causing this error.
     #[error("quorum.device.heuristics: expected 1 to 32 exec_NAME keys (found: {0})")]
     CheckCommands(usize),
-    /// A value that is not of its key's type.
+    /// A configuration key has an invalid value.
     #[error("quorum.device.{key}: '{value}' is not accepted, expected {accepted}")]
     Value {
         /// Key below `quorum.device`.
@@ -186,7 +187,7 @@ impl NetSettings {
         }
     }
 
-    /// Reads the `device` keys of the section; `None` if no device is configured.
+    /// Reads the `device` keys of the `quorum` section; `None` if no quorum device is configured.
     ///
     /// # Errors
     /// Returns the first invalid or missing setting.
@@ -223,11 +224,11 @@ impl NetSettings {
         Ok(Some(new))
     }
 
-    /// Checks settings that were not [read](NetSettings::read) from a configuration, as
-    /// [`NetDevice::new`](super::NetDevice::new) does.
+    /// Validates settings that were built in code rather than [read](NetSettings::read) from a configuration.
+    /// [`NetDevice::new`](super::NetDevice::new) performs the same check.
     ///
     /// # Errors
-    /// The first value with which no arbiter would accept this node.
+    /// Returns the first setting that would make qnetd reject this node.
     pub fn check(&self) -> Result<(), NetError> {
         if self.host.is_empty() {
             return Err(NetError::NoHost);

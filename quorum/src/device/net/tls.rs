@@ -36,7 +36,7 @@ const MAX_FILE: u64 = 1 << 20;
 /// Why TLS cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    /// The file cannot be read.
+    /// The TLS certificate file or NSS database cannot be read.
     #[error(
         "quorum.device.net.tls needs a certificate in {path}: {source}; create it with `pcs quorum device \
          add` or corosync-qdevice-net-certutil, or set tls: off"
@@ -54,7 +54,7 @@ pub enum TlsError {
     Permissions {
         /// The path of the PEM file.
         path: PathBuf,
-        /// Its permission bits, such as `0o644`.
+        /// The file's permission bits, such as `0o644`.
         mode: u32,
     },
     /// The file is owned by another user, who could modify it.
@@ -62,7 +62,7 @@ pub enum TlsError {
     Owner {
         /// The path of the PEM file.
         path: PathBuf,
-        /// The id of the user who owns it.
+        /// The user id of the file's owner.
         owner: u32,
         /// The user id of this process, which is the only permitted owner besides root.
         user: u32,
@@ -98,13 +98,14 @@ impl std::fmt::Debug for Credentials {
 }
 
 impl Credentials {
-    /// Reads the credentials of a node of this cluster from a PEM file, or from a directory with an NSS
-    /// database. For [`TLS_FILE`] the database of corosync's tools is tried first.
+    /// Loads the node's TLS credentials for `cluster` from a PEM file or an NSS database directory. If `path` is
+    /// [`TLS_FILE`], the NSS database created by corosync's tools is tried first.
     ///
-    /// A database is read with the programs `pk12util` and `openssl`, which takes a second or more.
+    /// Reading an NSS database runs `pk12util` and `openssl`, which takes a second or more.
     ///
     /// # Errors
-    /// When they cannot be read, others can read the PEM file, or they do not fit the cluster.
+    /// Fails if the credentials cannot be read, other users can read the PEM file, or the certificate is for another
+    /// cluster.
     pub fn read(path: &Path, cluster: &str) -> Result<Credentials, TlsError> {
         if path == Path::new(TLS_FILE) {
             return Credentials::read_either(Path::new(NSS_DIRECTORY), path, cluster);

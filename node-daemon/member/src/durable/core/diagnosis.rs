@@ -1,4 +1,4 @@
-//! The node's status, the reason for a lack of progress, and the events that follow from their changes.
+//! Derives a Raft node's status, including why it cannot make progress, and emits events when that status changes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -25,7 +25,7 @@ pub(super) struct Reported {
 }
 
 impl<S: StateMachine> Core<S> {
-    /// As of the last [`Core::process`].
+    /// The node's view of the cluster, as of the last call to [`Core::process`].
     pub fn status(&self) -> &Status {
         &self.reported.status
     }
@@ -47,7 +47,7 @@ impl<S: StateMachine> Core<S> {
         self.events.push_back(event);
     }
 
-    /// The same text is reported at most once a minute.
+    /// Emits a warning event. Identical warnings are emitted at most once a minute.
     pub fn warn(&mut self, text: String) {
         let recent = &mut self.reported.warnings;
         recent.retain(|_, at| self.now < *at + WARNING_INTERVAL);

@@ -1,8 +1,8 @@
-//! When to campaign, the leader's lease, and giving up leadership.
+//! Raft election timing, the leader's lease, and stepping down.
 //!
-//! The timers are here and Raft is never ticked: its ticks are not real time, which a lease needs, and its random
-//! timeouts cannot be seeded. A node that grants a lease neither votes nor campaigns until the lease has expired, so
-//! no leader is elected while a majority's grants last.
+//! This module runs its own timers instead of ticking the `raft` crate, whose ticks are not real time, as a lease
+//! requires, and whose random timeouts cannot be seeded. A node that grants the leader a lease neither votes nor
+//! campaigns until the lease has expired, so no new leader can be elected while a majority's grants are valid.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -88,7 +88,8 @@ impl<S: StateMachine> Core<S> {
         self.own_term().and_then(|term| term.grants.get(&member)).is_some_and(|at| self.now < *at)
     }
 
-    /// A leader has a lease only once it has applied an entry of its own term, and so all earlier ones.
+    /// This node's leader lease, the period in which no other leader can be elected. A leader has one only after it has
+    /// applied a log entry of its own term, and so all earlier entries.
     pub fn lease(&self) -> Option<Lease> {
         let term = self.own_term().filter(|term| term.resignation.is_none())?;
         let lease = Lease { token: FencingToken(term.number), until: self.granted_until()? };

@@ -1,4 +1,5 @@
-//! The leader's steps from the present Raft configuration to the wanted nodes.
+//! Membership changes on the leader: moves the Raft configuration one step at a time towards the requested set of
+//! nodes.
 
 use super::Core;
 use crate::durable::message::to_bytes;

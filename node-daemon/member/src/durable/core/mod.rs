@@ -1,7 +1,8 @@
-//! One node's protocol, around the `raft` crate. Time is an argument; the network and the disk are traits.
+//! The replication protocol of one node, built on the `raft` crate. The caller passes in the time, and supplies the
+//! network and the disk through traits.
 //!
-//! Pass in messages and requests, then call [`Core::process`], and again by [`Core::deadline`] at the latest. After an
-//! error the core must not be used again: its memory may be ahead of its disk.
+//! Pass in messages and requests, then call [`Core::process`], and call it again by [`Core::deadline`] at the latest.
+//! After an error the core must not be used again, because its in-memory state may be ahead of its disk.
 
 mod diagnosis;
 mod election;
@@ -43,13 +44,13 @@ pub(super) trait Network {
 #[derive(Clone)]
 pub(super) struct Settings {
     pub id: u32,
-    /// The nodes of the `Cluster`, ascending.
+    /// The ids and addresses of the nodes in the `Cluster` configuration, by ascending id.
     pub listed: Vec<(u32, SocketAddr)>,
-    /// The failure timeout.
+    /// The failure timeout, after which a silent node counts as dead.
     pub timeout: Duration,
-    /// Least bytes of log between two snapshots.
+    /// The minimum number of bytes written to the Raft log between two snapshots.
     pub compaction: usize,
-    /// The term of a cluster that this node creates; at least 1.
+    /// The initial Raft term if this node creates a new cluster; at least 1.
     pub first_term: u64,
     pub seed: u64,
 }
@@ -95,7 +96,8 @@ fn start_raft(log: Log) -> Result<RawNode<Log>, Error> {
 }
 
 impl<S: StateMachine> Core<S> {
-    /// `initial` is the state of a new cluster, and of this node until it has joined one.
+    /// Opens a node's protocol state from its disk. `initial` is the application state of a new cluster, and of this
+    /// node until it has joined a cluster.
     pub fn open(
         settings: Settings,
         disk: &mut impl Disk,
@@ -168,7 +170,7 @@ impl<S: StateMachine> Core<S> {
         self.requests.fail_until(Duration::MAX, |_| error.clone());
     }
 
-    /// `now` must have been read after the message arrived.
+    /// Handles a message from another node. `now` must have been read from the clock after the message arrived.
     pub fn receive(&mut self, now: Duration, from: Instance, bytes: &[u8]) -> Result<(), Error> {
         self.advance_clock(now);
         let Ok(Message { cluster, body }) = postcard::from_bytes(bytes) else {
@@ -200,7 +202,7 @@ impl<S: StateMachine> Core<S> {
         self.election_deadline().map_or(self.next_heartbeat, |at| at.min(self.next_heartbeat))
     }
 
-    /// Runs the timers, then writes, sends and applies all that is due.
+    /// Handles expired timers, then writes pending log entries, sends pending messages and applies committed entries.
     pub fn process(
         &mut self,
         now: Duration,
@@ -246,8 +248,8 @@ impl<S: StateMachine> Core<S> {
         Ok(())
     }
 
-    /// The commit index is stored with the next entries. An idle node stores it alone, so that its log replays to the
-    /// whole state without a leader.
+    /// Writes the Raft commit index to disk. Normally it is stored with the next log entries; an idle node stores it
+    /// separately, so that after a restart it can replay all committed entries without a leader.
     pub fn store_commit(&mut self, disk: &mut impl Disk) -> Result<(), Error> {
         let log = self.raft.mut_store();
         if log.meta.commit > log.stored_commit { log.append(disk, Vec::new()) } else { Ok(()) }

@@ -1,4 +1,5 @@
-//! Which nodes are reachable and what they report, members or not. The creation of a cluster follows from that.
+//! Tracks which peers are reachable and what they report about themselves, whether or not they are members. A new
+//! cluster is created based on these reports.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -25,7 +26,7 @@ impl Peer {
 }
 
 impl<S: StateMachine> Core<S> {
-    /// The addresses to stay connected to.
+    /// The addresses of the peers to which the transport should stay connected.
     pub fn addresses(&self) -> BTreeSet<SocketAddr> {
         let roster = self.roster();
         let mut nodes: Vec<(u32, SocketAddr)> = Vec::new();

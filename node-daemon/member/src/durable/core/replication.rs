@@ -1,4 +1,4 @@
-//! Requests into Raft, and Raft's output to the disk, the network and the state.
+//! Submits requests to Raft, and passes Raft's output to the disk, the network and the state machine.
 
 use bytes::Bytes;
 use raft::eraftpb::{self, EntryType, MessageType};

@@ -1,4 +1,5 @@
-//! The state directory: `log`, `log.new` while it is rewritten, and `lock`.
+//! The files in a node's state directory: the Raft log `log`, its temporary replacement `log.new` during a rewrite, and
+//! the lock file `lock`.
 
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Write};

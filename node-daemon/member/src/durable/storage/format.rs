@@ -24,7 +24,7 @@ const FRAME: usize = 16;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(in crate::durable) struct Meta {
     pub cluster: Option<ClusterId>,
-    /// How often the directory was opened.
+    /// The node's start counter: the number of times its state directory has been opened.
     pub boot: u64,
     pub term: u64,
     pub vote: u64,
@@ -35,7 +35,7 @@ pub(in crate::durable) struct Meta {
 pub(super) struct Record {
     pub meta: Meta,
     pub snapshot: Option<Snapshot>,
-    /// Index of the first of `entries`.
+    /// The Raft log index of the first element of `entries`.
     pub first: u64,
     pub entries: Vec<Entry>,
 }
@@ -93,7 +93,7 @@ fn header_fields(instance: Instance) -> Vec<u8> {
 pub(super) struct Contents {
     pub codec: Codec,
     pub records: Vec<Record>,
-    /// Bytes up to the end of the last valid record.
+    /// The length of the log file's valid part, up to the end of its last valid record, in bytes.
     pub length: usize,
 }
 

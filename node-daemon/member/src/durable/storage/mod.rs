@@ -29,7 +29,7 @@ pub(super) trait Disk {
 #[derive(Clone)]
 pub(super) struct Log {
     codec: Codec,
-    /// Written with each record.
+    /// The node's persistent Raft metadata, which is written with each log record.
     pub meta: Meta,
     /// The commit index on disk.
     pub stored_commit: u64,
@@ -46,7 +46,8 @@ pub(super) struct Log {
 }
 
 impl Log {
-    /// Reads the file, or creates it for `fresh`. Returns the log and the snapshot that it starts from.
+    /// Reads the Raft log file, or creates an empty one for the new node identity `fresh`. Returns the log and the
+    /// snapshot from which it starts.
     pub fn open(disk: &mut impl Disk, fresh: Instance) -> Result<(Log, Option<Snapshot>), Error> {
         let Some(bytes) = disk.read()? else {
             let mut log = Log::new(Codec::new(fresh));
@@ -127,7 +128,8 @@ impl Log {
         Ok(())
     }
 
-    /// Stores `meta` and the entries, which replace those from the same index on.
+    /// Writes the Raft metadata `meta` and new log entries to disk. The entries replace any existing ones from their
+    /// first index on.
     pub fn append(
         &mut self,
         disk: &mut impl Disk,
@@ -158,13 +160,15 @@ impl Log {
         self.rewrite(disk, Some(snapshot))
     }
 
-    /// Waiting for as many bytes as the snapshot has keeps the cost of snapshots proportional to that of the log.
+    /// Whether the log has grown enough to be compacted into a snapshot. Besides `threshold` bytes, it waits for as
+    /// many bytes as the last snapshot has, which keeps the cost of snapshots proportional to that of the log.
     pub fn needs_compaction(&self, threshold: usize) -> bool {
         self.applied > self.snapshot_index
             && self.appended_bytes > threshold.max(self.snapshot_bytes)
     }
 
-    /// Stores a snapshot of the applied state. The entries since the previous one stay in memory, for slow followers.
+    /// Compacts the log on disk by storing a snapshot of the applied state. The entries since the previous snapshot
+    /// stay in memory, for slow followers.
     pub fn compact(&mut self, disk: &mut impl Disk, snapshot: Snapshot) -> Result<(), Error> {
         let old = self.after(self.snapshot_index);
         if let Some(last) = self.entries.drain(..old).next_back() {

@@ -1,4 +1,4 @@
-//! The faults of a test cluster.
+//! Fault injection for a simulated test cluster.
 
 use std::time::Duration;
 
@@ -19,7 +19,8 @@ impl<S: StateMachine> TestCluster<S> {
         self.host(node).disk.fails_next_write = true;
     }
 
-    /// Restarts a node with an empty disk. It is no member until [`TestCluster::replace_node`].
+    /// Restarts a node with an empty disk. It cannot rejoin the cluster until [`TestCluster::replace_node`] is called
+    /// for it.
     pub fn wipe(&mut self, node: u32) {
         self.crash(node);
         self.install(node, self.nodes());

@@ -101,7 +101,7 @@ impl<S: StateMachine> TestCluster<S> {
         host.unwrap_or_else(|| panic!("seed {}: there is no node {node}", self.seed)).core.as_ref()
     }
 
-    /// The ids of all nodes, running or not.
+    /// The ids of all nodes of the simulated cluster, running or not.
     pub fn nodes(&self) -> Vec<u32> {
         self.hosts.keys().copied().collect()
     }
@@ -116,7 +116,7 @@ impl<S: StateMachine> TestCluster<S> {
         self.hosts.keys().copied().find(|node| self.leadership(*node).is_some())
     }
 
-    /// See [`Node::leadership`](super::Node::leadership).
+    /// The fencing token of `node`, if it is the leader now; see [`Node::leadership`](super::Node::leadership).
     pub fn leadership(&self, node: u32) -> Option<FencingToken> {
         self.core(node)?.lease()?.token_at(self.now)
     }
@@ -131,7 +131,7 @@ impl<S: StateMachine> TestCluster<S> {
         self.core(node).map(Core::status)
     }
 
-    /// See [`Node::next_event`](super::Node::next_event).
+    /// The next queued event of `node`; see [`Node::next_event`](super::Node::next_event).
     pub fn next_event(&mut self, node: u32) -> Option<Event> {
         self.host(node).core.as_mut()?.next_event()
     }
@@ -146,8 +146,8 @@ impl<S: StateMachine> TestCluster<S> {
         pending
     }
 
-    /// See [`Node::propose`](super::Node::propose). A request to a node that is down, or goes down, fails with
-    /// [`RequestError::Shutdown`].
+    /// Submits a command through `node`; see [`Node::propose`](super::Node::propose). A request to a node that is down,
+    /// or goes down, fails with [`RequestError::Shutdown`].
     pub fn propose(&mut self, node: u32, command: &S::Command) -> Pending<S::Output> {
         match encode_command::<S>(command) {
             Ok(bytes) => self.submit(node, Request::command(bytes)),
@@ -155,7 +155,7 @@ impl<S: StateMachine> TestCluster<S> {
         }
     }
 
-    /// A linearizable read; see [`Node::read`](super::Node::read).
+    /// A linearizable read of the replicated state through a node; see [`Node::read`](super::Node::read).
     pub fn read<T: 'static>(
         &mut self,
         node: u32,
@@ -195,7 +195,7 @@ impl<S: StateMachine> TestCluster<S> {
         self.submit(via, Request::change(Change::Remove(id)))
     }
 
-    /// See [`Node::step_down`](super::Node::step_down).
+    /// Makes `node` give up leadership; see [`Node::step_down`](super::Node::step_down).
     pub fn step_down(&mut self, node: u32) {
         self.host(node).core.iter_mut().for_each(Core::resign);
     }
@@ -231,10 +231,10 @@ impl<S: StateMachine> TestCluster<S> {
         self.now = end;
     }
 
-    /// Runs the cluster until a request has its result, which takes at most the request timeout of 10 s.
+    /// Runs the simulated cluster until a request completes, which takes at most the request timeout of 10 s.
     ///
     /// # Errors
-    /// Those of the request.
+    /// When the request fails.
     pub fn wait<T>(&mut self, mut pending: Pending<T>) -> Result<T, RequestError> {
         pending.assert_not_taken();
         loop {

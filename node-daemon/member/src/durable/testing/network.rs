@@ -1,5 +1,5 @@
-//! A simulated network that behaves like the TCP transport: messages between two nodes arrive in order or are lost,
-//! and only if one of the two dials the other.
+//! A simulated network that behaves like the TCP transport: messages between two nodes arrive in order or are lost, and
+//! are delivered only if at least one of the two nodes connects to the other.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
@@ -21,7 +21,7 @@ pub(super) struct Wires {
     /// Arrival time, sender and content.
     in_flight: BTreeMap<Link, VecDeque<(Duration, Instance, Bytes)>>,
     cut: BTreeSet<Link>,
-    /// The longest extra delay of messages from and to a node.
+    /// For each slowed node, the maximum extra delay of messages from and to it.
     pub slow: BTreeMap<u32, Duration>,
 }
 
@@ -35,7 +35,7 @@ impl Wires {
         self.running.insert(node, (instance, dials));
     }
 
-    /// Messages that the node has already sent still arrive.
+    /// Disconnects a node from the simulated network. Messages that it has already sent still arrive.
     pub fn disconnect(&mut self, node: u32) {
         self.running.remove(&node);
         self.in_flight.retain(|(to, _), _| *to != node);
@@ -46,7 +46,7 @@ impl Wires {
         self.in_flight.remove(&(to, from));
     }
 
-    /// Loses what is in flight from and to a node, as when its connections are reset.
+    /// Drops all messages in flight from and to a node, as when its TCP connections are reset.
     pub fn reset(&mut self, node: u32) {
         self.in_flight.retain(|(to, from), _| *to != node && *from != node);
     }

@@ -1,8 +1,8 @@
-//! One connection: a Noise handshake with the shared key, then messages.
+//! One encrypted connection between two nodes: a Noise protocol handshake with the shared key, then messages.
 //!
-//! On the wire are Noise messages, each after its length (2 bytes). The two handshake messages carry the senders'
-//! instances. The later ones decrypt to a stream of our messages, each after its length (4 bytes). Lengths are
-//! big-endian, and an empty Noise message is a keepalive.
+//! Each Noise message on the wire has a 2-byte length prefix. The two handshake messages carry their senders'
+//! identities. Later ones decrypt to a stream of replication protocol messages, each with a 4-byte length prefix.
+//! Lengths are big-endian, and an empty Noise message is a keepalive.
 
 use std::collections::VecDeque;
 use std::io::{self, Read, Write};

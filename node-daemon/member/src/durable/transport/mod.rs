@@ -1,7 +1,8 @@
-//! Encrypted TCP connections between nodes, on one `mio` poll.
+//! Encrypted TCP connections between nodes, multiplexed on one `mio` poll.
 //!
-//! Each node dials the addresses that it knows and accepts anyone who has the key. Messages go over the oldest
-//! connection to their recipient, whichever side dialled, so a node can answer one whose address it does not know yet.
+//! Each node connects to the addresses that it knows, and accepts any peer that has the shared key. A message uses the
+//! oldest connection to its recipient, whichever side opened it, so a node can answer a peer whose address it does not
+//! know yet.
 
 mod connection;
 
@@ -78,7 +79,7 @@ impl Transport {
         mio::Waker::new(self.poll.registry(), WAKER)
     }
 
-    /// Whether a socket has input that the poll will not announce again.
+    /// Whether a socket still has unread input for which the edge-triggered `mio` poll will not report another event.
     pub fn has_unread(&self) -> bool {
         self.connections.values().any(|connection| connection.is_readable)
     }
@@ -109,7 +110,8 @@ impl Transport {
         messages
     }
 
-    /// Dials missing connections, keeps idle ones alive and closes dead ones. Call it at each heartbeat.
+    /// Opens missing connections to `addresses`, sends keepalives on idle connections and closes dead ones. Call it at
+    /// each heartbeat.
     pub fn maintain(&mut self, now: Duration, addresses: &BTreeSet<SocketAddr>) {
         // An earlier accept may have failed for lack of descriptors.
         self.accept(now);

@@ -30,7 +30,7 @@ const NEWS: [(News, &str); 5] = [
 ];
 
 impl News {
-    /// Reads the name by which a client subscribes.
+    /// Parses the name of a fencer notification type, as a client gives it when subscribing.
     pub fn from_name(name: &str) -> Option<News> {
         NEWS.into_iter().find(|(_, known)| *known == name).map(|(news, _)| news)
     }

@@ -1,4 +1,4 @@
-//! The fencer's endpoint.
+//! The IPC endpoint for clients of the fencer.
 
 mod answers;
 mod orders;

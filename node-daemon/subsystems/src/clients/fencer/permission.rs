@@ -1,5 +1,5 @@
-//! Fencing by members of `haclient`. It changes the status of a node, so with ACLs enabled it needs
-//! write access to that node's `node_state`. The CIB manager decides by a dry run.
+//! Authorises fencing requests from members of the group `haclient`. Fencing changes a node's status, so with ACLs
+//! enabled the user needs write access to the target's `node_state`. The CIB manager checks that with a dry run.
 
 use cib_model::Document;
 use cluster_ipc::parts::Message;

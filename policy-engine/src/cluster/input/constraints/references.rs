@@ -7,24 +7,24 @@ use cib_model::Element;
 use cib_model::elements::{self, Attribute};
 use std::borrow::Cow;
 
-/// What an id in a constraint stands for.
+/// The resource, template or tag that an id in a constraint refers to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reference<'d> {
     Resource(ResourceId),
-    /// The users of a template or the members of a tag.
+    /// The ids of the resources that use a template, or of the members of a tag.
     Members(Vec<Cow<'d, str>>),
 }
 
 /// A `resource_set`, configured or made from a simple constraint that names a template or tag.
 #[derive(Debug, Clone)]
 pub struct ResourceSet<'d> {
-    /// None if it was made.
+    /// The `resource_set` element; `None` if the set was generated from a constraint that names a template or tag.
     pub element: Option<elements::ResourceSet<'d>>,
     pub id: Option<&'d str>,
     pub role: Option<&'d str>,
     pub action: Option<&'d str>,
     sequential: Option<bool>,
-    /// Ids in order, templates and tags replaced by what they stand for.
+    /// The ids of the set's resources in order, with templates and tags expanded to their resources.
     pub members: Vec<Cow<'d, str>>,
 }
 
@@ -55,12 +55,13 @@ impl<'d> ResourceSet<'d> {
         self.element?.score().text()
     }
 
-    /// Members depend on one another in their order, unless `sequential` is false.
+    /// Whether each member of the set depends on the previous one. True unless `sequential` is false.
     pub fn is_sequential(&self) -> bool {
         self.sequential != Some(false)
     }
 
-    /// `sequential` is set, and true. Orderings between two sets tell this from the default.
+    /// Whether `sequential` is explicitly set to true. Orderings between two sets treat this differently from the
+    /// default.
     pub fn is_explicitly_sequential(&self) -> bool {
         self.sequential == Some(true)
     }
@@ -70,8 +71,8 @@ impl<'d> ResourceSet<'d> {
 const MAX_MEMBERS: usize = 100_000;
 
 impl<'d> Cluster<'d> {
-    /// The resource that an id in a constraint means. Where the id is only known from history (the
-    /// primitive of an anonymous clone), it means the outermost resource, here the clone.
+    /// Resolves a resource id in a constraint. The id of the primitive in an anonymous clone, which matches only as a
+    /// history id, resolves to the outermost resource: the clone.
     pub fn constrained_resource(&self, id: &str) -> Option<ResourceId> {
         let found = self.find_resource(id)?;
         Some(if &*self.resource(found).id == id { found } else { self.top(found) })

@@ -1,5 +1,5 @@
-//! Parts of bundles: for each replica a container, an IP address and a connection; and one clone of
-//! the resource inside.
+//! Generates the implicit resources of a bundle: a container, an IP address and a remote connection for each replica,
+//! and one clone of the bundled resource.
 
 use super::connection::Connection;
 use crate::cluster::input::bundle_description::BundleDescription;

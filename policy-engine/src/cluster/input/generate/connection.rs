@@ -1,5 +1,5 @@
-//! Connection resources of guest nodes, which meta-attributes such as `remote-node` of the guest's
-//! resource imply.
+//! Generates the implicit connection resource of a guest node from meta-attributes such as `remote-node` on its VM or
+//! container resource.
 
 use cib_model::document::Name;
 use cib_model::elements::Nvpair;
@@ -8,7 +8,7 @@ use cib_model::{Document, Element, ElementId};
 /// What a primitive says about the guest node that it launches.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(in crate::cluster::input) struct Guest<'a> {
-    /// `remote-node`.
+    /// The guest node's name, from the `remote-node` meta-attribute.
     pub name: &'a str,
     address: Option<&'a str>,
     port: Option<&'a str>,

@@ -21,7 +21,8 @@ use super::sections::Sections;
 use cib_model::{Document, Element, ElementId};
 use foldhash::{HashSet, HashSetExt};
 
-/// Makes all implied elements of a CIB.
+/// Generates the XML that a CIB only implies: primitives with their templates merged in, guest node connections, and
+/// the implicit resources of bundles.
 pub fn generate(document: &Document) -> Document {
     let mut out = Document::new("generated");
     let root = out.root_id();

@@ -1,4 +1,4 @@
-//! Bundles: the inner clone, and the replicas around its instances.
+//! Creates a bundle's resources: the clone of the bundled resource, and one replica for each of its instances.
 
 use super::{Place, unpack_one};
 use crate::cluster::Cluster;

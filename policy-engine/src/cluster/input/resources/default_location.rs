@@ -1,4 +1,4 @@
-//! Initial contents of node tables.
+//! Sets the initial allowed nodes and scores of each resource.
 
 use crate::cluster::Cluster;
 use crate::cluster::node::Node;

@@ -1,4 +1,4 @@
-//! Facts and numbers of a resource that follow from its meta-attributes.
+//! Derives a resource's flags and numeric settings from its meta-attributes.
 
 use super::{requires, standard};
 use crate::cluster::Cluster;

@@ -1,4 +1,4 @@
-//! Resources of all kinds.
+//! Reads primitives, groups, clones and bundles from the configuration.
 
 mod bundle;
 

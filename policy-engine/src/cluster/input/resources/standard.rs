@@ -1,4 +1,4 @@
-//! What each standard of resource agents supports.
+//! The capabilities of each resource agent standard, such as `ocf` or `systemd`.
 
 use super::flags::is_in_clone;
 use crate::cluster::Cluster;

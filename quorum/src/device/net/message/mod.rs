@@ -1,9 +1,8 @@
-//! Messages between a node and the arbiter daemon, and their bytes.
+//! The messages between a node and `corosync-qnetd`, and their wire format.
 //!
-//! A message is a 16-bit type, a 32-bit length and so many bytes of options; an option is a 16-bit
-//! type, a 16-bit length and its value. Integers are big endian. Options of unknown type are
-//! skipped, as are further ones that this side has no use for; of an option given twice the last
-//! one holds, except for the nodes of a list. Layout after the public description of the QNetd
+//! A message is a 16-bit type, a 32-bit length and that many bytes of options. An option is a 16-bit type, a 16-bit
+//! length and a value. Integers are big endian. Unknown and unused options are skipped. If an option is repeated, the
+//! last value wins, except for the entries of a node list. The layout follows the public description of the QNetd
 //! protocol and recorded exchanges between Debian's `corosync-qdevice` and `corosync-qnetd` 3.0.3.
 
 mod numbers;
@@ -23,7 +22,7 @@ use super::settings::NetAlgorithm;
 
 /// Longest message either side accepts, without its header.
 pub const MAX_LENGTH: usize = 32_768;
-/// Bytes of type and length before each message.
+/// The size in bytes of a qnetd message header (type and length).
 pub const HEADER: usize = 6;
 
 /// The arbiter's decision on whether a ring gets the votes of the quorum device.
@@ -33,7 +32,7 @@ pub enum Verdict {
     Ack,
     /// The votes of the device do not count for the node's partition.
     Nack,
-    /// Not decided; ask again.
+    /// The arbiter has not decided yet; the client must ask again later.
     AskLater,
     /// Not decided yet; the arbiter will send its decision later.
     WaitForReply,
@@ -55,13 +54,13 @@ pub enum Tls {
 /// Which list of nodes a message carries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ListKind {
-    /// The configured nodes, first after connecting.
+    /// The nodes in the configuration, as sent right after connecting.
     Configured,
-    /// The configured nodes, after a change.
+    /// The nodes in the configuration, as sent after the configuration has changed.
     Reconfigured,
     /// The members of the ring being synchronised.
     Members,
-    /// All nodes ever seen, with the quorum state.
+    /// Every node that has been a member, with its state and whether the partition is quorate.
     Quorum,
 }
 
@@ -91,11 +90,11 @@ pub enum Message {
         sequence: u32,
         /// The id of the client's node.
         node: NodeId,
-        /// How the arbiter is to decide.
+        /// The algorithm with which the arbiter is to choose a partition.
         algorithm: NetAlgorithm,
         /// The heartbeat interval in milliseconds. The arbiter drops a client that is silent for 1.5 intervals.
         heartbeat: u32,
-        /// Which of two equal partitions gets the votes.
+        /// The rule that decides which of two equal partitions gets the quorum device's votes.
         tie_breaker: TieBreaker,
         /// The ring of which the client's node is a member.
         ring: RingId,
@@ -112,16 +111,16 @@ pub enum Message {
         /// The number of the error; see [`Complaint`].
         error: u16,
     },
-    /// Client to arbiter: sets whether a tie goes to the partition that already has the votes.
+    /// Client to arbiter: sets whether a tie goes to the partition that currently has the quorum device's votes.
     SetOption {
         /// The sequence number, which the reply repeats.
         sequence: u32,
-        /// Whether a tie between partitions goes to the one that already has the votes.
+        /// Whether a tie goes to the partition that currently has the quorum device's votes.
         keep_active: bool,
     },
     /// Arbiter to client: acknowledges `SetOption`.
     SetOptionReply {
-        /// Number of the request.
+        /// The sequence number of the request being answered.
         sequence: u32,
     },
     /// Client to arbiter: a heartbeat, sent twice per heartbeat interval.
@@ -131,10 +130,10 @@ pub enum Message {
     },
     /// Arbiter to client: the reply to a heartbeat.
     EchoReply {
-        /// Number of the request.
+        /// The sequence number of the request being answered.
         sequence: u32,
     },
-    /// Client: a list of nodes, by which the arbiter decides.
+    /// Client to arbiter: reports a list of nodes, on which the arbiter bases its vote.
     NodeList {
         /// The sequence number, which the reply repeats.
         sequence: u32,
@@ -155,35 +154,35 @@ pub enum Message {
         kind: ListKind,
         /// The ring to which the decision applies.
         ring: RingId,
-        /// The decision about that ring.
+        /// The arbiter's decision on whether `ring` gets the quorum device's votes.
         verdict: Verdict,
     },
     /// Arbiter to client: announces a vote decision.
     VoteInfo {
-        /// The arbiter's number, for the reply.
+        /// The sequence number chosen by the arbiter, which the client's reply repeats.
         sequence: u32,
         /// The ring to which the decision applies.
         ring: RingId,
-        /// The decision about that ring.
+        /// The arbiter's decision on whether `ring` gets the quorum device's votes.
         verdict: Verdict,
     },
     /// Client to arbiter: confirms that the vote decision has been applied.
     VoteInfoReply {
-        /// The number of the arbiter's message.
+        /// The sequence number of the `VoteInfo` message being confirmed.
         sequence: u32,
     },
     /// Client to arbiter: the result of the heuristics has changed.
     HeuristicsChange {
         /// The sequence number, which the reply repeats.
         sequence: u32,
-        /// The new result of the checks.
+        /// The new result of the node's heuristics.
         heuristics: Heuristics,
     },
     /// Arbiter to client: the vote decision after a change of the heuristics result.
     HeuristicsReply {
         /// The ring to which the decision applies.
         ring: RingId,
-        /// The decision with the new result.
+        /// The arbiter's vote decision, taking the new heuristics result into account.
         verdict: Verdict,
     },
 }
@@ -231,13 +230,13 @@ impl From<u16> for Complaint {
 /// Why received data is not a valid qnetd message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum Malformed {
-    /// Longer than [`MAX_LENGTH`].
+    /// The message is longer than [`MAX_LENGTH`].
     #[error("message too large: {0} bytes (limit {MAX_LENGTH})")]
     TooLong(u32),
-    /// A type that is not in use.
+    /// The message type is unknown or unsupported.
     #[error("unknown message type {0}")]
     Type(u16),
-    /// An option ends after its message, or has a wrong length or value.
+    /// An option extends past the end of the message, or has an invalid length or value.
     #[error("option {option} of message type {kind} is not well-formed")]
     Option {
         /// The type of the message.
@@ -253,7 +252,7 @@ pub enum Malformed {
         /// The type of the option.
         option: u16,
     },
-    /// More nodes than a cluster can have.
+    /// A node list has more entries than the maximum cluster size.
     #[error("the node list has more than {MAX_MEMBERS} nodes")]
     TooManyNodes,
 }

@@ -1,4 +1,4 @@
-//! The numbers of the protocol: types of messages and options, and the values of those that are choices.
+//! The numeric constants of the qnetd protocol: message types, option types and enumerated option values.
 
 use crate::device::Heuristics;
 use crate::votes::NodeState;

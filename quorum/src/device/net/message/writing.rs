@@ -11,7 +11,7 @@ use super::numbers::{
 use super::{Message, Verdict};
 
 impl Message {
-    /// The message with its header.
+    /// Encodes the message, including its header, in the qnetd wire format.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut w = Writer(Vec::with_capacity(64));
