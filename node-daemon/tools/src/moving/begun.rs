@@ -33,8 +33,9 @@ pub struct Move {
     attributes: Vec<(String, String, String)>,
     /// The value of `maintenance-mode` at the beginning.
     maintenance: Option<String>,
+    /// See [`carried::status`].
     #[serde(default)]
-    tickets: Option<String>,
+    status: Option<String>,
     /// The permanent attribute `standby`, by node.
     #[serde(default)]
     standby: BTreeMap<String, Option<String>>,
@@ -60,7 +61,7 @@ impl Move {
             |node: &String| (node.clone(), carried::standby(cib, node).map(str::to_owned));
         self.standby = before.online.iter().chain(&before.remote).map(standby).collect();
         self.attributes = carried::attributes(cib);
-        self.tickets = carried::tickets(cib);
+        self.status = carried::status(cib, |node| before.is_online(node));
         self.before = before;
     }
 
@@ -155,9 +156,8 @@ impl Move {
             Ok(self.before.online.difference(&look(here)?.online).cloned().collect())
         })?;
         self.restore(here, |node| !self.before.remote.contains(node))?;
-        if let Some(tickets) = &self.tickets {
-            let status = format!("<status>{tickets}</status>");
-            here.run_with_input("cibadmin --modify --scope status --xml-pipe", &status)?;
+        if let Some(status) = &self.status {
+            here.run_with_input("cibadmin --modify --scope status --xml-pipe", status)?;
         }
         self.start_built_in(here)
     }
@@ -173,7 +173,7 @@ impl Move {
             ))
         };
         for (node, name, value) in self.attributes.iter().filter(|(node, _, _)| on(node)) {
-            if self.before.online.contains(node) || self.before.remote.contains(node) {
+            if self.before.is_online(node) {
                 set(node, "reboot", name, Some(value))?;
             }
         }

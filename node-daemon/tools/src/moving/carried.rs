@@ -29,10 +29,20 @@ pub fn attributes(cib: &Document) -> Vec<(String, String, String)> {
     found
 }
 
-/// The state of the tickets, as XML.
-pub fn tickets(cib: &Document) -> Option<String> {
-    let tickets = cib.root().child("status")?.child("tickets")?;
-    (!tickets.is_empty()).then(|| tickets.to_xml())
+/// A `status` element with the tickets and the state of absent nodes, if there are any. Without its state, a node that
+/// left cleanly would be fenced at startup.
+pub fn status(cib: &Document, is_online: impl Fn(&str) -> bool) -> Option<String> {
+    let mut carried = Document::new("status");
+    let root = carried.root_id();
+    for element in cib.root().child("status")?.children() {
+        if element.name() == "tickets" && !element.is_empty() {
+            carried.copy_subtree(root, element);
+        } else if element.attribute("uname").is_some_and(|node| !is_online(node)) {
+            let state = carried.copy_subtree(root, element);
+            carried.remove_children(state);
+        }
+    }
+    (!carried.root().is_empty()).then(|| carried.to_xml())
 }
 
 /// The permanent attribute `standby` of a node, which `PCMK_node_start_state` sets at each start.
@@ -64,6 +74,9 @@ mod tests {
         let cib = Document::parse(&text).unwrap();
         let names: Vec<String> = attributes(&cib).into_iter().map(|(_, name, _)| name).collect();
         assert_eq!(names, kept);
-        assert!(tickets(&cib).unwrap().contains("granted=\"true\""));
+        let online = status(&cib, |_| true).unwrap();
+        assert!(online.contains("granted=\"true\"") && !online.contains("node_state"), "{online}");
+        let absent = status(&cib, |_| false).unwrap();
+        assert!(absent.contains("<node_state uname=\"a\"/>"), "{absent}");
     }
 }

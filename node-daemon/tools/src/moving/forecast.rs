@@ -15,10 +15,10 @@ pub fn of_move(cib: &Document, before: &Picture, now: DateTime) -> Result<Vec<St
             && (element.attribute("interval").is_some_and(|interval| interval != "0")
                 || element.xml_id().is_some_and(|id| id.ends_with("_last_failure_0")))
     });
-    // Nor does it know that an absent node left cleanly, so it may fence that node at startup.
-    let is_online = |node: &str| before.online.contains(node) || before.remote.contains(node);
+    // Of an absent node only the state is carried over.
     remove(&mut probed, |element| {
-        element.name() == "node_state" && !element.attribute("uname").is_some_and(is_online)
+        let state = element.parent().filter(|parent| parent.name() == "node_state");
+        state.and_then(|state| state.attribute("uname")).is_some_and(|node| !before.is_online(node))
     });
     let found = disturbances(&run(probed.clone(), now)?, before);
     if !found.is_empty() || before.built_in_ids().is_empty() {
@@ -26,7 +26,7 @@ pub fn of_move(cib: &Document, before: &Picture, now: DateTime) -> Result<Vec<St
     }
     let built_in = before.built_in_ids();
     remove(&mut probed, |element| match element.name() {
-        "node_state" => element.attribute("remote_node") == Some("true"),
+        "node_state" => element.attribute("uname").is_some_and(|node| before.remote.contains(node)),
         "lrm_resource" => element.xml_id().is_some_and(|id| built_in.contains(id)),
         _ => false,
     });
@@ -136,13 +136,14 @@ mod tests {
     }
 
     #[test]
-    fn an_absent_node_that_would_be_fenced_at_startup_prevents_the_move() {
+    fn an_absent_node_prevents_the_move_unless_it_left_cleanly() {
         let (forecast, before) = running();
         let mut cib = forecast.cib().clone();
         let nodes = cib.root().child("configuration").unwrap().child("nodes").unwrap().id();
         cib.copy_subtree(nodes, Document::parse("<node id='3' uname='gone'/>").unwrap().root());
-        cib_model::status::node_has_left(&mut cib, "3", "gone");
         assert_eq!(of_move(&cib, &before, now()).unwrap(), ["the cluster would fence gone"]);
+        cib_model::status::node_has_left(&mut cib, "3", "gone");
+        assert_eq!(of_move(&cib, &before, now()).unwrap(), [""; 0]);
     }
 
     #[test]

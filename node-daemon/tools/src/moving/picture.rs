@@ -58,6 +58,10 @@ impl Picture {
         Some(picture)
     }
 
+    pub fn is_online(&self, node: &str) -> bool {
+        self.online.contains(node) || self.remote.contains(node)
+    }
+
     /// The services that do not run in `other`.
     pub fn missing_in(&self, other: &Picture) -> Vec<String> {
         let missing = self.running.difference(&other.running);
