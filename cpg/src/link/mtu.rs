@@ -71,7 +71,7 @@ impl PathMtu {
     }
 
     /// False while the size of ordinary ring packets is neither proven nor ruled out.
-    pub(super) fn is_settled(&self) -> bool {
+    fn is_settled(&self) -> bool {
         let searching = self.search > 0 && self.proven < ETHERNET.min(self.limit);
         !self.is_checking() && !searching && self.proven == self.expected
     }

@@ -135,9 +135,10 @@ impl Path {
         self.rests
     }
 
-    /// No ping until then, if the link works and the size of its datagrams is not in doubt.
+    /// Sends no ping until then, if the link works. A lost MTU probe waits too: under congestion, all paths of a large
+    /// cluster lose probes, and repeating them at once would sustain the congestion.
     pub(super) fn rest(&mut self, until: Time) {
-        if self.up && self.mtu.is_settled() {
+        if self.up {
             (self.rests, self.next_ping) = (true, until);
             self.close_token_road();
         }
