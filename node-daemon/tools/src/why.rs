@@ -54,7 +54,8 @@ pub fn run(arguments: &Arguments) -> ExitCode {
                 .iter()
                 .for_each(|line| println!("{}", line.replace(char::is_control, "?")));
         }
-        Ok(report.is_known)
+        // A missing record may know the name.
+        Ok(report.is_known || !report.missing.is_empty())
     });
     match printed {
         Ok(is_known) => ExitCode::from(u8::from(!is_known)),
