@@ -36,7 +36,8 @@ END
     on $node 'systemctl start corosync pacemaker && ./node-daemon install >/dev/null'
 done
 on n1 'systemctl enable --quiet corosync pacemaker'
-on n3 'systemd-run --quiet --unit remoted -p Restart=always /usr/local/lib/understudy-tests/pacemaker-remoted'
+on n3 'printf "[Service]\nExecStart=/usr/local/lib/understudy-tests/pacemaker-remoted\nRestart=always\n[Install]\nWantedBy=multi-user.target\n" \
+    >/etc/systemd/system/remoted.service && systemctl enable --quiet --now remoted'
 on n1 'until crm_mon -1 | grep -q "Online: \[ n1 n2"; do sleep 1; done; crm -F configure load update -' <<END
 node n3:remote
 primitive fence stonith:fence_test params pcmk_host_list="n1 n2 n3"
@@ -53,11 +54,12 @@ END
 on n1 'crm_ticket -t site --grant --force && crm_attribute -N n2 -l reboot -n standby -v on &&
     attrd_updater -n "#health-disk" -U green'
 
-# Placement, attributes, fail counts, tickets, the time of each resource's last action, and the state at boot.
+# Placement, attributes, fail counts, tickets, fencing, the time of each resource's last action, and the state at boot.
 state() {
     on n1 'crm_resource --wait 2>/dev/null; crm_mon -1 --exclude=all --include=nodes,resources,failcounts,attributes,tickets
         attrd_updater -n "#health-disk" -Q; cibadmin -Q | grep -c understudy-move || true' |
         grep -v 'pacemakerd\|mixed-version' | sort
+    cat "$ADMIN_DIR/$CLUSTER/power.log" 2>/dev/null || true
     for node in n1 n2 n3; do
         on $node 'stat -c "%n %y" /run/*.state 2>/dev/null; systemctl show --value -p UnitFileState pacemaker | grep -cx enabled || true'
     done
@@ -80,7 +82,7 @@ there_and_back
 echo "== with an offline remote node, then a guest node"
 on n1 'crm_resource -r n3 --meta -p target-role -v Stopped && crm_resource --wait'
 there_and_back
-on n1 'cibadmin --delete --xpath "//primitive[@id=\"n3\"]" && crm_node -R n3 --force && crm_resource --wait
+on n1 'cibadmin --delete --xpath "//primitive[@id=\"n3\"]" && crm_resource --wait
     cibadmin --create --scope resources --xml-text "<primitive id=\"vm\" class=\"ocf\" provider=\"pacemaker\" type=\"Dummy\">
         <meta_attributes id=\"vm-meta\"><nvpair id=\"vm-node\" name=\"remote-node\" value=\"n3\"/></meta_attributes></primitive>"
     until crm_mon -1 | grep -q "GuestOnline: \[ n3"; do sleep 1; done'
