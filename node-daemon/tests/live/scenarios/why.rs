@@ -224,7 +224,12 @@ impl Drill {
     fn stall(&mut self) {
         let name = self.cluster.place();
         let node = self.cluster.node(&name);
-        let (pause, resume) = (|| node.signal_all(Signal::STOP), || node.signal_all(Signal::CONT));
+        let pause = || node.signal_all(Signal::STOP);
+        // If it rejoined, fencing could kill it while the ring forms, and split the others: a second incident.
+        let resume = || {
+            self.cluster.cable(&name, false);
+            node.signal_all(Signal::CONT);
+        };
         self.fence_after(&name, r#""type":"stalled""#, pause, resume);
         drop(node);
         self.cluster.bring_back(&name);
