@@ -30,7 +30,7 @@ pub fn parse_timeout(text: &str) -> Result<Duration, String> {
     }
     match parse_interval_ms(text).map_err(|error| error.to_string())? {
         millis @ 1000.. if millis % 1000 == 0 => Ok(Duration::from_millis(millis)),
-        _ => Err("whole seconds are accepted, from 1 up".to_owned()),
+        _ => Err("expected a whole number of seconds, at least 1".to_owned()),
     }
 }
 
