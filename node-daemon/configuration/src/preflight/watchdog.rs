@@ -374,7 +374,7 @@ mod tests {
         {
             host.expect(&[("SBD_WATCHDOG_DEV", device)], &[error], &[]);
         }
-        host.expect(&[("SBD_WATCHDOG_TIMEOUT", "1500ms")], &["whole seconds"], &[]);
+        host.expect(&[("SBD_WATCHDOG_TIMEOUT", "1500ms")], &["whole number of seconds"], &[]);
         let four = Duration::from_secs(4);
         assert_eq!(Device::default().accepts(four), Ok(()));
         assert!(Device { options: Some(0x8080), ..Device::default() }.accepts(four).is_err());
