@@ -113,6 +113,9 @@ fn main() -> ExitCode {
     match name {
         Some("crm_simulate") => simulate::main_as_tool(args),
         Some(name) if remote::LINK_NAMES.contains(&name) => remote::main_as_daemon(&args),
+        _ if args.get(1).is_some_and(|word| word == cluster_messaging::calls::SUBCOMMAND) => {
+            cluster_tools::calls::main()
+        }
         _ if is_node && args[1] == "subsystem" => {
             supervisor::run_subsystem(&SubsystemCli::parse_from(&args[1..]).arguments)
         }

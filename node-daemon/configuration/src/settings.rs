@@ -239,6 +239,11 @@ impl NodeSettings {
         (nodes.contains(&self.id).then(|| self.name.clone()), nodes)
     }
 
+    /// The path of `corosync.conf`.
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
     /// The cluster's configuration.
     pub fn cluster(&self) -> &ClusterConfiguration {
         &self.cluster

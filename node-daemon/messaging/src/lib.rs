@@ -54,6 +54,8 @@
 #![doc(hidden)]
 #![forbid(unsafe_code)]
 
+#[doc(hidden)]
+pub mod calls;
 mod device;
 mod fragments;
 mod names;
@@ -159,6 +161,7 @@ pub struct Messaging {
     fragments: Fragments,
     tenures: Tenures,
     recorder: Recorder,
+    calls: calls::Calls,
     /// Of each piece of a message of this node that came to its CIB manager and is not known to be everywhere:
     /// whether it was the last.
     unstable: VecDeque<bool>,
@@ -209,6 +212,7 @@ impl Messaging {
             fragments: Fragments::default(),
             tenures: Tenures::new(me),
             recorder: Recorder::default(),
+            calls: calls::Calls::default(),
             unstable: VecDeque::new(),
             together: Vec::new(),
             joins: BTreeMap::new(),

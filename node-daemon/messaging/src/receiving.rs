@@ -7,7 +7,7 @@ use quorum::votes;
 
 use super::fragments::whole;
 use super::orders::{KILL, RELOAD};
-use super::{Connection, Messaging, Speaker, TENURES, reload, reloading};
+use super::{Connection, Messaging, Speaker, TENURES, calls, reload, reloading};
 
 impl Messaging {
     /// Handles an event from the CPG node.
@@ -34,6 +34,9 @@ impl Messaging {
                     }
                     TENURES if message.payload.first() == Some(&reloading::MARK) => {
                         self.reload_received(now, sender, &message.payload[1..]);
+                    }
+                    TENURES if message.payload.first() == Some(&calls::MARK) => {
+                        self.call_received(sender, &message.payload[1..]);
                     }
                     TENURES if self.ring_events_message(sender, &message.payload) => {}
                     TENURES => self.tenure_received(sender, &message.payload),
@@ -118,6 +121,7 @@ impl Messaging {
             self.fragments.forget(room, *node);
         }
         if room == Room::Messaging {
+            self.calls.members_changed(&members);
             return self.tenure_group_changed(members);
         }
         self.announce_exits(room, view);

@@ -1,5 +1,6 @@
 //! The messaging event loop: the ring's sockets, the node's mailboxes, and corosync clients.
 
+mod calls;
 mod device;
 mod events;
 mod order;
@@ -24,6 +25,7 @@ use quorum::Votes;
 use quorum::device::net::NetDeviceError;
 use quorum::votes::Request;
 
+use self::calls::CallHost;
 use self::device::DeviceHost;
 use self::programs::Programs;
 use self::reload::Reloading;
@@ -49,6 +51,8 @@ const DEVICE: Token = Token(FIRST_FREE_TOKEN + 2);
 const ORDERS: Token = Token(FIRST_FREE_TOKEN + 3);
 /// `corosync-qdevice-tool` connects; more tokens after it are those of the connections.
 const DEVICE_STATUS: Token = Token(FIRST_FREE_TOKEN + 32);
+/// A command makes a call.
+const CALLS: Token = Token(FIRST_FREE_TOKEN + 64);
 /// The subsystems in processes of their own; more tokens after it are those of the connections.
 const SUBSYSTEM_SOCKET: Token = Token(1 << 16);
 /// Programs written for corosync; more tokens after it are those of their connections.
@@ -63,6 +67,7 @@ pub struct RingLoop {
     device: DeviceHost,
     report_socket: ReportSocket,
     desk: OrderDesk,
+    calls: CallHost,
     subsystem_socket: SubsystemSocket,
     /// None where something else listens at their addresses.
     programs: Option<Programs>,
@@ -144,6 +149,7 @@ impl RingLoop {
         let waker = Arc::new(Waker::new(driver.registry(), Token(FIRST_FREE_TOKEN))?);
         let report_socket = ReportSocket::open(&node.state, driver.registry(), REPORT_SOCKET)?;
         let desk = OrderDesk::open(&node.state, driver.registry(), ORDERS)?;
+        let calls = CallHost::open(&node.state, driver.registry(), CALLS, waker.clone())?;
         let subsystem_socket =
             SubsystemSocket::open(node.id, &node.state, driver.registry(), SUBSYSTEM_SOCKET)?;
         let programs = Programs::open(node.id.into(), &node.ipc, driver.registry(), PROGRAMS);
@@ -163,6 +169,7 @@ impl RingLoop {
             device,
             report_socket,
             desk,
+            calls,
             subsystem_socket,
             programs: programs.ok(),
             unshown: true,
@@ -224,6 +231,9 @@ impl RingLoop {
             if ready.contains(&REPORT_SOCKET) {
                 let date = jiff::Zoned::now().strftime("%a %b %e %H:%M:%S %Y").to_string();
                 self.report_socket.serve(&|| self.report(&date));
+            }
+            if ready.contains(&CALLS) {
+                self.calls.accept();
             }
             if !ready.is_empty() {
                 self.take_orders(&ready)?;
@@ -376,6 +386,7 @@ impl RingLoop {
     fn carry(&mut self, mailboxes: &Mailboxes) -> Result<(), RingError> {
         loop {
             self.serve_reloads()?;
+            self.calls.serve(&mut self.messaging, &self.running.node);
             let messaging = &mut self.messaging;
             self.driver.act(|node, time| messaging.flush(node, time))?;
             let mut idle = true;

@@ -1,6 +1,7 @@
 //! What administrators order of the ring of running nodes: `node-daemon ring`.
 
 mod bed;
+mod calls;
 mod check;
 mod classic;
 mod log;

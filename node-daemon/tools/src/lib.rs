@@ -20,6 +20,8 @@
 mod access_view;
 mod attrd_updater;
 #[doc(hidden)]
+pub mod calls;
+#[doc(hidden)]
 pub mod check;
 mod cibadmin;
 mod cibsecret;
