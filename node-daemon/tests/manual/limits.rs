@@ -8,6 +8,7 @@ type Constant = (&'static str, &'static str);
 
 const ADMISSION: &str = "node-daemon/ipc/src/server/admission.rs";
 const ATTRIBUTES: &str = "cib-model/src/attribute_table/manager.rs";
+const CALLS: &str = "node-daemon/messaging/src/calls/mod.rs";
 const CREDENTIALS: &str = "node-daemon/page/src/credentials.rs";
 const OUTBOX: &str = "node-daemon/ipc/src/server/outbox.rs";
 const PARSER: &str = "cib-model/src/document/guard.rs";
@@ -27,6 +28,7 @@ const ROWS: &[(&str, &[Constant])] = &[
         ("node-daemon/messaging/src/lib.rs", "MAX_WAITING:"),
         ("node-daemon/messaging/src/waiting.rs", "MAX_WAITING_BYTES:"),
     ]),
+    ("calls between nodes", &[(CALLS, "MAX_PAYLOAD:"), (CALLS, "MAX_MADE:"), (CALLS, "MAX_SERVED:")]),
     ("unread events of a group member", &[("cpg/src/group/inbox.rs", "INBOX_BYTES:")]),
     ("unread messages of a subsystem", &[
         ("node-daemon/transport/src/outgoing.rs", "MAX_WAITING:"),
