@@ -36,6 +36,14 @@ for program in sbd corosync-notifyd; do
     cp "$scratch/usr/sbin/$program" "$classic/"
     rm -r "$scratch"
 done
+# Installed, it would start as a service.
+if [ ! -x "$classic/haproxy" ]; then
+    scratch=$(mktemp -d)
+    (cd "$scratch" && apt-get download -qq haproxy 2>/dev/null && dpkg -x haproxy_*.deb .)
+    apt-get satisfy -y -qq --no-install-recommends "$(dpkg-deb -f "$scratch"/haproxy_*.deb Depends)" >/dev/null
+    cp "$scratch/usr/sbin/haproxy" "$classic/"
+    rm -r "$scratch"
+fi
 if [ ! -x "$classic/corosync-qdevice" ]; then
     scratch=$(mktemp -d)
     (cd "$scratch" && apt-get download -qq corosync-qdevice 2>/dev/null && dpkg -x corosync-qdevice_*.deb .)

@@ -9,6 +9,7 @@
 mod assessment;
 mod checks;
 mod facts;
+pub mod serving;
 #[cfg(test)]
 mod tests;
 

@@ -22,6 +22,7 @@ pub struct Access {
     metrics_token: Option<String>,
     tls: Option<Identity>,
     readers: Option<Arc<dyn Fn(u32) -> bool + Send + Sync>>,
+    is_health_only: bool,
 }
 
 /// Certificate and key of the server.
@@ -81,6 +82,9 @@ pub enum Refusal {
     /// The client has only the metrics token, but requested a path other than `/metrics`.
     #[error("this token is valid for /metrics only")]
     MetricsOnly,
+    /// The server answers only the health checks of load balancers.
+    #[error("only /health/RESOURCE is served here")]
+    HealthOnly,
 }
 
 impl std::fmt::Debug for Access {
@@ -114,6 +118,13 @@ impl Access {
     #[must_use]
     pub fn with_readers(self, may_read: impl Fn(u32) -> bool + Send + Sync + 'static) -> Access {
         Access { readers: Some(Arc::new(may_read)), ..self }
+    }
+
+    /// Admits everybody to `/health/RESOURCE`, on any address, and nobody to anything else.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_health_only(self) -> Access {
+        Access { is_health_only: true, ..self }
     }
 
     /// Enables TLS, with a certificate chain and a key from PEM files.
@@ -153,7 +164,7 @@ impl Access {
     /// When the address is not a loopback address, and the token or TLS is missing.
     pub fn suffices(&self, address: SocketAddr) -> Result<(), AccessError> {
         let missing = match (self.token.as_ref().or(self.metrics_token.as_ref()), &self.tls) {
-            _ if is_loopback(address.ip()) => return Ok(()),
+            _ if is_loopback(address.ip()) || self.is_health_only => return Ok(()),
             (Some(_), Some(_)) => return Ok(()),
             (None, None) => "a token and TLS (--token-file, --certificate, --key)",
             (None, _) => "a token (--token-file or --metrics-token-file)",
@@ -172,6 +183,10 @@ impl Access {
         here: SocketAddr,
         owner: impl FnOnce() -> Option<u32>,
     ) -> Result<(), Refusal> {
+        if self.is_health_only {
+            let is_health = request.path.starts_with(crate::load_balancer::PREFIX);
+            return if is_health { Ok(()) } else { Err(Refusal::HealthOnly) };
+        }
         let host = request.header("host").ok_or(Refusal::Host)?;
         if !self.is_called(name_of(host), here.ip()) {
             return Err(Refusal::Host);

@@ -11,6 +11,7 @@
 //! | `POST /api/what-if` | the simulated outcome of changes: `{"changes": [...]}` |
 //! | `POST /api/survey` | the simulated outcome of every single and double node failure, after changes |
 //! | `POST /api/export` | the CIB with the changes applied; secrets are masked |
+//! | `/health/RESOURCE` | 200 if this node runs the resource and has quorum, else 503 |
 //! | `/metrics` | the state as OpenMetrics |
 //! | `/api/transitions` | the scheduler inputs of an incident; `?transition=N` on the paths above selects one, from 1 |
 
@@ -89,6 +90,9 @@ impl Answers {
             }
             "/" | "/api/state" | "/api/transitions" | "/metrics" => {
                 Response::error(405, "method not allowed; use GET")
+            }
+            path if path.starts_with(crate::load_balancer::PREFIX) => {
+                crate::load_balancer::answer(&self.board, request)
             }
             _ => Response::error(404, "path not found"),
         }

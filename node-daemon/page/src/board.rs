@@ -68,6 +68,7 @@ pub struct Board {
     ring: Option<LookAtRing>,
     agents: Option<AskAgent>,
     incident: Option<Incident>,
+    serves: Option<crate::load_balancer::Serves>,
 }
 
 type AskAgent = Box<dyn Fn(&str, &str) -> Option<u64> + Send + Sync>;
@@ -103,6 +104,7 @@ impl Board {
             ring: None,
             agents: None,
             incident: None,
+            serves: None,
         }
     }
 
@@ -123,6 +125,21 @@ impl Board {
 
     pub(crate) fn advised_timeout(&self, agent: &str, operation: &str) -> Option<u64> {
         self.agents.as_ref()?(agent, operation)
+    }
+
+    /// Sets the function that answers `/health/RESOURCE`: whether this node runs a resource promoted, unpromoted, or in
+    /// any role.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_health_check(
+        self,
+        serves: impl Fn(&str, Option<bool>) -> bool + Send + Sync + 'static,
+    ) -> Board {
+        Board { serves: Some(Box::new(serves)), ..self }
+    }
+
+    pub(crate) fn serves(&self, resource: &str, promoted: Option<bool>) -> bool {
+        self.serves.as_ref().is_some_and(|serves| serves(resource, promoted))
     }
 
     /// Serves the recorded transitions of an incident instead of a live state.

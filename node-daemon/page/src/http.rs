@@ -13,7 +13,7 @@ pub const LARGEST_BODY: usize = 256 << 10;
 /// A parsed HTTP request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
-    /// `GET`, `HEAD` or `POST`.
+    /// `GET`, `HEAD` or `POST`; for a health check also `OPTIONS`.
     pub method: String,
     /// Path without the query.
     pub path: String,
@@ -123,7 +123,9 @@ impl Request {
     fn length(&self) -> Result<usize, RequestError> {
         let mut lengths = self.headers.iter().filter(|(name, _)| name == "content-length");
         let length = lengths.next().map(|(_, value)| value.as_str());
-        let is_known = ["GET", "HEAD", "POST"].contains(&self.method.as_str());
+        let is_known = ["GET", "HEAD", "POST"].contains(&self.method.as_str())
+            // HAProxy's default for health checks.
+            || self.method == "OPTIONS" && self.path.starts_with(crate::load_balancer::PREFIX);
         if !is_known || self.header("transfer-encoding").is_some() {
             return Err(RequestError::Unsupported);
         }
@@ -147,6 +149,10 @@ impl Request {
         self.headers.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
 
+    pub(crate) fn parameters(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.query.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
     /// The value of a parameter of the query.
     pub fn parameter(&self, name: &str) -> Option<&str> {
         self.query.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
@@ -162,7 +168,7 @@ fn parameters(query: &str) -> Vec<(String, String)> {
 }
 
 /// Text with `%41` and `+` resolved.
-fn decoded(text: &str) -> String {
+pub(crate) fn decoded(text: &str) -> String {
     let bytes = text.as_bytes();
     let mut out = Vec::with_capacity(bytes.len());
     let mut at = 0;

@@ -50,6 +50,8 @@ pub mod http;
 
 pub mod answers;
 
+mod load_balancer;
+
 mod slots;
 
 pub mod server;

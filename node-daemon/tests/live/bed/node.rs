@@ -112,6 +112,10 @@ impl Node {
         self.namespaces.as_ref().expect("a node on loopback has no network of its own")
     }
 
+    pub fn state(&self) -> PathBuf {
+        self.home.join("state")
+    }
+
     pub fn log(&self) -> PathBuf {
         self.home.join("log")
     }

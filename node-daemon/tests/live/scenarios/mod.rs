@@ -7,6 +7,7 @@ mod failure;
 mod fencing;
 mod hanging;
 mod leaving;
+mod load_balancer;
 mod page;
 mod partition;
 mod policy;

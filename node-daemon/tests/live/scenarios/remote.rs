@@ -4,6 +4,7 @@ use std::path::Path;
 
 use rustix::process::Signal;
 
+use super::load_balancer;
 use crate::bed::cluster::LIMIT;
 use crate::bed::{Bed, Cluster, pairs};
 
@@ -57,6 +58,9 @@ fn what_runs_on_a_remote_node_outlives_the_node_that_is_connected_with_it() {
         cluster.nodes().iter().all(|node| node.run(&read).is_ok_and(|read| read.contains("blue")))
     });
     assert!(machine.run("cibadmin -Q -o resources").unwrap().contains("r-monitor"));
+    let mut health = load_balancer::serve_health(&machine);
+    cluster.wait("load balancers find it", || load_balancer::is(&machine, "r", "up"));
+    assert!(load_balancer::is(&machine, "d", "down"));
     drop(machine);
 
     cluster.mark();
@@ -74,7 +78,9 @@ fn what_runs_on_a_remote_node_outlives_the_node_that_is_connected_with_it() {
     assert_eq!(cluster.did("r", "start")[0].node, MACHINE);
     cluster.bring_back(&host);
     cluster.until("it is back", |status| status.online.contains(&host));
+    cluster.wait("it is found again", || load_balancer::is(&cluster.node(MACHINE), "r", "up"));
     cluster.finish();
+    health.wait().unwrap();
 }
 
 #[test]

@@ -116,6 +116,7 @@ fn node(is_debian: bool) -> Vec<Item> {
         unit(UNIT, include_bytes!("../../../understudy.service")),
         unit(MESSAGING_UNIT, include_bytes!("../../../understudy-messaging.service")),
         unit(REMOTE_UNIT, include_bytes!("../../../understudy-remote.service")),
+        unit("understudy-health.service", include_bytes!("../../../understudy-health.service")),
         unit(QDEVICE_DROP_IN, include_bytes!("../../../system/corosync-qdevice.conf")),
         item(
             PROGRAM,

@@ -2,6 +2,7 @@
 
 mod archive;
 mod report;
+mod serving;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -57,6 +58,9 @@ pub struct Arguments {
     /// A file with the key of the certificate (PEM); mode 0600 or 0640
     #[arg(long, value_name = "FILE", requires = "certificate")]
     key: Option<PathBuf>,
+    /// Serve only /health/RESOURCE, for load balancers: to everybody, on any address, without a token
+    #[arg(long, conflicts_with_all = ["cib", "token_file", "metrics_token_file"])]
+    health_only: bool,
     /// State directory of the node, for the metrics of its ring
     #[arg(long, value_name = "DIR", default_value_os_t = settings::default_state().to_owned())]
     state: PathBuf,
@@ -77,9 +81,14 @@ fn serve(arguments: &Arguments) -> Result<(), String> {
     let mut access = access(arguments)?;
     let board = match &arguments.cib {
         Some(path) => open(path)?,
+        None if arguments.health_only => {
+            access = access.for_health_only();
+            Arc::new(Board::new("").with_health_check(serving::follow(arguments.state.clone())?))
+        }
         None => {
             let state = arguments.state.clone();
             let board = Board::new("Cluster").with_ring(move || crate::ring::metrics(&state));
+            let board = board.with_health_check(serving::follow(arguments.state.clone())?);
             // Only here are agents asked: a file from elsewhere must not choose programs to run.
             let board = Arc::new(board.with_agents(advised_timeouts()));
             let shown = Arc::clone(&board);

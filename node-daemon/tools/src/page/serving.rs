@@ -1,0 +1,133 @@
+//! Collects the facts behind `/health/RESOURCE`. Whatever is unknown or late means that this node serves nothing.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use cluster_client::Status;
+use cluster_client::controller::{Request, payload};
+use cluster_health::serving::{QuorumGrace, serves};
+use cluster_messaging::{RingReport, report_socket};
+
+use super::voice;
+
+/// The node is asked at most this often, however many requests arrive.
+const MAX_AGE: Duration = Duration::from_millis(100);
+/// A node that takes longer to answer is down.
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+struct Facts {
+    /// `None` without a connection to the CIB manager.
+    status: Option<Status>,
+    /// When the node was last asked, and its name if it was quorate.
+    sample: Option<(Instant, Option<String>)>,
+    is_sample_wanted: bool,
+}
+
+#[derive(Default)]
+struct Shared {
+    facts: Mutex<Facts>,
+    changed: Condvar,
+}
+
+impl Shared {
+    fn lock(&self) -> MutexGuard<'_, Facts> {
+        self.facts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The CIB and this node's name, if the node was quorate a moment ago.
+    fn current(&self) -> Option<(Status, String)> {
+        let asked = Instant::now();
+        let is_old = |facts: &mut Facts| {
+            let is_old = facts.sample.as_ref().is_none_or(|(at, _)| *at + MAX_AGE < asked);
+            if is_old && !std::mem::replace(&mut facts.is_sample_wanted, true) {
+                self.changed.notify_all();
+            }
+            is_old
+        };
+        let (facts, waited) = self.changed.wait_timeout_while(self.lock(), TIMEOUT, is_old).ok()?;
+        let (_, name) = facts.sample.as_ref().filter(|_| !waited.timed_out())?;
+        facts.status.clone().zip(name.clone())
+    }
+
+    fn sample_on_demand(&self, state: &Path) {
+        let (mut grace, start, mut logged) = (QuorumGrace::default(), Instant::now(), None);
+        loop {
+            drop(self.changed.wait_while(self.lock(), |facts| !facts.is_sample_wanted));
+            let at = Instant::now();
+            let name = quorate_name(state, &mut grace, at - start);
+            let reason = name.as_ref().err().cloned();
+            if logged != reason {
+                let text = reason.as_ref().map(|why| format!("health checks fail: {why}"));
+                eprintln!(
+                    "{}: {}",
+                    voice().tool,
+                    text.as_deref().unwrap_or("this node has quorum")
+                );
+                logged = reason;
+            }
+            let mut facts = self.lock();
+            (facts.sample, facts.is_sample_wanted) = (Some((at, name.ok())), false);
+            self.changed.notify_all();
+        }
+    }
+}
+
+/// Starts following the local node, and returns the function that answers health checks.
+pub(super) fn follow(
+    state: PathBuf,
+) -> Result<impl Fn(&str, Option<bool>) -> bool + Send + Sync + 'static, String> {
+    let shared = Arc::new(Shared::default());
+    let watch = crate::node::cluster(voice().tool).watch().map_err(|error| error.to_string())?;
+    let (watcher, sampler) = (Arc::clone(&shared), Arc::clone(&shared));
+    thread::spawn(move || watch.for_each(|event| watcher.lock().status = event.status().cloned()));
+    thread::spawn(move || sampler.sample_on_demand(&state));
+    Ok(move |resource: &str, promoted| {
+        shared.current().is_some_and(|(status, node)| serves(&status, &node, resource, promoted))
+    })
+}
+
+const NO_QUORUM: &str = "this node has no quorum";
+
+fn quorate_name(state: &Path, grace: &mut QuorumGrace, now: Duration) -> Result<String, String> {
+    match report_socket::look(state) {
+        Ok(ring) => {
+            let quorate = grace.sample(now, ring.quorate, is_settled(&ring), grace_period(&ring));
+            // The CIB knows a node by its id too, even if corosync.conf has no name for it.
+            quorate.then(|| ring.node.to_string()).ok_or_else(|| NO_QUORUM.to_owned())
+        }
+        Err(error) if error.kind() == ErrorKind::NotFound => remote_name(),
+        Err(error) => Err(format!("{}: {error}", report_socket::socket_of(state).display())),
+    }
+}
+
+fn is_settled(ring: &RingReport) -> bool {
+    let voted = ring.quorum.as_ref().and_then(|quorum| quorum.ring).map(|id| id.sequence);
+    ring.holds_for_ms.is_some_and(|left| left > 0)
+        && ring.ring.as_ref().is_some_and(|current| Some(current.sequence) == voted)
+}
+
+/// The longest time that an undisturbed membership change takes.
+fn grace_period(ring: &RingReport) -> Duration {
+    let keys = ["runtime.config.totem.token", "runtime.config.totem.consensus"];
+    let timeouts = ring.map.iter().filter(|(key, ..)| keys.contains(&key.as_str()));
+    Duration::from_millis(timeouts.filter_map(|(.., value)| value.parse::<u64>().ok()).sum())
+}
+
+/// A remote node has no ring. The controller of the cluster node that it is connected to answers for it.
+fn remote_name() -> Result<String, String> {
+    let request = Request { system: "crmd", ..Request::default() };
+    let controller = crate::node::controller(voice().tool);
+    let answer = controller.and_then(|it| it.with_patience(TIMEOUT).ask("node-info", &request));
+    let answer = answer.map_err(|error| format!("the cluster does not answer: {error}"))?;
+    let node = payload(&answer).ok_or("the cluster does not know this node")?;
+    let is = |name| node.attribute(name) == Some("true");
+    match node.attribute("uname") {
+        Some(name) if is("remote_node") && is("have-quorum") => Ok(name.to_owned()),
+        _ if is("remote_node") => Err(NO_QUORUM.to_owned()),
+        _ => Err("the node runs with another state directory; give it with --state".to_owned()),
+    }
+}
