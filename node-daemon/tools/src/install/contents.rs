@@ -46,7 +46,7 @@ const COMPLETIONS: [(Shell, &str, &str, &str); 3] = [
 pub enum Part {
     /// The binary and its systemd units
     Node,
-    /// Links to the binary, named after the Pacemaker and corosync CLI tools
+    /// Links named after the CLI tools and agents of Pacemaker and corosync
     Commands,
     /// The names corosync.service, pacemaker.service and pacemaker_remote.service for its units
     Names,
@@ -91,7 +91,7 @@ pub enum Content {
     Script(&'static [u8]),
 }
 
-fn item(command: &str, path: impl Into<PathBuf>, content: Content) -> Item {
+pub fn item(command: &str, path: impl Into<PathBuf>, content: Content) -> Item {
     let part = if command == PROGRAM { Part::Node } else { Part::Commands };
     Item { part, command: command.to_owned(), path: path.into(), content }
 }

@@ -22,7 +22,7 @@ pub fn find(path: &Path, content: &Content) -> io::Result<Found> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Found::Nothing),
         Err(error) => return Err(error),
     };
-    let links_to = |to: &Path| path.read_link().is_ok_and(|it| it.file_name() == to.file_name());
+    let links_to = |to: &Path| path.read_link().is_ok_and(|it| is_same_target(&it, to));
     let is_marked = || -> io::Result<bool> {
         Ok(there.is_file() && fs::read(path)?.windows(MARK.len()).any(|it| it == MARK.as_bytes()))
     };
@@ -33,6 +33,13 @@ pub fn find(path: &Path, content: &Content) -> io::Result<Found> {
         Content::Text(_) | Content::Script(_) => is_marked()?,
     };
     Ok(if ours { Found::Ours } else { Found::Foreign })
+}
+
+/// The program and the units are recognized in any directory. A name such as `ping` may be anybody's.
+fn is_same_target(found: &Path, wanted: &Path) -> bool {
+    let name = wanted.file_name().unwrap_or_default();
+    let is_distinctive = name == PROGRAM || name.as_encoded_bytes().starts_with(b"understudy");
+    found == wanted || (is_distinctive && found.file_name() == Some(name))
 }
 
 /// Whether this is a hard link to the program beside it.

@@ -6,6 +6,7 @@
 mod contents;
 mod files;
 mod names;
+mod stand_ins;
 mod systemd;
 
 use std::path::{Path, PathBuf};
@@ -61,6 +62,8 @@ pub fn run(arguments: &Arguments, program: clap::Command, links: Vec<Link>) -> E
 
 fn execute(arguments: &Arguments, program: clap::Command, links: Vec<Link>) -> io::Result<Outcome> {
     let mut items = contents::all(program, links, is_debian(&arguments.root))?;
+    items.extend(stand_ins::agents());
+    items.extend(stand_ins::schemas(&arguments.root)?);
     items.retain(|item| arguments.only.is_none_or(|part| part.includes(item.part)));
     if arguments.root != Path::new("/") {
         return apply(arguments, &items);
@@ -227,6 +230,29 @@ mod tests {
         assert!(pages.join("cibadmin.8").exists() && !pages.join("crm_mon.8").exists());
         assert_eq!(with(root, true, false).done, first.done);
         assert_eq!(files(root), [crm_mon]);
+    }
+
+    #[test]
+    fn agents_and_schemas_give_way_to_pacemakers_and_return_after_them() {
+        let root = tempfile::tempdir().unwrap();
+        let root = root.path();
+        let [ping, dummy, schema, newer] = [
+            "usr/lib/ocf/resource.d/pacemaker/ping",
+            "usr/lib/ocf/resource.d/pacemaker/Dummy",
+            "usr/share/pacemaker/pacemaker-3.9.rng",
+            "usr/share/pacemaker/pacemaker-4.0.rng",
+        ]
+        .map(|path| root.join(path));
+        with(root, false, false);
+        [&ping, &dummy, &schema].iter().for_each(|link| fs::remove_file(link).unwrap());
+        [&ping, &schema].iter().for_each(|file| fs::write(file, "theirs").unwrap());
+        std::os::unix::fs::symlink("/opt/Dummy", &dummy).unwrap();
+
+        assert_eq!(with(root, false, false).foreign, [dummy, ping.clone()]);
+        assert!(!ping.is_symlink() && !schema.is_symlink() && !newer.is_symlink());
+        [&ping, &schema].iter().for_each(|file| fs::remove_file(file).unwrap());
+        with(root, false, false);
+        assert!(ping.is_symlink() && schema.is_symlink() && newer.is_symlink());
     }
 
     #[test]
