@@ -39,7 +39,7 @@ pub fn directory(state: &Path, name: &str) -> PathBuf {
 }
 
 /// Where [`directory`] finds its content, without changing anything.
-pub(crate) fn existing(state: &Path, name: &str) -> PathBuf {
+pub fn existing(state: &Path, name: &str) -> PathBuf {
     let own = state.join(name);
     if state != default_state() || own.exists() { own } else { Path::new(CLASSIC).join(name) }
 }

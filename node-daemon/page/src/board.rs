@@ -69,6 +69,7 @@ pub struct Board {
     agents: Option<AskAgent>,
     incident: Option<Incident>,
     serves: Option<crate::load_balancer::Serves>,
+    drill: Option<std::path::PathBuf>,
 }
 
 type AskAgent = Box<dyn Fn(&str, &str) -> Option<u64> + Send + Sync>;
@@ -105,6 +106,7 @@ impl Board {
             agents: None,
             incident: None,
             serves: None,
+            drill: None,
         }
     }
 
@@ -140,6 +142,20 @@ impl Board {
 
     pub(crate) fn serves(&self, resource: &str, promoted: Option<bool>) -> bool {
         self.serves.as_ref().is_some_and(|serves| serves(resource, promoted))
+    }
+
+    /// Sets the file in which `drill` stores its last result.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_drill(self, file: std::path::PathBuf) -> Board {
+        Board { drill: Some(file), ..self }
+    }
+
+    /// The result of the last drill, read from its file on each call.
+    pub(crate) fn drill(&self) -> Option<cluster_drill::Report> {
+        let file = self.drill.as_ref()?;
+        let failed = |error: &_| log::debug!("failed to read {}: {error}", file.display());
+        cluster_drill::load(file).inspect_err(failed).ok()?
     }
 
     /// Serves the recorded transitions of an incident instead of a live state.

@@ -52,6 +52,8 @@ pub mod answers;
 
 mod load_balancer;
 
+mod drill;
+
 mod slots;
 
 pub mod server;

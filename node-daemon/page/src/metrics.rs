@@ -36,23 +36,23 @@ pub struct Ring {
 }
 
 /// Samples of one metric, by labels: each set of labels is there once.
-struct Family {
+pub(crate) struct Family {
     name: &'static str,
     help: &'static str,
     samples: BTreeMap<String, f64>,
 }
 
 impl Family {
-    fn new(name: &'static str, help: &'static str) -> Family {
+    pub(crate) fn new(name: &'static str, help: &'static str) -> Family {
         Family { name, help, samples: BTreeMap::new() }
     }
 
-    fn one(name: &'static str, help: &'static str, value: f64) -> Family {
+    pub(crate) fn one(name: &'static str, help: &'static str, value: f64) -> Family {
         Family { name, help, samples: BTreeMap::from([(String::new(), value)]) }
     }
 
     /// Adds a sample. Of two with the same labels the greater one counts.
-    fn add(&mut self, labels: &[(&str, &str)], value: f64) {
+    pub(crate) fn add(&mut self, labels: &[(&str, &str)], value: f64) {
         let labels: Vec<String> =
             labels.iter().map(|(name, value)| format!("{name}=\"{}\"", escaped(value))).collect();
         let sample = self.samples.entry(format!("{{{}}}", labels.join(","))).or_insert(value);
@@ -93,7 +93,7 @@ fn score(score: Score) -> f64 {
 /// Renders all metrics as OpenMetrics text. Cluster metrics are omitted while the cluster is unreachable, so that stale
 /// values are not mistaken for current ones.
 pub fn text(glance: &Glance, ring: Option<&Ring>) -> String {
-    render(glance, ring.map(|ring| (Some(ring), Duration::ZERO)))
+    render(glance, ring.map(|ring| (Some(ring), Duration::ZERO)), None)
 }
 
 /// The metrics of a board. One that should have a ring reports a failed scrape while the ring does not answer.
@@ -101,11 +101,15 @@ pub(crate) fn scrape(board: &Board) -> String {
     let started = Instant::now();
     let ring = board.ring();
     let corosync = board.has_ring().then(|| (ring.as_ref(), started.elapsed()));
-    render(&board.glance(), corosync)
+    render(&board.glance(), corosync, board.drill().as_ref())
 }
 
 /// `corosync` is the result and the duration of that collector, if there is one.
-fn render(glance: &Glance, corosync: Option<(Option<&Ring>, Duration)>) -> String {
+fn render(
+    glance: &Glance,
+    corosync: Option<(Option<&Ring>, Duration)>,
+    drill: Option<&cluster_drill::Report>,
+) -> String {
     let mut out = String::new();
     let mut success = Family::new("ha_cluster_scrape_success", "Whether a collector succeeded");
     let mut duration =
@@ -123,6 +127,7 @@ fn render(glance: &Glance, corosync: Option<(Option<&Ring>, Duration)>) -> Strin
         success.add(&[("collector", "corosync")], flag(ring.is_some()));
         duration.add(&[("collector", "corosync")], took.as_secs_f64());
     }
+    drill.into_iter().flat_map(crate::drill::metrics).for_each(|family| family.write(&mut out));
     duration.write(&mut out);
     success.write(&mut out);
     out.push_str("# EOF\n");

@@ -43,6 +43,7 @@ mod crm_verify;
 mod crmadmin;
 #[doc(hidden)]
 pub mod demo;
+mod drill;
 mod exit;
 mod fencing_events;
 #[doc(hidden)]

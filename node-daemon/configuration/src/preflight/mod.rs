@@ -18,6 +18,7 @@ pub use cib::unsupported;
 pub use environment::Environment;
 pub use files::check_log_files;
 pub(crate) use network::check_node_list;
+pub use ports::socket;
 
 use std::fmt::Display;
 

@@ -30,7 +30,7 @@ pub(super) fn holder(address: SocketAddr) -> Option<Holder> {
 }
 
 /// Local address and inode of a line of the table. An address is 32-bit words in the host's byte order.
-fn socket(line: &str) -> Option<(SocketAddr, &str)> {
+pub fn socket(line: &str) -> Option<(SocketAddr, &str)> {
     let mut fields = line.split_whitespace();
     let (ip, port) = fields.nth(1)?.split_once(':')?;
     let word = |at| Some(u32::from_str_radix(ip.get(at..at + 8)?, 16).ok()?.to_ne_bytes());
