@@ -54,9 +54,20 @@ pub struct Answer {
 #[derive(Clone, Debug)]
 struct Client {
     sighting: Sighting,
+    /// The length of the node's own nodelist.
+    configured: usize,
     /// The node may count the votes: it was given them and has not confirmed their loss since.
     holds: bool,
     answer: Option<Answer>,
+}
+
+/// The rings that may be given the votes while a node that is not connected may still count them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(not(feature = "net"), allow(dead_code))]
+pub(super) enum Eligible {
+    Any,
+    Only(RingId),
+    None,
 }
 
 /// Decides which partition of a cluster gets the quorum device's votes, as `corosync-qnetd` does.
@@ -67,6 +78,11 @@ pub struct Arbiter {
     nodes: BTreeSet<NodeId>,
     clients: BTreeMap<NodeId, Client>,
     winner: Option<RingId>,
+    /// The nodes that were given the votes last.
+    active: BTreeSet<NodeId>,
+    /// Whether a partition with one of the active nodes is preferred.
+    pub(super) keep_active: bool,
+    pub(super) eligible: Eligible,
 }
 
 impl Arbiter {
@@ -77,19 +93,41 @@ impl Arbiter {
         tie_breaker: TieBreaker,
         nodes: impl IntoIterator<Item = NodeId>,
     ) -> Self {
-        let nodes = nodes.into_iter().collect();
-        Self { algorithm, tie_breaker, nodes, clients: BTreeMap::new(), winner: None }
+        Self {
+            algorithm,
+            tie_breaker,
+            nodes: nodes.into_iter().collect(),
+            clients: BTreeMap::new(),
+            winner: None,
+            active: BTreeSet::new(),
+            keep_active: false,
+            eligible: Eligible::Any,
+        }
     }
 
     /// Records a node's report of its ring membership and heuristics result. Reports from nodes that are not configured
     /// are ignored.
     pub fn report(&mut self, node: NodeId, sighting: Sighting) {
-        if !self.nodes.contains(&node) {
-            return;
+        if self.nodes.contains(&node) {
+            self.report_configured(node, sighting, self.nodes.len());
         }
-        let holds = self.clients.get(&node).is_some_and(|client| client.holds);
-        self.clients.insert(node, Client { sighting, holds, answer: None });
+    }
+
+    /// Records the report of a node that has its own nodelist of `configured` nodes.
+    pub(super) fn report_configured(
+        &mut self,
+        node: NodeId,
+        sighting: Sighting,
+        configured: usize,
+    ) {
+        let holds = self.held_ring(node).is_some();
+        self.clients.insert(node, Client { sighting, configured, holds, answer: None });
         self.decide();
+    }
+
+    /// The ring of a node that may count the votes.
+    pub(super) fn held_ring(&self, node: NodeId) -> Option<RingId> {
+        self.clients.get(&node).filter(|client| client.holds).map(|client| client.sighting.ring)
     }
 
     /// Removes a disconnected node. Call it only after the node's quorum device timeout has expired, when the node no
@@ -136,6 +174,7 @@ impl Arbiter {
     fn decide(&mut self) {
         let partitions = self.partitions();
         if !self.stable(&partitions) {
+            self.winner = None;
             return;
         }
         self.winner = self.choose(&partitions);
@@ -150,35 +189,49 @@ impl Arbiter {
     }
 
     /// Gives the winner the votes once no other partition may count them.
-    fn grant(&mut self) {
+    pub(super) fn grant(&mut self) {
         let Some(winner) = self.winner else { return };
+        if self.eligible != Eligible::Any && self.eligible != Eligible::Only(winner) {
+            return;
+        }
         let elsewhere = |client: &Client| client.holds && client.sighting.ring != winner;
         let unconfirmed = self.clients.values().any(elsewhere);
         if unconfirmed && !mutation::planted(Mutation::GrantUnconfirmed) {
             return;
         }
-        for client in self.clients.values_mut().filter(|c| c.sighting.ring == winner) {
+        self.active.clear();
+        for (node, client) in self.clients.iter_mut().filter(|(_, c)| c.sighting.ring == winner) {
+            self.active.insert(*node);
             client.holds = true;
             client.answer = Some(Answer { ring: winner, cast: true });
         }
     }
 
     fn choose(&self, partitions: &BTreeMap<RingId, Vec<NodeId>>) -> Option<RingId> {
-        let all: Vec<_> = self.nodes.iter().copied().collect();
         let candidates = partitions.iter().filter(|(_, nodes)| match self.algorithm {
-            Algorithm::FiftyFifty => self.size(nodes) * 2 >= self.nodes.len(),
+            Algorithm::FiftyFifty => {
+                nodes.iter().all(|node| self.size(nodes) * 2 >= self.clients[node].configured)
+            }
             Algorithm::LastManStanding => true,
         });
-        let rank = |nodes: &[NodeId]| {
-            let members = self.members(nodes);
-            (
-                self.size(nodes),
-                self.score(nodes),
-                nodes.len(),
-                self.tie_breaker.favours(members, &all),
-            )
-        };
-        candidates.max_by_key(|(_, nodes)| rank(nodes)).map(|(ring, _)| *ring)
+        let best = candidates.clone().map(|(_, nodes)| self.rank(nodes)).max()?;
+        let tied = candidates.filter(|(_, nodes)| self.rank(nodes) == best);
+        let mut all: Vec<_> =
+            tied.clone().flat_map(|(_, nodes)| self.members(nodes)).copied().collect();
+        all.sort_unstable();
+        tied.max_by_key(|(_, nodes)| self.tie_breaker.favours(self.members(nodes), &all))
+            .map(|(ring, _)| *ring)
+    }
+
+    /// The criteria before the tie-breaker, most important first.
+    fn rank(&self, nodes: &[NodeId]) -> [usize; 4] {
+        let is_active = self.members(nodes).iter().any(|node| self.active.contains(node));
+        let (size, score, active) = (self.size(nodes), self.score(nodes), usize::from(is_active));
+        match (self.algorithm, self.keep_active) {
+            (_, false) => [size, score, nodes.len(), 0],
+            (Algorithm::FiftyFifty, true) => [size, score, nodes.len(), active],
+            (Algorithm::LastManStanding, true) => [active, score, size, nodes.len()],
+        }
     }
 
     fn members(&self, nodes: &[NodeId]) -> &[NodeId] {
@@ -189,7 +242,7 @@ impl Arbiter {
         self.members(nodes).len()
     }
 
-    fn score(&self, nodes: &[NodeId]) -> i64 {
+    fn score(&self, nodes: &[NodeId]) -> usize {
         let of = |node: &NodeId| match self.clients[node].sighting.heuristics {
             Heuristics::Disabled => 1,
             Heuristics::Pass => 2,

@@ -2,7 +2,7 @@
 //!
 //! [`QuorumDevice`] is the interface that the quorum service's driver uses. [`LocalDevice`] consults an [`Arbiter`] in
 //! the same process, for embedding, for simulation and as a model of the networked device. `net::NetDevice` connects to
-//! a `corosync-qnetd` daemon (feature `net`).
+//! `understudy arbiter` or `corosync-qnetd` (feature `net`).
 
 mod arbiter;
 #[cfg(feature = "net")]

@@ -1,19 +1,16 @@
 //! Clusters whose nodes ask an arbiter over connections that are slow, cut and made again: real clients,
-//! their real messages, a virtual network. However the nodes fall apart and whoever reaches the arbiter,
+//! the real server, a virtual network. However the nodes fall apart and whoever reaches the arbiter,
 //! two partitions never have quorum at once; and when half of the nodes alone reach it, they have it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
-use quorum::device::net::{
-    Client, ListKind, Message, NetAlgorithm, NetSettings, Output, Stream, Tls, Verdict,
-};
-use quorum::device::{Algorithm, Arbiter, QuorumDevice, Sighting, net};
-use quorum::id::RingId;
-use quorum::options::TieBreaker;
+use quorum::device::net::server::{self, Closure, ConnectionId, MAX_NODES, Server};
+use quorum::device::net::{Client, NetAlgorithm, NetSettings, Output, TlsMode};
+use quorum::device::{Algorithm, QuorumDevice, net};
 use quorum::votes::{DeviceRequest, Input, Request, Votes};
 
 use crate::invariants::{Demands, check};
@@ -27,6 +24,7 @@ const HEARTBEAT: Duration = Duration::from_secs(8);
 #[derive(Clone, Debug)]
 enum Parcel {
     Open,
+    Secure,
     Bytes(Vec<u8>),
     Close,
 }
@@ -68,125 +66,22 @@ struct Remote {
     down: Path,
 }
 
-/// What the arbiter's host keeps of one connected node.
-#[derive(Debug)]
-struct Caller {
-    connection: u32,
-    stream: Stream,
-    introduced: bool,
-    heard: Duration,
-    /// "No" that was sent and not confirmed.
-    refusals: BTreeMap<u32, RingId>,
+/// A server that has just started. TLS is not simulated, and the certificate is the cluster's name.
+fn start_server(now: Duration) -> Server {
+    let mut server = Server::new(now);
+    server.enroll(now, [("lab".to_owned(), b"lab".to_vec())].into());
+    server
 }
 
-/// The host of the arbiter: speaks the protocol, and gives a silent node up after 1.5 heartbeats.
-struct Host {
-    arbiter: Arbiter,
-    callers: BTreeMap<usize, Caller>,
-    sequence: u32,
-}
-
-impl Host {
-    fn hear(&mut self, now: Duration, n: usize, connection: u32, parcel: Parcel) -> Vec<Message> {
-        match parcel {
-            Parcel::Open => {
-                if let Some(before) = self.callers.get(&n) {
-                    // Not noticed as dead yet: the new one is told that it is a duplicate.
-                    let refused = before.introduced && before.connection != connection;
-                    if refused {
-                        return vec![Message::InitReply { error: 17, max_request: 32_768 }];
-                    }
-                }
-                let (stream, refusals) = (Stream::default(), BTreeMap::new());
-                let caller = Caller { connection, stream, introduced: false, heard: now, refusals };
-                self.callers.insert(n, caller);
-                vec![]
-            }
-            Parcel::Close => {
-                self.lose(n, connection);
-                vec![]
-            }
-            Parcel::Bytes(bytes) => {
-                let caller = self.callers.get_mut(&n).filter(|c| c.connection == connection);
-                let Some(caller) = caller else { return vec![] };
-                caller.heard = now;
-                caller.stream.extend(&bytes);
-                let mut replies = vec![];
-                while let Some(message) =
-                    self.callers.get_mut(&n).and_then(|c| c.stream.next_message().unwrap())
-                {
-                    replies.extend(self.message(n, message));
-                }
-                replies
-            }
-        }
-    }
-
-    fn message(&mut self, n: usize, message: Message) -> Option<Message> {
-        let caller = self.callers.get_mut(&n)?;
-        match message {
-            Message::Preinit { .. } => Some(Message::PreinitReply { tls: Tls::Unsupported }),
-            Message::Init { .. } => {
-                caller.introduced = true;
-                Some(Message::InitReply { error: 0, max_request: 32_768 })
-            }
-            Message::SetOption { sequence, .. } => Some(Message::SetOptionReply { sequence }),
-            Message::Echo { sequence } => Some(Message::EchoReply { sequence }),
-            Message::NodeList { kind: ListKind::Members, ring, nodes, heuristics, .. } => {
-                let (ring, kind) = (ring?, ListKind::Members);
-                let members = nodes.iter().map(|(node, _)| *node).collect();
-                self.arbiter.report(id(n), Sighting { ring, members, heuristics });
-                Some(Message::NodeListReply { kind, ring, verdict: Verdict::WaitForReply })
-            }
-            Message::VoteInfoReply { sequence } => {
-                if let Some(ring) = caller.refusals.remove(&sequence) {
-                    self.arbiter.confirm(id(n), ring);
-                }
-                None
-            }
-            _ => None,
-        }
-    }
-
-    fn lose(&mut self, n: usize, connection: u32) {
-        if self.callers.get(&n).is_some_and(|caller| caller.connection == connection) {
-            self.callers.remove(&n);
-            self.arbiter.disconnected(id(n));
-        }
-    }
-
-    fn give_up_the_silent(&mut self, now: Duration) {
-        let silent = |caller: &Caller| caller.heard + HEARTBEAT * 3 / 2 <= now;
-        let gone: Vec<_> = self
-            .callers
-            .iter()
-            .filter(|(_, caller)| silent(caller))
-            .map(|(n, caller)| (*n, caller.connection))
-            .collect();
-        gone.into_iter().for_each(|(n, connection)| self.lose(n, connection));
-    }
-
-    /// The arbiter's decisions, for whom it has some.
-    fn decisions(&mut self) -> Vec<(usize, u32, Message)> {
-        let mut decisions = vec![];
-        for (n, caller) in &mut self.callers {
-            let Some(answer) = self.arbiter.answer(id(*n)) else { continue };
-            self.sequence += 1;
-            let (sequence, ring) = (self.sequence, answer.ring);
-            let verdict = if answer.cast { Verdict::Ack } else { Verdict::Nack };
-            if !answer.cast {
-                caller.refusals.insert(sequence, ring);
-            }
-            decisions.push((*n, caller.connection, Message::VoteInfo { sequence, ring, verdict }));
-        }
-        decisions
-    }
+/// The server's id for a connection of a node.
+fn connection_id(n: usize, connection: u32) -> ConnectionId {
+    ConnectionId(connection as usize * MAX_NODES + n)
 }
 
 struct World {
     cluster: Cluster,
     remotes: Vec<Remote>,
-    host: Host,
+    server: Server,
     rng: ChaCha8Rng,
 }
 
@@ -195,10 +90,10 @@ impl World {
         let options = format!("device.model=net,device.votes={votes}");
         let mut cluster = Cluster::new(size, &options);
         let nodes: Vec<_> = (1..=size).map(id).collect();
-        let arbiter = Arbiter::new(algorithm, TieBreaker::Lowest, nodes.clone());
         let remote = |n: &usize| {
             let timeout = HEARTBEAT.mul_f64(1.25);
             let mut settings = NetSettings::new(id(*n), "lab", nodes.clone(), "arbiter", timeout);
+            settings.tls = TlsMode::Required;
             settings.algorithm = match algorithm {
                 Algorithm::FiftyFifty => NetAlgorithm::FiftyFifty,
                 Algorithm::LastManStanding => NetAlgorithm::LastManStanding,
@@ -216,7 +111,7 @@ impl World {
         World {
             cluster,
             remotes: numbers.iter().map(remote).collect(),
-            host: Host { arbiter, callers: BTreeMap::new(), sequence: 0 },
+            server: start_server(Duration::ZERO),
             rng: ChaCha8Rng::seed_from_u64(seed),
         }
     }
@@ -247,7 +142,8 @@ impl World {
                     remote.up.send(at, remote.connection, Parcel::Close);
                     remote.connection += 1;
                 }
-                Output::Notice(_) | Output::Secure | Output::Check { .. } => {}
+                Output::Secure => remote.up.send(at, remote.connection, Parcel::Secure),
+                Output::Notice(_) | Output::Check { .. } => {}
             }
         }
     }
@@ -288,15 +184,17 @@ impl World {
     fn network(&mut self, n: usize) {
         let now = self.cluster.now;
         while let Some((connection, parcel)) = self.remotes[n - 1].up.arrive(now) {
-            let opened = matches!(parcel, Parcel::Open);
-            let replies = self.host.hear(now, n, connection, parcel);
-            if opened {
-                let at = self.arrival(self.remotes[n - 1].down.slowness);
-                self.remotes[n - 1].down.send(at, connection, Parcel::Open);
-            }
-            for reply in replies {
-                self.answer(n, connection, &reply);
-            }
+            let input = match &parcel {
+                Parcel::Open => {
+                    self.answer(connection_id(n, connection), Parcel::Open);
+                    server::Input::Accepted([127, 0, 0, n as u8].into())
+                }
+                Parcel::Secure => server::Input::Secured { certificate: b"lab", native: true },
+                Parcel::Bytes(bytes) => server::Input::Received(bytes),
+                Parcel::Close => server::Input::Closed(Closure::EndOfFile),
+            };
+            self.server.handle(now, connection_id(n, connection), input);
+            self.carry_server();
         }
         while let Some((connection, parcel)) = self.remotes[n - 1].down.arrive(now) {
             if connection != self.remotes[n - 1].connection {
@@ -304,25 +202,50 @@ impl World {
             }
             match parcel {
                 Parcel::Open => self.input(n, net::Input::Connected),
+                Parcel::Secure => self.input(n, net::Input::Secured),
                 Parcel::Bytes(bytes) => self.input(n, net::Input::Received(&bytes)),
                 Parcel::Close => self.input(n, net::Input::Closed("reset".to_owned())),
             }
         }
     }
 
-    fn answer(&mut self, n: usize, connection: u32, message: &Message) {
+    fn carry_server(&mut self) {
+        while let Some(output) = self.server.poll_output() {
+            match output {
+                server::Output::Send(to, bytes) => self.answer(to, Parcel::Bytes(bytes)),
+                server::Output::Secure(to, _) => self.answer(to, Parcel::Secure),
+                server::Output::Close(to) => self.answer(to, Parcel::Close),
+                server::Output::Notice(_) => {}
+            }
+        }
+    }
+
+    fn answer(&mut self, to: ConnectionId, parcel: Parcel) {
+        let (n, connection) = (to.0 % MAX_NODES, (to.0 / MAX_NODES) as u32);
         let at = self.arrival(self.remotes[n - 1].down.slowness);
-        self.remotes[n - 1].down.send(at, connection, Parcel::Bytes(message.encode()));
+        self.remotes[n - 1].down.send(at, connection, parcel);
+    }
+
+    /// The server loses a node's connection, or all its state, and no node is notified.
+    fn disturb_server(&mut self) {
+        let now = self.cluster.now;
+        match self.below(self.remotes.len() + 1) {
+            0 => self.server = start_server(now),
+            n => {
+                let reset = server::Input::Closed(Closure::Failed("reset".to_owned()));
+                self.server.handle(now, connection_id(n, self.remotes[n - 1].connection), reset);
+                self.remotes[n - 1].down.cut = true;
+                self.carry_server();
+            }
+        }
     }
 
     fn step(&mut self) -> Result<(), String> {
         let size = self.cluster.nodes.len();
-        self.host.give_up_the_silent(self.cluster.now);
+        self.server.expire(self.cluster.now);
+        self.carry_server();
         for n in 1..=size {
             self.network(n);
-            for (to, connection, decision) in self.host.decisions() {
-                self.answer(to, connection, &decision);
-            }
             self.drive(n);
             self.cluster.feed(n, Input::Timeout);
         }
@@ -390,6 +313,10 @@ pub fn run(seed: u64, size: usize, algorithm: Algorithm, votes: usize) -> Result
         }
         if world.below(2) == 0 {
             world.fall_apart();
+        }
+        if world.below(3) == 0 {
+            world.pass(Duration::from_secs(2))?;
+            world.disturb_server();
         }
     }
     // The upper half alone reaches the arbiter.

@@ -1,8 +1,9 @@
-//! Nodes of ours against Debian's `corosync-qnetd`.
+//! Nodes of ours against Debian's `corosync-qnetd`, and against our own server.
 
 mod arbiter;
 mod authority;
 mod node;
+mod own_server;
 
 use std::time::Duration;
 

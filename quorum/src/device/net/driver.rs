@@ -1,7 +1,7 @@
 //! Runs the qnetd client on a TCP connection, driven by the caller's event loop.
 
 use std::io::{self, Read, Write};
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, Shutdown, SocketAddr, ToSocketAddrs};
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver};
 use std::time::Duration;
@@ -17,6 +17,7 @@ use crate::votes::{DeviceRequest, NodeState};
 use super::client::{Client, Input, NetNotice, Output};
 use super::commands::Run;
 use super::settings::{IpVersion, NetSettings};
+use super::socket::{flush, open, seal};
 use super::tls::{Credentials, TlsError};
 
 /// Bytes that may wait to be sent.
@@ -316,15 +317,7 @@ impl NetDevice {
         let Connection::Open { stream, outgoing, .. } = &mut self.connection else {
             return Ok(());
         };
-        while !outgoing.is_empty() {
-            match stream.write(outgoing) {
-                Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
-                Ok(length) => drop(outgoing.drain(..length)),
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error),
-            }
-        }
+        flush(stream, outgoing)?;
         if outgoing.len() > MAX_OUTGOING {
             return Err(io::Error::other("send queue full: qnetd is not reading"));
         }
@@ -332,21 +325,13 @@ impl NetDevice {
     }
 }
 
-/// Takes what TLS wants sent.
-fn seal(tls: &mut ClientConnection, outgoing: &mut Vec<u8>) -> io::Result<()> {
-    while tls.wants_write() {
-        tls.write_tls(outgoing)?;
+/// Closing a socket with unread data only resets it, and the arbiter would then wait for the lease to expire.
+impl Drop for NetDevice {
+    fn drop(&mut self) {
+        if let Connection::Open { stream, .. } = &self.connection {
+            let _ = stream.shutdown(Shutdown::Write);
+        }
     }
-    Ok(())
-}
-
-/// Hands TLS some of what came; returns what is in it.
-fn open(tls: &mut ClientConnection, bytes: &mut &[u8]) -> io::Result<Vec<u8>> {
-    tls.read_tls(bytes)?;
-    let state = tls.process_new_packets().map_err(io::Error::other)?;
-    let mut clear = vec![0; state.plaintext_bytes_to_read()];
-    tls.reader().read_exact(&mut clear)?;
-    Ok(clear)
 }
 
 impl QuorumDevice for NetDevice {

@@ -13,12 +13,17 @@
 
 mod client;
 mod commands;
+#[doc(hidden)]
+pub mod der;
 mod driver;
 mod embedded;
 mod heuristics;
 mod message;
 mod nss;
+#[doc(hidden)]
+pub mod server;
 mod settings;
+mod socket;
 mod tls;
 
 pub use client::{Client, DEVICE_NAME, Input, NetNotice, Output, Problem};

@@ -12,7 +12,8 @@ use super::tls::TLS_FILE;
 /// Port of the arbiter daemon.
 pub const PORT: u16 = 5403;
 /// The arbiter's default bounds of the heartbeat interval.
-const HEARTBEAT: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(120));
+pub(super) const HEARTBEAT: (Duration, Duration) =
+    (Duration::from_secs(1), Duration::from_secs(120));
 const CONNECT_TIMEOUT: std::ops::RangeInclusive<u64> = 1000..=120_000;
 const TIMEOUT: Duration = Duration::from_secs(10);
 const SYNC_TIMEOUT: Duration = Duration::from_secs(30);

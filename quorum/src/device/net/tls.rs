@@ -21,15 +21,15 @@ use rustls::{
     SignatureScheme,
 };
 
+use super::der::common_name;
 use super::nss;
+use super::server::{NATIVE_PROTOCOL, SERVER_NAME};
 use super::settings::{NetSettings, TlsMode};
 
 /// The default of `net.tls_file`: the NSS database `nssdb` beside this path, or else this PEM file.
 pub const TLS_FILE: &str = "/etc/corosync/qdevice/net/qdevice-net-node.pem";
 /// Where corosync's tools and `pcs` keep the certificate.
 const NSS_DIRECTORY: &str = "/etc/corosync/qdevice/net/nssdb";
-/// Name in the arbiter's certificate.
-const ARBITER: &[u8] = b"Qnetd Server";
 /// The longest PEM file that is read, in bytes.
 const MAX_FILE: u64 = 1 << 20;
 
@@ -178,6 +178,7 @@ impl Credentials {
             .with_client_auth_cert(own, key)
             .map_err(|error| content(error.to_string()))?;
         config.enable_sni = false;
+        config.alpn_protocols = vec![NATIVE_PROTOCOL.to_vec()];
         config.resumption = rustls::client::Resumption::disabled();
         Ok(Credentials { config: Arc::new(config), certificates })
     }
@@ -212,40 +213,9 @@ fn read_private(path: &Path) -> Result<Vec<u8>, TlsError> {
 }
 
 /// Subject and issuer of a certificate, in DER.
-fn names(certificate: &CertificateDer<'_>) -> Result<(Vec<u8>, Vec<u8>), webpki::Error> {
+pub(super) fn names(certificate: &CertificateDer<'_>) -> Result<(Vec<u8>, Vec<u8>), webpki::Error> {
     let certificate = webpki::EndEntityCert::try_from(certificate)?;
     Ok((certificate.subject().to_vec(), certificate.issuer().to_vec()))
-}
-
-/// The first common name in a subject: a sequence of sets of (object identifier, text).
-fn common_name(mut subject: &[u8]) -> Option<&[u8]> {
-    const COMMON_NAME: [u8; 3] = [0x55, 0x04, 0x03];
-    while let Some((0x31, set, rest)) = element(subject) {
-        let (_, pair, _) = element(set)?;
-        let (tag, kind, text) = element(pair)?;
-        if tag == 0x06 && kind == COMMON_NAME {
-            return element(text).map(|(_, text, _)| text);
-        }
-        subject = rest;
-    }
-    None
-}
-
-/// The first element: its tag, its content, and what follows.
-fn element(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
-    let (tag, rest) = bytes.split_first()?;
-    let (length, rest) = rest.split_first()?;
-    let (length, rest) = match length {
-        0..=0x7f => (usize::from(*length), rest),
-        0x81 => rest.split_first().map(|(length, rest)| (usize::from(*length), rest))?,
-        0x82 => {
-            let (length, rest) = rest.split_first_chunk()?;
-            (usize::from(u16::from_be_bytes(*length)), rest)
-        }
-        _ => return None,
-    };
-    let (content, rest) = rest.split_at_checked(length)?;
-    Some((*tag, content, rest))
 }
 
 /// Accepts a certificate of the cluster's own authority that is for the arbiter. It names no host, and
@@ -275,7 +245,7 @@ impl ServerCertVerifier for Authority {
         )?;
         let (subject, _) = names(end_entity)
             .map_err(|_| Error::InvalidCertificate(CertificateError::BadEncoding))?;
-        if common_name(&subject) != Some(ARBITER) {
+        if common_name(&subject) != Some(SERVER_NAME.as_bytes()) {
             return Err(Error::InvalidCertificate(CertificateError::NotValidForName));
         }
         Ok(ServerCertVerified::assertion())
@@ -314,25 +284,6 @@ mod tests {
     fn a_device_is_refused_with_the_limit() {
         let error = read_private(Path::new("/dev/zero")).unwrap_err().to_string();
         assert!(error.contains("a regular file of at most 1048576 bytes"), "{error}");
-    }
-
-    #[test]
-    fn the_common_name_is_found_and_nothing_upsets_the_reader() {
-        let attribute = |oid: u8, text: &[u8]| {
-            let mut pair = vec![0x06, 3, 0x55, 0x04, oid, 0x13, text.len() as u8];
-            pair.extend(text);
-            let mut set = vec![0x31, pair.len() as u8 + 2, 0x30, pair.len() as u8];
-            set.extend(pair);
-            set
-        };
-        let subject = [attribute(10, b"Org"), attribute(3, ARBITER)].concat();
-        assert_eq!(common_name(&subject), Some(ARBITER));
-        assert_eq!(common_name(&attribute(10, b"Qnetd Server")), None);
-        for end in 0..subject.len() {
-            assert_eq!(common_name(&subject[..end]), None);
-        }
-        assert_eq!(common_name(&[0x31, 0x82, 0xff]), None);
-        assert_eq!(common_name(&[0x31, 0x84, 0, 0, 0, 1, 0]), None);
     }
 
     #[test]

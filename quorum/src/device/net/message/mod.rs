@@ -227,6 +227,19 @@ impl From<u16> for Complaint {
     }
 }
 
+impl Complaint {
+    pub(super) fn code(self) -> u16 {
+        match self {
+            Complaint::Algorithm => 12,
+            Complaint::Heartbeat => 13,
+            Complaint::TieBreakerDiffers => 15,
+            Complaint::AlgorithmDiffers => 16,
+            Complaint::DuplicateNode => 17,
+            Complaint::Other(code) => code,
+        }
+    }
+}
+
 /// Why received data is not a valid qnetd message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum Malformed {
@@ -255,6 +268,13 @@ pub enum Malformed {
     /// A node list has more entries than the maximum cluster size.
     #[error("the node list has more than {MAX_MEMBERS} nodes")]
     TooManyNodes,
+}
+
+impl Malformed {
+    /// Whether the client asked for an algorithm other than `ffsplit` and `lms`.
+    pub(super) fn is_unknown_algorithm(self) -> bool {
+        self == Malformed::Option { kind: numbers::kind::INIT, option: numbers::option::ALGORITHM }
+    }
 }
 
 #[cfg(test)]

@@ -23,6 +23,11 @@ impl Stream {
         self.bytes.len() == self.taken
     }
 
+    /// Removes and returns the bytes after the last complete message.
+    pub(in crate::device::net) fn take_rest(&mut self) -> Vec<u8> {
+        self.bytes.split_off(self.taken)
+    }
+
     /// Returns the next complete message.
     ///
     /// # Errors

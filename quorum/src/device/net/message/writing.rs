@@ -8,12 +8,37 @@ use crate::votes::NodeState;
 use super::numbers::{
     HEURISTICS, LISTS, MESSAGE_TYPES, OPTION_TYPES, STATES, TLS, VERDICTS, kind, option,
 };
-use super::{Message, Verdict};
+use super::{Message, Tls, Verdict};
 
 impl Message {
     /// Encodes the message, including its header, in the qnetd wire format.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
+        let (kind, options) = self.options();
+        options.finish(kind)
+    }
+
+    /// Encodes the reply to `request`, with the options that `corosync-qdevice` requires and [`Message`] omits.
+    pub(in crate::device::net) fn encode_reply(&self, request: &Message) -> Vec<u8> {
+        let (kind, mut w) = self.options();
+        match request {
+            Message::Preinit { sequence, .. } | Message::NodeList { sequence, .. } => {
+                w.sequence(*sequence)
+            }
+            Message::Init { sequence, .. } => w.sequence(*sequence).capabilities(),
+            Message::SetOption { keep_active, .. } => {
+                w.byte(option::KEEP_ACTIVE, (*keep_active).into())
+            }
+            Message::HeuristicsChange { sequence, heuristics } => {
+                w.sequence(*sequence).heuristics(*heuristics)
+            }
+            _ => &mut w,
+        };
+        w.finish(kind)
+    }
+
+    /// The message type and the options.
+    fn options(&self) -> (u16, Writer) {
         let mut w = Writer(Vec::with_capacity(64));
         let kind = match self {
             Message::Preinit { sequence, cluster } => {
@@ -21,7 +46,8 @@ impl Message {
                 kind::PREINIT
             }
             Message::PreinitReply { tls } => {
-                w.byte(option::TLS, place(tls, &TLS, 0)).byte(option::CLIENT_CERTIFICATE, 0);
+                w.byte(option::TLS, place(tls, &TLS, 0))
+                    .byte(option::CLIENT_CERTIFICATE, (*tls == Tls::Required).into());
                 kind::PREINIT_REPLY
             }
             Message::StartTls { sequence } => {
@@ -30,8 +56,7 @@ impl Message {
             }
             Message::Init { sequence, node, algorithm, heartbeat, tie_breaker, ring } => {
                 w.sequence(*sequence)
-                    .numbers(option::MESSAGES, 0..MESSAGE_TYPES)
-                    .numbers(option::OPTIONS, 0..OPTION_TYPES)
+                    .capabilities()
                     .put(option::NODE, &node.get().to_be_bytes())
                     .put(option::ALGORITHM, &algorithm.number().to_be_bytes())
                     .put(option::HEARTBEAT, &heartbeat.to_be_bytes())
@@ -101,17 +126,26 @@ impl Message {
                 kind::HEURISTICS_REPLY
             }
         };
-        let length = u32::try_from(w.0.len()).unwrap_or(u32::MAX);
-        let mut bytes = kind.to_be_bytes().to_vec();
-        bytes.extend(length.to_be_bytes());
-        bytes.append(&mut w.0);
-        bytes
+        (kind, w)
     }
 }
 
 struct Writer(Vec<u8>);
 
 impl Writer {
+    /// Prepends the header.
+    fn finish(mut self, kind: u16) -> Vec<u8> {
+        let length = u32::try_from(self.0.len()).unwrap_or(u32::MAX);
+        let mut bytes = kind.to_be_bytes().to_vec();
+        bytes.extend(length.to_be_bytes());
+        bytes.append(&mut self.0);
+        bytes
+    }
+
+    fn capabilities(&mut self) -> &mut Writer {
+        self.numbers(option::MESSAGES, 0..MESSAGE_TYPES).numbers(option::OPTIONS, 0..OPTION_TYPES)
+    }
+
     fn put(&mut self, option: u16, value: &[u8]) -> &mut Writer {
         let value = &value[..value.len().min(u16::MAX.into())];
         self.0.extend(option.to_be_bytes());

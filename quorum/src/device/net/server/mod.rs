@@ -1,0 +1,36 @@
+//! The arbiter as a network server, for Understudy's nodes and for `corosync-qdevice`.
+//!
+//! [`Server`] is the state machine without I/O, and [`Listener`] runs it on TCP connections. A client must use TLS and
+//! present the certificate that is enrolled for its cluster's name.
+//!
+//! The votes go to a ring only when no node can still count them in another ring. A node stops counting them when it
+//! acknowledges their withdrawal, when it closes its connection, or when its lease expires. A connection that merely
+//! breaks proves nothing, and neither does a restart of the server: the lease has to expire then.
+
+mod cluster;
+mod connection;
+mod driver;
+mod machine;
+mod report;
+mod sni;
+mod tls;
+
+pub use driver::Listener;
+pub use machine::{Closure, ConnectionId, Input, Output, Server};
+pub use report::{NodeReport, Notice, Reason};
+pub use tls::Identity;
+
+/// The common name that clients expect in the server's certificate.
+pub const SERVER_NAME: &str = "Qnetd Server";
+/// The ALPN name by which Understudy's client identifies itself, since its lease is shorter than `corosync-qdevice`'s.
+pub(super) const NATIVE_PROTOCOL: &[u8] = b"understudy-qdevice";
+
+/// Most connections that have not identified a node yet. A further one replaces one of them.
+pub const MAX_PENDING: usize = 256;
+/// Most connected nodes.
+pub const MAX_NODES: usize = 1024;
+/// Most connected nodes of one cluster.
+pub const MAX_CLUSTER_NODES: usize = 384;
+
+#[cfg(test)]
+mod tests;
