@@ -83,17 +83,23 @@ impl Messaging {
         self.configured = configured;
         self.names.complete(&mut self.configured);
         self.membership.configured.clone_from(&self.configured);
+        let reload = votes::Input::Reload { section, nodes };
         if let DeviceChange::Replace(new) = device {
+            let old = self.device.take();
+            // First, so that the expected votes have fallen when the device's votes go.
+            self.vote(now, reload);
             // The arbiter may give the votes to others as soon as the connection of the old one is gone.
-            if let Some(old) = self.device.take() {
+            if let Some(old) = old {
                 self.vote(now, old.withdrawal());
             }
             let ring = self.votes.ring().map(|ring| (ring, self.votes.members().to_vec()));
             let states = self.votes.nodes().iter().map(|(id, node)| (id, node.state)).collect();
             let verdict = (self.votes.is_quorate(), states);
             self.device = new.map(|device| Device::new(device).in_ring(ring, verdict));
+            self.serve_device(now);
+        } else {
+            self.vote(now, reload);
         }
-        self.vote(now, votes::Input::Reload { section, nodes });
         self.tell_all();
     }
 }

@@ -84,6 +84,11 @@ impl Messaging {
     pub(super) fn vote(&mut self, now: Now, input: votes::Input) {
         self.votes.handle(now.elapsed, input);
         self.carry_out(now);
+        self.serve_device(now);
+    }
+
+    /// Passes the quorum device's pending requests to the quorum service.
+    pub(super) fn serve_device(&mut self, now: Now) {
         while let Some(request) =
             self.device.as_mut().and_then(|device| device.next_request(now.elapsed, &self.votes))
         {

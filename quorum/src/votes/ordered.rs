@@ -278,6 +278,11 @@ impl Votes {
         let set_expected = Message::SetExpected { ticket: 0, expected, forced: true };
         if expected < old.expected_votes {
             self.multicast(&set_expected);
+            // Without two_node or the device, the old value would cost quorum until that message is delivered.
+            let loses_help = old.two_node || old.device.is_some();
+            if loses_help && self.verdict.quorate && self.synchronisation.is_none() {
+                self.change_expected(self.verdict.expected.min(expected.max(self.tracking)));
+            }
         }
         self.order_votes(votes, nodes);
         if expected > old.expected_votes {
