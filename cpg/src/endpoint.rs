@@ -180,6 +180,18 @@ impl Endpoint {
         self.links.keyring_mut().ok_or(KeyError::Off)?.load(key)
     }
 
+    /// Starts to watch for a peer that sends with this loaded key, or stops with `None`.
+    #[doc(hidden)]
+    pub fn watch_key(&mut self, key: Option<KeyId>) {
+        self.links.watched_key = key.map(|key| (key, false));
+    }
+
+    /// Whether a peer has sent with the key of [`Endpoint::watch_key`].
+    #[doc(hidden)]
+    pub fn is_watched_key_used(&self) -> bool {
+        self.links.watched_key.is_some_and(|(_, is_used)| is_used)
+    }
+
     /// The id of the key used for sending; `None` when encryption is off.
     pub fn active_key(&mut self) -> Option<KeyId> {
         self.links.keyring_mut()?.active().map(Key::id)

@@ -1,7 +1,7 @@
 //! Decodes the bytes of a configuration file (UTF-8 or UTF-16, any line endings) into text with Unix line endings.
 
 /// UTF-8 or UTF-16, with or without a byte-order mark. Bytes that are not UTF-8 count as Latin-1.
-pub(super) fn decode(content: &[u8]) -> String {
+pub fn decode(content: &[u8]) -> String {
     let text = match content {
         [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => utf16(content, u16::from_le_bytes),
         [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => utf16(content, u16::from_be_bytes),

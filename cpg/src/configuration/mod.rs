@@ -18,6 +18,8 @@ mod resolve;
 mod timing;
 
 pub use address::WrittenAddress;
+#[doc(hidden)]
+pub use encoding::decode;
 pub use grammar::ParseError;
 pub use keys::{Value, ValueError};
 pub use logging::{

@@ -89,6 +89,14 @@ pub fn read_configuration(path: &Path) -> Result<ConfigurationMap, LoadError> {
     Ok(map)
 }
 
+/// As [`read_configuration`], for content that is to replace the file at `path`.
+pub fn read_replacement(path: &Path, content: &[u8]) -> Result<ConfigurationMap, LoadError> {
+    let map = ConfigurationMap::parse(&path.display().to_string(), content);
+    let mut map = map.map_err(ConfigurationError::from)?;
+    uidgid::complete(&mut map, path)?;
+    Ok(map)
+}
+
 pub(super) fn parse_file(path: &Path) -> Result<ConfigurationMap, LoadError> {
     let content =
         files::read(path).map_err(|source| LoadError::Read { path: path.to_owned(), source })?;

@@ -46,6 +46,8 @@ mod uidgid;
 mod watch;
 
 pub use key_file::{KeyFileError, read_key_file};
+#[doc(hidden)]
+pub use load::read_replacement;
 pub use load::{
     LoadError, SystemNames, load_configuration, local_host, read_configuration, read_key,
 };

@@ -115,6 +115,8 @@ pub struct Links {
     /// Whether datagrams of unlisted nodes are authenticated, and the last such sender.
     pub(crate) reports_unlisted: bool,
     pub(crate) unlisted: Option<(NodeId, SocketAddr)>,
+    /// The id of a key, and whether a datagram has been authenticated with it since it is watched.
+    pub(crate) watched_key: Option<(u8, bool)>,
     /// Where this node listens, as far as it was told.
     own: Vec<LinkAddress>,
     /// Longest IP packet to send.
@@ -161,6 +163,7 @@ impl Links {
             refused: None,
             reports_unlisted: false,
             unlisted: None,
+            watched_key: None,
             peers: Vec::new(),
             transmits: VecDeque::new(),
             events: VecDeque::new(),
@@ -440,6 +443,9 @@ impl Links {
                 return self.refuse(link, from, error, now);
             }
         };
+        if let Some((key, is_used)) = &mut self.watched_key {
+            *is_used |= *key == frame.key;
+        }
         if is_proven {
             let session = peer.session.as_mut();
             if !session.is_some_and(|session| session.seen.accept(frame.counter)) {

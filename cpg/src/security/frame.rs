@@ -47,7 +47,7 @@ pub struct Frame {
     pub epoch: u64,
     /// A counter that the sender increments for each frame since it started.
     pub counter: u64,
-    key: u8,
+    pub(crate) key: u8,
 }
 
 impl Frame {

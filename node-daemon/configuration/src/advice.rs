@@ -6,11 +6,18 @@ use cpg::configuration::WrittenAddress;
 use cpg::driver::{KeyFileError, LoadError};
 
 use crate::SettingsError;
-use crate::program;
+use crate::{program, staged};
 
 /// A suggested fix for the error, as a sentence for the administrator, if one is known.
 pub fn next_step(error: &SettingsError) -> Option<String> {
     match error {
+        SettingsError::Read { path, .. } if !path.exists() && staged::retired(path).exists() => {
+            Some(format!(
+                "this node was removed from its cluster, and must not start with {}; disable its \
+                 services, or join a cluster",
+                staged::retired(path).display()
+            ))
+        }
         SettingsError::Read { path, source } if source.kind() == ErrorKind::NotFound => {
             let program = program::name();
             let directory = path.parent().unwrap_or(path).display();

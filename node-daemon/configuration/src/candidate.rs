@@ -9,6 +9,7 @@ use quorum::device::net::{Credentials, NetSettings, TlsMode};
 use quorum::options::{NodeVotes, Section, Settings};
 
 use crate::orders::Answer;
+use crate::staged::Staged;
 use crate::{NodeSettings, SettingsError};
 
 /// How long a new quorum device's server may take to accept a connection.
@@ -76,12 +77,16 @@ impl Loaded {
     /// # Errors
     /// When no node could start with them.
     pub fn read(node: NodeSettings) -> Result<Loaded, SettingsError> {
-        Loaded::reusing(node, None)
+        Loaded::reusing(node, None, None)
     }
 
-    fn reusing(node: NodeSettings, old: Option<&Device>) -> Result<Loaded, SettingsError> {
-        let key = node.key()?;
-        let device = node.votes()?.1.map(|settings| Device::read(&node, settings, old));
+    fn reusing(
+        node: NodeSettings,
+        old: Option<&Device>,
+        staged: Option<&Staged>,
+    ) -> Result<Loaded, SettingsError> {
+        let key = staged.map_or_else(|| node.key(), |staged| staged.key(&node))?;
+        let device = node.votes()?.1.map(|settings| Device::read(&node, settings, old, staged));
         Ok(Loaded { key, device: device.transpose()?, node })
     }
 
@@ -91,9 +96,51 @@ impl Loaded {
     /// When no node could start with it, or only a restart could apply it.
     pub fn candidate(
         &self,
+        read: (NodeSettings, Answer),
+        votes: &Settings,
+        certificate: Certificate,
+    ) -> Result<Candidate, SettingsError> {
+        self.validate(read, votes, certificate, None)
+    }
+
+    /// Validates staged files as if they were in place.
+    ///
+    /// # Errors
+    /// As [`Loaded::candidate`], and when the configuration has changed since they were staged.
+    pub fn staged_candidate(
+        &self,
+        staged: &Staged,
+        votes: &Settings,
+    ) -> Result<Candidate, SettingsError> {
+        self.validate(staged.read(&self.node)?, votes, Certificate::Reread, Some(staged))
+    }
+
+    /// Checks that the files have no changes that concern other nodes, which a staged change would apply unasked.
+    ///
+    /// # Errors
+    /// When they have.
+    pub fn check_in_effect(&self) -> Result<(), SettingsError> {
+        let mut changed = self.node.reread()?.1.changed;
+        changed.retain(|key| ["totem.", "nodelist.", "quorum."].iter().any(|s| key.starts_with(s)));
+        let fingerprint = |key: Option<&Key>| key.map(Key::fingerprint);
+        if fingerprint(self.node.key()?.as_ref()) != fingerprint(self.key.as_ref()) {
+            changed.push("the key".to_owned());
+        }
+        match changed.is_empty() {
+            true => Ok(()),
+            false => Err(SettingsError::Reload(format!(
+                "its files have changes that are not in effect ({}); reload or undo them first",
+                changed.join(", ")
+            ))),
+        }
+    }
+
+    fn validate(
+        &self,
         (node, answer): (NodeSettings, Answer),
         votes: &Settings,
         certificate: Certificate,
+        staged: Option<&Staged>,
     ) -> Result<Candidate, SettingsError> {
         let (section, nodes) = node.quorum_section()?;
         let mut fixed = answer.notices;
@@ -109,7 +156,7 @@ impl Loaded {
         check_new_addresses(&self.node, &node)?;
         crate::preflight::check_node_list(&node)?;
         let old_device = self.device.as_ref().filter(|_| certificate == Certificate::Reuse);
-        let loaded = Loaded::reusing(node, old_device)?;
+        let loaded = Loaded::reusing(node, old_device, staged)?;
         if let (Some(old), Some(new)) = (&self.key, &loaded.key)
             && old.id() == new.id()
             && old.fingerprint() != new.fingerprint()
@@ -162,11 +209,16 @@ impl Device {
         node: &NodeSettings,
         settings: NetSettings,
         old: Option<&Device>,
+        staged: Option<&Staged>,
     ) -> Result<Device, SettingsError> {
         let source = |of: &NetSettings| (of.tls == TlsMode::Off, of.tls_file.clone());
         let credentials = match old.filter(|old| source(&old.settings) == source(&settings)) {
             Some(old) => old.credentials.clone(),
-            None => node.credentials(&settings)?,
+            None => {
+                let file = &settings.tls_file;
+                let tls_file = staged.map_or_else(|| file.clone(), |staged| staged.source(file));
+                node.credentials(&NetSettings { tls_file, ..settings.clone() })?
+            }
         };
         Ok(Device { settings, credentials })
     }

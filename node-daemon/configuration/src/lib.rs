@@ -4,7 +4,8 @@
 //! **Internal to `node-daemon`.** Released items keep working, but none is supported for new programs.
 //!
 //! `settings` reads the file, `preflight` checks whether a node can start, and `advice` suggests fixes if not. `reload`
-//! rereads the file, `keys` changes single cmap keys, and `candidate` validates the result of either. `orders` is the
+//! rereads the file, `keys` changes single cmap keys, and `candidate` validates the result of either. `edit` changes
+//! the text of the file, and `staged` holds the result until all nodes have agreed. `orders` is the
 //! control socket for these requests, built on `desk`. `directories` has the node's paths, and `understood` the feature
 //! set and schema that the installed CLI tools accept.
 //!
@@ -38,6 +39,10 @@ pub mod preflight;
 pub mod reload;
 
 pub mod candidate;
+
+pub mod edit;
+
+pub mod staged;
 
 pub mod keys;
 

@@ -4,6 +4,7 @@
 //! Access to the node's state directory grants access to the socket, which is next to the ring's state. Each connection
 //! carries one JSON request, terminated by the end of the client's stream, and one [`Answer`].
 
+use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
 use std::os::unix::net::UnixStream as Stream;
@@ -47,6 +48,26 @@ pub enum Order {
     Key(KeyChange),
     /// Reset statistics counters.
     ClearCounters(Counters),
+}
+
+/// A request to validate a [staged](crate::staged) change on all nodes, and to apply it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StagedOrder {
+    /// The id under which the change is staged.
+    pub change: u64,
+    /// Only validate it.
+    pub trial: bool,
+    /// The ids of the nodes that must take part.
+    pub required: BTreeSet<u32>,
+}
+
+/// Any request on the control socket.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Request {
+    /// One that every release knows.
+    Order(Order),
+    /// [`Code::TryAgain`] in the answer means that the outcome is unknown.
+    Staged(StagedOrder),
 }
 
 /// A change of one key.
@@ -180,13 +201,30 @@ impl OrderDesk {
         Desk::open(&socket_of(state), Framing::EndOfFile, registry, door).map(OrderDesk)
     }
 
-    /// Accepts connections and returns their complete requests. `ready` lists the ready poll tokens.
+    /// As [`OrderDesk::take_requests`], but refuses staged changes.
     pub fn take(&mut self, ready: &[Token]) -> Vec<(Caller, Order)> {
+        let mut orders = Vec::new();
+        for (caller, request) in self.take_requests(ready) {
+            match request {
+                Request::Order(order) => orders.push((caller, order)),
+                Request::Staged(_) => {
+                    self.answer(caller, &Answer::refused(Code::InvalidParam, &"unknown request"));
+                }
+            }
+        }
+        orders
+    }
+
+    /// Accepts connections and returns their complete requests. `ready` lists the ready poll tokens.
+    pub fn take_requests(&mut self, ready: &[Token]) -> Vec<(Caller, Request)> {
         let mut orders = Vec::new();
         for (caller, json) in self.0.take(ready) {
             let order = match json.len() > MAX_REQUEST {
                 true => Err(format!("request exceeds the limit of {MAX_REQUEST} bytes")),
-                false => serde_json::from_slice(&json).map_err(|error| error.to_string()),
+                false => serde_json::from_slice(&json)
+                    .map(Request::Staged)
+                    .or_else(|_| serde_json::from_slice(&json).map(Request::Order))
+                    .map_err(|error| error.to_string()),
             };
             match order {
                 Ok(order) => orders.push((caller, order)),
@@ -207,6 +245,18 @@ impl OrderDesk {
 /// # Errors
 /// When no node runs with that state directory, access is denied, or no answer arrives.
 pub fn give(state: &Path, order: &Order) -> io::Result<Answer> {
+    exchange(state, order)
+}
+
+/// As [`give`], for a staged change.
+///
+/// # Errors
+/// As [`give`].
+pub fn give_staged(state: &Path, order: &StagedOrder) -> io::Result<Answer> {
+    exchange(state, order)
+}
+
+fn exchange(state: &Path, order: &impl Serialize) -> io::Result<Answer> {
     let mut stream = Stream::connect(socket_of(state))?;
     stream.write_all(&serde_json::to_vec(order).map_err(io::Error::other)?)?;
     stream.shutdown(Shutdown::Write)?;

@@ -18,7 +18,14 @@ impl NodeSettings {
     /// # Errors
     /// When the file is unreadable or invalid, or contains a change that requires a restart.
     pub fn reread(&self) -> Result<(NodeSettings, Answer), SettingsError> {
-        let merged = merge_keys(&self.map, &parse(&self.path)?);
+        self.merged(&parse(&self.path)?)
+    }
+
+    pub(crate) fn merged(
+        &self,
+        file: &ConfigurationMap,
+    ) -> Result<(NodeSettings, Answer), SettingsError> {
+        let merged = merge_keys(&self.map, file);
         let mut notices = merged.notices;
         let cluster = resolve(&merged.map, self.given_name.as_deref())?;
         check_links(&self.cluster, &cluster)?;

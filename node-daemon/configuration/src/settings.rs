@@ -17,7 +17,7 @@ use cpg::driver::{
 };
 use cpg::security::Key;
 use quorum::device::net::NetSettings;
-use quorum::options::{Entry, NodeVotes, Section, Settings};
+use quorum::options::{Entry, NodeVotes, OptionError, Section, Settings};
 
 use crate::known_keys;
 
@@ -189,6 +189,21 @@ pub(crate) fn resolve(
     Ok(cluster)
 }
 
+/// The `quorum` section of a file.
+pub(crate) fn quorum_section(map: &ConfigurationMap) -> Result<Section, OptionError> {
+    let entries: Vec<(&str, String, u32)> = map
+        .iter()
+        .filter_map(|(key, value)| {
+            let own = key.strip_prefix("quorum.")?;
+            let text = map.text(key).map(str::to_owned);
+            let line = map.line(key).and_then(|line| u32::try_from(line).ok());
+            let text = text.or_else(|| value.number().map(|number| number.to_string()))?;
+            Some((own, text, line.unwrap_or(0)))
+        })
+        .collect();
+    Section::parse(entries.iter().map(|(key, value, line)| Entry { key, value, line: *line }))
+}
+
 impl NodeSettings {
     /// Reads `corosync.conf`.
     ///
@@ -269,19 +284,7 @@ impl NodeSettings {
     /// # Errors
     /// When a value is not of its key's type.
     pub fn quorum_section(&self) -> Result<(Section, Vec<NodeVotes>), SettingsError> {
-        let entries: Vec<(String, String, u32)> = self
-            .map
-            .iter()
-            .filter_map(|(key, value)| {
-                let own = key.strip_prefix("quorum.")?.to_owned();
-                let text = self.map.text(key).map(str::to_owned);
-                let line = self.map.line(key).and_then(|line| u32::try_from(line).ok());
-                let text = text.or_else(|| value.number().map(|number| number.to_string()))?;
-                Some((own, text, line.unwrap_or(0)))
-            })
-            .collect();
-        let entries = entries.iter().map(|(key, value, line)| Entry { key, value, line: *line });
-        let section = Section::parse(entries).map_err(|error| self.wrong(None, &error))?;
+        let section = quorum_section(&self.map).map_err(|error| self.wrong(None, &error))?;
         let voter = |node: &ConfiguredNode| NodeVotes {
             id: NodeId::from(node.id).into(),
             votes: node.quorum_votes.unwrap_or(1),

@@ -80,7 +80,6 @@ pub struct RingLoop {
     /// Keys of the map that administrators have made.
     own_keys: OwnKeys,
     reloading: Reloading,
-    waker: Arc<Waker>,
     inbox: Inbox,
     mailbox: Mailbox,
     clock: Clock,
@@ -129,6 +128,7 @@ impl RingLoop {
     /// # Errors
     /// When that fails.
     pub fn start(node: &NodeSettings, clock: Clock) -> Result<RingLoop, RingError> {
+        let node = &reload::finish_installation(node)?;
         let directory = node.state.join("ring");
         cluster_transport::make_private(&directory)?;
         let (store, remembered) =
@@ -162,7 +162,7 @@ impl RingLoop {
             messaging = messaging.with_device(client);
         }
         let (mailbox, inbox) = Mailbox::new(Some(waker.clone()));
-        Ok(RingLoop {
+        let mut ring = RingLoop {
             running,
             driver,
             messaging,
@@ -177,13 +177,14 @@ impl RingLoop {
             pulse: Pulse::default(),
             links: events::LinkWatch::default(),
             own_keys: OwnKeys::default(),
-            reloading: Reloading::default(),
-            waker,
+            reloading: Reloading::new(waker),
             inbox,
             mailbox,
             clock: clock.ageless(),
             tell: Box::new(|_| {}),
-        })
+        };
+        ring.resume_changes()?;
+        Ok(ring)
     }
 
     /// Sets the callback for requests to the supervisor.
@@ -276,7 +277,7 @@ impl RingLoop {
     /// it might have quorum alone.
     fn stop_if_outdated(&mut self) {
         let newer = self.driver.endpoint().node().protocol().newer_version();
-        if let Some(newer) = newer.filter(|_| !self.is_outdated) {
+        if let Some(newer) = newer.filter(|newer| !self.is_outdated && !self.recovers_to(*newer)) {
             self.is_outdated = true;
             let own = self.driver.endpoint().node().protocol().configuration().digest;
             log::error!(

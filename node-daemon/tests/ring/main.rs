@@ -2,6 +2,7 @@
 
 mod bed;
 mod calls;
+mod change;
 mod check;
 mod classic;
 mod log;

@@ -72,6 +72,11 @@ fn answer(here: &Here, name: &str, json: &str) -> Reply {
     #[rustfmt::skip]
     const CALLS: &[(&str, Run)] = &[
         entry::<Version>(),
+        entry::<crate::ring::change::files::Read>(),
+        entry::<crate::ring::change::files::KeyId>(),
+        entry::<crate::ring::change::files::Stage>(),
+        entry::<crate::ring::change::files::Discard>(),
+        entry::<crate::ring::change::files::Retire>(),
     ];
     let known = CALLS.iter().find(|(known, _)| *known == name);
     known.map_or(Reply::UnknownCall, |(_, run)| run(here, json))

@@ -50,13 +50,19 @@ pub fn run(arguments: &Arguments) -> ExitCode {
     }
 }
 
+/// The content of a new key file.
+pub(crate) fn generate() -> io::Result<[u8; LENGTH]> {
+    let mut key = [0; LENGTH];
+    File::open("/dev/urandom")?.read_exact(&mut key)?;
+    Ok(key)
+}
+
 /// Makes the file appear whole or not at all.
 fn write(path: &Path, replace: bool) -> io::Result<()> {
     if let Some(directory) = path.parent() {
         fs::create_dir_all(directory)?;
     }
-    let mut key = [0; LENGTH];
-    File::open("/dev/urandom")?.read_exact(&mut key)?;
+    let key = generate()?;
     let mut name = path.as_os_str().to_owned();
     name.push(format!(".{}", std::process::id()));
     let temporary = PathBuf::from(name);

@@ -82,6 +82,27 @@ pub fn check_start(node: &NodeSettings, environment: &Environment) -> Findings {
     findings
 }
 
+/// The warnings about votes and the watchdog that a change of the settings would add.
+pub fn new_warnings(
+    old: &NodeSettings,
+    new: &NodeSettings,
+    environment: &Environment,
+) -> Vec<String> {
+    let warnings = |node| {
+        let mut findings = Findings { warnings: quorum_warnings(node), ..Findings::default() };
+        watchdog::check(node, environment, &mut findings);
+        findings.warnings
+    };
+    // A warning may begin with a line number, which an edit shifts.
+    let place = format!("{}:", old.map.file());
+    let text = |warning: &str| {
+        let rest = warning.strip_prefix(&place).unwrap_or(warning);
+        rest.trim_start_matches(|c: char| c.is_ascii_digit()).to_owned()
+    };
+    let known: Vec<String> = warnings(old).iter().map(|warning| text(warning)).collect();
+    warnings(new).into_iter().filter(|warning| !known.contains(&text(warning))).collect()
+}
+
 /// The checks before messaging alone starts. They leave out sbd, which starts at the same time.
 pub fn check_messaging(node: &NodeSettings, environment: &Environment) -> Findings {
     let mut findings = Findings::default();

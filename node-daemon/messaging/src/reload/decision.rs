@@ -80,6 +80,8 @@ pub enum Problem {
     Legacy(NodeId),
     /// A member of release 0.1.0 cannot show that it has the new key.
     LegacyKey(NodeId),
+    /// A node that a staged change needs is no member, or runs release 0.1.0.
+    Absent(NodeId),
     /// The membership changed, or was never known for long enough.
     Unstable,
 }
@@ -97,6 +99,7 @@ impl Problem {
             Problem::Silent(node) => {
                 (node, format!("did not validate its files within {} s", TIMEOUT.as_secs()))
             }
+            Problem::Absent(node) => (node, "is offline".into()),
             Problem::Left(node) => (node, "left the cluster during the reload".into()),
             Problem::Unconfirmed(node) => {
                 (node, "did not confirm the reload, and may still have the old settings".into())

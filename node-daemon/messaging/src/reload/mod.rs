@@ -12,8 +12,13 @@
 //!
 //! Members of release 0.1.0 know only one message, on which they reload without voting. If there are any, an approved
 //! round commits when that message is delivered.
+//!
+//! A round may instead be about a [`Change`] whose files are staged on every node. It needs the votes of all the nodes
+//! that the change names, and is never proposed twice. A member that has voted for it and misses the decision is in
+//! [`Doubt`] until the others have reported their versions.
 
 mod decision;
+mod doubt;
 #[cfg(test)]
 mod tests;
 
@@ -25,6 +30,8 @@ use serde::{Deserialize, Serialize};
 
 use self::decision::Decision;
 pub use self::decision::{Fingerprint, Problem, Subject, Summary};
+pub use self::doubt::Doubt;
+use self::doubt::Inquiry;
 
 /// A request fails after this time. Clients wait 60 s.
 pub const TIMEOUT: Duration = Duration::from_secs(40);
@@ -37,6 +44,17 @@ pub struct RoundId {
     ring: u64,
     coordinator: NodeId,
     number: u64,
+}
+
+/// A change whose files are staged on the nodes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Change {
+    /// The id under which the files are staged.
+    pub id: u64,
+    /// Only validate: an approved round is discarded.
+    pub trial: bool,
+    /// The nodes that must vote.
+    pub required: BTreeSet<NodeId>,
 }
 
 /// A member's validation of its own files.
@@ -60,6 +78,14 @@ enum Body {
     Abort,
     /// With the errors that validation did not foresee.
     Applied(Vec<String>),
+    ProposeChange {
+        voters: BTreeSet<NodeId>,
+        change: Change,
+    },
+    /// From a member in doubt.
+    AskVersion,
+    /// The sender's `config_version`.
+    Version(u64),
 }
 
 /// An event for [`Reloads::handle`].
@@ -67,6 +93,12 @@ enum Body {
 pub enum Input {
     /// A local caller requests a reload.
     Request(u64),
+    /// A local caller requests a staged change.
+    RequestChange(u64, Change),
+    /// The `config_version` that this member runs, or is certain to run soon.
+    Version(u64),
+    /// This member is in doubt, or no longer.
+    Doubt(Option<Doubt>),
     /// A transitional configuration: the members that remain together.
     Transitional(BTreeSet<NodeId>),
     /// A regular configuration, by its ring's sequence number.
@@ -99,10 +131,19 @@ pub enum Output {
     SendLegacy,
     /// Read and validate the local files, keep the result, and answer with [`Input::Validated`].
     Validate(RoundId),
+    /// As [`Output::Validate`], for staged files. Persist a vote for a change that is no trial before answering.
+    ValidateChange(RoundId, Change),
     /// Apply what was validated, and answer with [`Input::Applied`].
     Commit(RoundId),
-    /// Drop what was validated; the problems are for the log.
+    /// Drop what was validated; the problems are for the log, and there are none after a successful trial.
     Discard(Vec<Problem>),
+    /// The round ended here without a decision, which another member may have reached. Drop what was validated, and
+    /// after a vote for a staged change answer with [`Input::Doubt`].
+    Suspend(Vec<Problem>),
+    /// Another member has applied the change in doubt: apply it.
+    Complete,
+    /// No node has applied the change in doubt: drop it.
+    Abandon,
     /// A member of release 0.1.0 has reloaded without a vote: read the local files and apply them now.
     Follow,
     /// The answer for these callers.
@@ -114,7 +155,9 @@ pub enum Output {
 pub enum Outcome {
     /// This node has not applied it, nor has a member that is still in its ring.
     Refused(Vec<Problem>),
-    /// The members have applied it.
+    /// This ring has not applied a staged change. If a node that left has, all will follow when it returns.
+    InDoubt(Vec<Problem>),
+    /// The members have applied it, or in a trial would.
     Committed {
         /// Differences that do not refuse a reload.
         warnings: Vec<Problem>,
@@ -128,12 +171,22 @@ struct Round {
     id: RoundId,
     voters: BTreeSet<NodeId>,
     legacy: BTreeSet<NodeId>,
+    change: Option<Change>,
     votes: BTreeMap<NodeId, Vote>,
     /// The decision, while the message for legacy members is awaited.
     approved: Option<Decision>,
 }
 
 impl Round {
+    fn new(id: RoundId, voters: BTreeSet<NodeId>) -> Round {
+        let (legacy, votes) = Default::default();
+        Round { id, voters, legacy, change: None, votes, approved: None }
+    }
+
+    fn is_trial(&self) -> bool {
+        self.change.as_ref().is_some_and(|change| change.trial)
+    }
+
     fn silent(&self) -> impl Iterator<Item = NodeId> {
         self.voters.iter().copied().filter(|node| !self.votes.contains_key(node))
     }
@@ -143,6 +196,7 @@ impl Round {
 #[derive(Debug)]
 struct Request {
     callers: Vec<u64>,
+    change: Option<Change>,
     /// `None` once the abort is sent.
     deadline: Option<Duration>,
     warnings: Vec<Problem>,
@@ -173,19 +227,35 @@ pub struct Reloads {
     /// Only the first is proposed. A later caller may have changed the files, so it needs a round of its own.
     requests: VecDeque<Request>,
     outputs: VecDeque<Output>,
+    version: u64,
+    inquiry: Option<Inquiry>,
 }
 
 impl Reloads {
     /// A member that has no ring yet.
     pub fn new(me: NodeId) -> Reloads {
         let (requests, outputs) = Default::default();
-        Reloads { me, ring: 0, members: None, proposals: 0, round: None, requests, outputs }
+        let (members, round, inquiry) = (None, None, None);
+        Reloads {
+            me,
+            ring: 0,
+            members,
+            proposals: 0,
+            round,
+            requests,
+            outputs,
+            version: 0,
+            inquiry,
+        }
     }
 
     /// Feeds one input. `now` must not go back.
     pub fn handle(&mut self, now: Duration, input: Input) {
         match input {
-            Input::Request(caller) => self.request(now, caller),
+            Input::Request(caller) => self.request(now, caller, None),
+            Input::RequestChange(caller, change) => self.request(now, caller, Some(change)),
+            Input::Version(version) => self.version = version,
+            Input::Doubt(doubt) => self.inquiry = doubt.map(Inquiry::new),
             Input::Transitional(together) => self.members_left(&together),
             Input::Regular(ring) => self.new_ring(ring),
             Input::Members { voters, legacy } => self.members = Some((voters, legacy)),
@@ -199,6 +269,7 @@ impl Reloads {
         }
         self.answer_if_confirmed();
         self.expire(now);
+        self.inquire();
         self.propose();
     }
 
@@ -216,11 +287,14 @@ impl Reloads {
         self.outputs.push_back(Output::Send(Message { round, body }));
     }
 
-    fn request(&mut self, now: Duration, caller: u64) {
+    fn request(&mut self, now: Duration, caller: u64, change: Option<Change>) {
         match self.requests.back_mut() {
-            Some(request) if request.stage == Stage::Waiting => request.callers.push(caller),
+            Some(request) if request.stage == Stage::Waiting && request.change == change => {
+                request.callers.push(caller);
+            }
             _ => self.requests.push_back(Request {
                 callers: vec![caller],
+                change,
                 deadline: Some(now + TIMEOUT),
                 warnings: Vec::new(),
                 stage: Stage::Waiting,
@@ -234,12 +308,23 @@ impl Reloads {
         else {
             return;
         };
-        if request.stage == Stage::Waiting {
-            self.proposals += 1;
-            let id = RoundId { ring: self.ring, coordinator: self.me, number: self.proposals };
-            request.stage = Stage::Proposed(id);
-            self.send(id, Body::Propose { voters, legacy });
+        if request.stage != Stage::Waiting {
+            return;
         }
+        let required = request.change.iter().flat_map(|change| change.required.difference(&voters));
+        let absent: Vec<Problem> = required.copied().map(Problem::Absent).collect();
+        if !absent.is_empty() {
+            self.answer(|_| Outcome::Refused(absent));
+            return self.propose();
+        }
+        self.proposals += 1;
+        let id = RoundId { ring: self.ring, coordinator: self.me, number: self.proposals };
+        request.stage = Stage::Proposed(id);
+        let body = match request.change.clone() {
+            Some(change) => Body::ProposeChange { voters, change },
+            None => Body::Propose { voters, legacy },
+        };
+        self.send(id, body);
     }
 
     fn request_of(&mut self, id: RoundId) -> Option<&mut Request> {
@@ -250,7 +335,10 @@ impl Reloads {
         let round = self.round.as_mut().filter(|round| round.id == id && round.approved.is_none());
         match (body, round) {
             (Body::Propose { voters, legacy }, _) if from == id.coordinator => {
-                self.begin(Round { id, voters, legacy, votes: BTreeMap::new(), approved: None });
+                self.begin(Round { legacy, ..Round::new(id, voters) });
+            }
+            (Body::ProposeChange { voters, change }, _) if from == id.coordinator => {
+                self.begin(Round { change: Some(change), ..Round::new(id, voters) });
             }
             (Body::Vote(vote), Some(round)) if round.voters.contains(&from) => {
                 round.votes.entry(from).or_insert(vote);
@@ -260,16 +348,31 @@ impl Reloads {
             }
             (Body::Abort, Some(round)) if from == id.coordinator => {
                 let problems = round.silent().map(Problem::Silent).collect();
-                self.refuse(problems);
+                // In a transitional configuration, a vote that others have received may be missing here.
+                match round.change.is_some() && self.members.is_none() {
+                    true => self.suspend(problems),
+                    false => self.refuse(problems),
+                }
             }
             (Body::Applied(errors), _) => self.confirmed(from, id, errors),
+            (Body::AskVersion, _) => self.send(id, Body::Version(self.version)),
+            (Body::Version(version), _) => self.version_reported(from, id, version),
             _ => {}
         }
     }
 
     fn begin(&mut self, round: Round) {
         if round.id.ring == self.ring && self.round.is_none() && round.voters.contains(&self.me) {
-            self.outputs.push_back(Output::Validate(round.id));
+            match &round.change {
+                None => self.outputs.push_back(Output::Validate(round.id)),
+                Some(_) if self.inquiry.as_ref().is_some_and(|it| it.awaits(&round.voters)) => {
+                    let reason = "is still recovering from an interrupted change; try again";
+                    self.send(round.id, Body::Vote(Err(reason.to_owned())));
+                }
+                Some(change) => {
+                    self.outputs.push_back(Output::ValidateChange(round.id, change.clone()));
+                }
+            }
             self.round = Some(round);
         } else if let Some(request) = self.request_of(round.id) {
             request.wait_again();
@@ -280,6 +383,10 @@ impl Reloads {
         let Some(round) = &mut self.round else { return };
         match decision::decide(round.id.coordinator, &round.votes, &round.legacy) {
             Err(problems) => self.refuse(problems),
+            Ok(Decision { warnings, .. }) if round.is_trial() => {
+                let outcome = Outcome::Committed { warnings, errors: Vec::new() };
+                self.end(Output::Discard(Vec::new()), outcome);
+            }
             Ok(decision) if round.legacy.is_empty() => self.commit(decision),
             Ok(decision) => {
                 round.approved = Some(decision);
@@ -299,10 +406,22 @@ impl Reloads {
     }
 
     fn refuse(&mut self, problems: Vec<Problem>) {
+        self.end(Output::Discard(problems.clone()), Outcome::Refused(problems));
+    }
+
+    fn suspend(&mut self, problems: Vec<Problem>) {
+        match self.round.as_ref().is_some_and(Round::is_trial) {
+            true => self.refuse(problems),
+            false => self.end(Output::Suspend(problems.clone()), Outcome::InDoubt(problems)),
+        }
+    }
+
+    /// Ends the round without a commit.
+    fn end(&mut self, action: Output, outcome: Outcome) {
         let Some(round) = self.round.take() else { return };
-        self.outputs.push_back(Output::Discard(problems.clone()));
+        self.outputs.push_back(action);
         if self.request_of(round.id).is_some() {
-            self.answer(|_| Outcome::Refused(problems));
+            self.answer(|_| outcome);
         }
     }
 
@@ -339,7 +458,10 @@ impl Reloads {
 
     fn new_ring(&mut self, ring: u64) {
         (self.ring, self.members) = (ring, None);
-        if self.round.take().is_some() {
+        if let Some(Round { id, change: Some(_), .. }) = self.round {
+            let left = self.request_of(id).map(|request| request.warnings.clone());
+            self.suspend([vec![Problem::Unstable], left.unwrap_or_default()].concat());
+        } else if self.round.take().is_some() {
             self.outputs.push_back(Output::Discard(vec![Problem::Unstable]));
         }
         let Some(request) = self.requests.front_mut() else { return };

@@ -22,6 +22,16 @@ struct Member {
     failures: Vec<String>,
     commits: Vec<RoundId>,
     follows: usize,
+    /// The change that it has voted for, until the decision.
+    voted: Option<Change>,
+    version: u64,
+}
+
+impl Member {
+    fn upgrade(&mut self, now: Duration) {
+        (self.voted, self.version) = (None, 1);
+        self.reloads.handle(now, Input::Version(1));
+    }
 }
 
 #[derive(Default)]
@@ -39,7 +49,8 @@ impl Cluster {
     fn new(votes: impl IntoIterator<Item = Option<Vote>>, legacy: &[u32]) -> Cluster {
         let member = |(n, vote)| {
             let reloads = Reloads::new(id(n));
-            (n, Member { reloads, vote, failures: Vec::new(), commits: Vec::new(), follows: 0 })
+            let (failures, commits) = Default::default();
+            (n, Member { reloads, vote, failures, commits, follows: 0, voted: None, version: 0 })
         };
         let members = (1..).zip(votes).map(member).collect();
         let mut cluster = Cluster { members, legacy: ids(legacy), ..Cluster::default() };
@@ -63,12 +74,25 @@ impl Cluster {
                         member.reloads.handle(self.now, Input::Validated(round, vote));
                     }
                 }
+                Output::ValidateChange(round, change) => {
+                    member.voted = Some(change);
+                    member
+                        .reloads
+                        .handle(self.now, Input::Validated(round, member.vote.clone().unwrap()));
+                }
+                Output::Suspend(_) => {
+                    let doubt = |change: Change| Doubt { version: 1, nodes: change.required };
+                    member.reloads.handle(self.now, Input::Doubt(member.voted.clone().map(doubt)));
+                }
+                Output::Complete => member.upgrade(self.now),
+                Output::Abandon => member.voted = None,
                 Output::Commit(round) => {
+                    member.upgrade(self.now);
                     member.commits.push(round);
                     member.reloads.handle(self.now, Input::Applied(round, member.failures.clone()));
                 }
                 Output::Follow => member.follows += 1,
-                Output::Discard(_) => {}
+                Output::Discard(_) => member.voted = None,
                 Output::Answer(callers, outcome) => self.answers.push((callers, outcome)),
             }
         }
@@ -244,4 +268,64 @@ fn members_of_the_previous_release_get_its_message_only_after_approval() {
     let mut cluster = Cluster::new(vec![files(Subject::Key, 1, 2); 2], &[3]);
     assert_eq!(cluster.reload(), Outcome::Refused(vec![Problem::LegacyKey(id(3))]));
     assert!(cluster.members.values().all(|member| member.follows == 0));
+}
+
+fn change(trial: bool, required: &[u32]) -> Input {
+    Input::RequestChange(7, Change { id: 9, trial, required: ids(required) })
+}
+
+#[test]
+fn a_staged_change_needs_all_its_nodes_and_a_trial_commits_nothing() {
+    let mut cluster = Cluster::alike(2);
+    for (request, outcome, commits) in [
+        (change(false, &[1, 2, 3]), Outcome::Refused(vec![Problem::Absent(id(3))]), 0),
+        (change(true, &[1, 2]), committed(&[], &[]), 0),
+        (change(false, &[1, 2]), committed(&[], &[]), 1),
+    ] {
+        cluster.feed(1, request);
+        assert_eq!((cluster.outcome(), cluster.commits()), (outcome, vec![commits; 2]));
+    }
+}
+
+#[test]
+fn a_staged_change_ends_on_all_or_none_wherever_a_partition_cuts_its_round() {
+    // The proposal and three votes decide. Each side receives more of them in its transitional configuration.
+    for (lone, here, there) in
+        (1..=3).flat_map(|l| (0..4).flat_map(move |h| (0..4).map(move |t| (l, h, t))))
+    {
+        let mut cluster = Cluster::alike(3);
+        cluster.feed(1, change(false, &[1, 2, 3]));
+        cluster.deliver(1);
+        let votes: Vec<_> = cluster.queue.drain(..).collect();
+        let members = [cluster.members.remove_entry(&lone).unwrap()].into();
+        let mut other = Cluster { members, ring: 100, ..Cluster::default() };
+        for (side, count) in [(&mut cluster, here), (&mut other, there)] {
+            side.feed_all(&Input::Transitional(side.voters()));
+            votes[..count].iter().for_each(|(_, vote)| side.feed_all(vote));
+            side.form_ring();
+            side.deliver(1000);
+        }
+        cluster.members.append(&mut other.members);
+        cluster.answers.append(&mut other.answers);
+        cluster.form_ring();
+
+        let case = format!("node {lone} receives {there} votes, the others {here}");
+        let is_confirmed = matches!(cluster.outcome(), Outcome::Committed { .. });
+        assert_eq!(is_confirmed, [here, there][usize::from(lone == 1)] == 3, "{case}");
+        let expected = u64::from(here == 3 || there == 3);
+        for member in cluster.members.values() {
+            assert_eq!((member.version, &member.voted), (expected, &None), "{case}");
+        }
+    }
+}
+
+#[test]
+fn a_member_in_doubt_votes_for_no_other_change_until_the_members_have_answered() {
+    let mut cluster = Cluster::alike(2);
+    cluster.feed(1, change(false, &[1, 2]));
+    cluster.feed(2, Input::Doubt(Some(Doubt { version: 1, nodes: ids(&[1, 2, 3]) })));
+    assert!(matches!(cluster.outcome(), Outcome::Refused(_)));
+    // Node 3 never answers, and must remain removable.
+    cluster.feed(1, change(false, &[1, 2]));
+    assert_eq!(cluster.outcome(), committed(&[], &[]));
 }

@@ -1,7 +1,8 @@
 //! Handles control requests from administrators and corosync clients.
 
 use cluster_configuration::keys::{Effect, KeyChange};
-use cluster_configuration::orders::{Answer, Caller, Code, Counters, Order};
+use cluster_configuration::orders::{self, Answer, Caller, Code, Counters, Order, StagedOrder};
+use cluster_mailbox::NodeId;
 use cluster_messaging::reload;
 use cluster_services::map::Value;
 use cluster_services::{Client, Code as Outcome, Order as Wanted};
@@ -66,8 +67,15 @@ impl RingLoop {
 
     /// Takes what the administrator's tools order.
     pub(super) fn take_orders(&mut self, ready: &[Token]) -> Result<(), RingError> {
-        for (caller, order) in self.desk.take(ready) {
-            self.obey(caller, order)?;
+        for (caller, request) in self.desk.take_requests(ready) {
+            match request {
+                orders::Request::Order(order) => self.obey(caller, order)?,
+                orders::Request::Staged(StagedOrder { change: id, trial, required }) => {
+                    let required = required.into_iter().filter_map(NodeId::new).collect();
+                    let change = reload::Change { id, trial, required };
+                    self.reload_input(reload::Input::RequestChange(caller.0, change));
+                }
+            }
         }
         Ok(())
     }

@@ -96,6 +96,8 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
             ("Show members, links and votes", "ring status"),
             ("Apply a changed corosync.conf on all nodes", "ring reload"),
             ("Set the expected votes", "ring expected 3"),
+            ("Add a second link on all nodes", "ring add-link anna=10.1.0.1 bert=10.1.0.2"),
+            ("Shut a node down and remove it", "ring remove-node cleo"),
         ]),
         "claims" => (USUAL, &[STATE], &[
             ("List the claims", "claims list"),

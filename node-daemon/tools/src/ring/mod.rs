@@ -1,6 +1,7 @@
-//! `ring`: shows a running node's membership, counters and process groups, changes votes, and reloads the
-//! configuration.
+//! `ring`: shows a running node's membership, counters and process groups, changes votes, and reloads or changes
+//! the configuration.
 
+pub(crate) mod change;
 pub(crate) mod classic;
 mod order;
 
@@ -45,6 +46,8 @@ enum Part {
     CancelWaitForAll,
     /// Shut this node down cleanly
     ShutDown,
+    #[command(flatten)]
+    Change(change::commands::Command),
 }
 
 /// Options of `ring`.
@@ -74,6 +77,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
         Part::Votes { node, votes } => order::set_votes(state, node, *votes),
         Part::CancelWaitForAll => order::cancel_waiting(state),
         Part::ShutDown => order::shut_down(state),
+        Part::Change(command) => change::commands::run(state, command),
     };
     ExitCode::from(status)
 }
