@@ -284,7 +284,15 @@ impl Votes {
                 self.change_expected(self.verdict.expected.min(expected.max(self.tracking)));
             }
         }
-        self.order_votes(votes, nodes);
+        // More votes of the device raise the quorum at once, so the members' additional votes must count at once too.
+        let counts_at_once = self.settings.device_votes() > old.device_votes()
+            && self.verdict.quorate
+            && self.synchronisation.is_none();
+        for (node, votes) in self.order_votes(votes, nodes).into_iter().filter(|_| counts_at_once) {
+            if let Some(record) = self.nodes.get_mut(node) {
+                record.votes = record.votes.max(votes);
+            }
+        }
         if expected > old.expected_votes {
             self.multicast(&set_expected);
         }
@@ -296,8 +304,8 @@ impl Votes {
         }
     }
 
-    /// Orders the votes of all members that differ from the file, the higher ones first.
-    fn order_votes(&mut self, mine: u32, nodes: &[NodeVotes]) {
+    /// Orders the votes of all members that differ from the file, the higher ones first, and returns them.
+    fn order_votes(&mut self, mine: u32, nodes: &[NodeVotes]) -> Vec<(NodeId, u32)> {
         let me = self.settings.me;
         let listed = |id| match nodes.iter().find(|node| node.id == id) {
             _ if id == me => Some(mine),
@@ -309,8 +317,10 @@ impl Votes {
         };
         let mut changes: Vec<_> = self.nodes.members().filter_map(change).collect();
         changes.sort_unstable();
-        for (_, node, votes) in changes {
+        let changes: Vec<_> = changes.into_iter().map(|(_, node, votes)| (node, votes)).collect();
+        for &(node, votes) in &changes {
             self.multicast(&Message::SetVotes { ticket: 0, node, votes, forced: true });
         }
+        changes
     }
 }

@@ -130,7 +130,7 @@ pub enum NetError {
         /// A description of the valid values.
         accepted: &'static str,
     },
-    /// `ffsplit` requires one vote for the device and one vote per node.
+    /// `ffsplit` requires one vote for the device and one vote per node. A node that is joining may have none.
     #[error(
         "quorum.device.net.algorithm: ffsplit needs quorum.device.votes: 1 and one vote per node"
     )]
@@ -317,7 +317,7 @@ impl NetSettings {
         let all: u32 = nodes.iter().map(|node| node.votes).fold(0, u32::saturating_add);
         match self.algorithm {
             NetAlgorithm::FiftyFifty => {
-                let even = device == 1 && nodes.iter().all(|node| node.votes == 1);
+                let even = device == 1 && nodes.iter().all(|node| node.votes <= 1);
                 even.then_some(()).ok_or(NetError::FiftyFiftyVotes)
             }
             NetAlgorithm::LastManStanding => {
