@@ -14,7 +14,7 @@ use cluster_mailbox::{
     Address, Envelope, ExecutorPlace, Extension, NodeId, Room, Target, decode, encode,
 };
 use cluster_tenure::{
-    Claim, Holder, Output, Refusal, Replica, Request, Role, Stamp, StoredClaims, Summary,
+    Claim, Holder, Output, Refusal, Replica, Request, Role, Stamp, State, StoredClaims, Summary,
 };
 use cpg::protocol::{Configuration, ConfigurationKind};
 
@@ -141,6 +141,15 @@ impl Messaging {
         self.tenures.replica.set_nodes(&nodes);
         self.tenures.replica.set_quorate(self.membership.settled && self.membership.quorate);
         self.tenures.is_dirty = true;
+    }
+
+    /// A node that was not listed until now and has no vote has never had quorum, so it runs nothing and needs no
+    /// fencing.
+    pub(super) fn expect_newcomer(&mut self, node: NodeId) {
+        if self.tenures.replica.table().state(node) == State::Unknown {
+            self.tenures.replica.vouch(node, false);
+            self.tenures.is_dirty = true;
+        }
     }
 
     pub(super) fn runs_older_release(&self, node: NodeId) -> bool {

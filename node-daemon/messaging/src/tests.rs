@@ -137,6 +137,22 @@ fn the_order_to_reload_comes_back_in_the_order_of_messages() {
 }
 
 #[test]
+fn only_a_node_that_a_reload_adds_without_a_vote_needs_no_fencing() {
+    let mut alone = Alone::settled();
+    for votes in [&[3, 1][..], &[3, 0, 0, 1]] {
+        let ids = (1..).filter_map(NodeId::new).take(votes.len());
+        let names = ids.clone().map(|id| NodeName { id, name: format!("n{id}") }).collect();
+        let nodes = ids.zip(votes).map(|(id, votes)| NodeVotes { id: id.into(), votes: *votes });
+        let (now, section) = (alone.now(), Section::default());
+        alone.messaging.reload(now, names, section, nodes.collect(), DeviceChange::Keep);
+        (0..100).for_each(|_| alone.turn());
+    }
+    let holders = alone.messaging.listing().holders;
+    let states = holders[1..].iter().map(|holder| holder.tenure.unwrap().0.has_ended());
+    assert_eq!(states.collect::<Vec<_>>(), [false, true, false]);
+}
+
+#[test]
 fn the_clients_subsystem_learns_which_subsystems_are_down() {
     use cluster_mailbox::Extension;
     let Alone { mut messaging, mut node, time } = Alone::new();
