@@ -9,6 +9,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use cluster_configuration::{command_name, program};
+use cluster_tools::setup;
 use cluster_tools::{check, claims, install, keygen, moving, page, policy, ring, simulate, survey};
 use cluster_tools::{manual, status, why};
 use node_daemon::{demo, remote, supervisor};
@@ -65,6 +66,12 @@ enum Command {
     Adopt(moving::Arguments),
     /// Hand the cluster back to corosync and Pacemaker; its resources keep running
     Release(moving::Arguments),
+    /// Create a cluster with this host as its first node, and print join tokens
+    Init(setup::InitArguments),
+    /// Add this host to a cluster, with a token from one of its members
+    Join(setup::JoinArguments),
+    /// Print a token with which another host can join this cluster
+    Token(setup::TokenArguments),
     /// Generate the secret key that all nodes share
     Keygen(keygen::Arguments),
     /// Check whether this node can start, and show how to fix it if not
@@ -145,6 +152,9 @@ fn main() -> ExitCode {
             Command::Install(arguments) => install::run(&arguments, Cli::command(), links()),
             Command::Adopt(arguments) => moving::adopt(&arguments),
             Command::Release(arguments) => moving::release(&arguments),
+            Command::Init(arguments) => setup::init(&arguments),
+            Command::Join(arguments) => setup::join(&arguments),
+            Command::Token(arguments) => setup::token(&arguments),
             Command::Keygen(arguments) => keygen::run(&arguments),
             Command::Check(arguments) => check::run(&arguments),
             Command::Run(command) => supervisor::run_command(&command),

@@ -5,6 +5,7 @@ mod calls;
 mod change;
 mod check;
 mod classic;
+mod join;
 mod log;
 #[path = "../power/mod.rs"]
 mod power;

@@ -77,6 +77,7 @@ fn answer(here: &Here, name: &str, json: &str) -> Reply {
         entry::<crate::ring::change::files::Stage>(),
         entry::<crate::ring::change::files::Discard>(),
         entry::<crate::ring::change::files::Retire>(),
+        entry::<crate::setup::Locate>(),
     ];
     let known = CALLS.iter().find(|(known, _)| *known == name);
     known.map_or(Reply::UnknownCall, |(_, run)| run(here, json))

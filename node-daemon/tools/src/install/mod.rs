@@ -7,7 +7,7 @@ mod contents;
 mod files;
 mod names;
 mod stand_ins;
-mod systemd;
+pub(crate) mod systemd;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -16,7 +16,8 @@ use std::{fs, io};
 use anstream::println;
 use clap::Args;
 pub use contents::Link;
-use contents::{Content, Item, MESSAGING_UNIT, Part, REMOTE_UNIT, UNIT};
+use contents::{Content, Item, Part};
+pub(crate) use contents::{MESSAGING_UNIT, REMOTE_UNIT, UNIT};
 use files::Found;
 
 /// Options of `install`.

@@ -108,6 +108,18 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
             ("/usr/lib/systemd/system/", "The units."),
             ("/usr/share/man/man8/", "The manual pages."),
         ], &[("List what would be installed", "install --dry-run"), ("Uninstall", "install --remove")]),
+        "init" => (USUAL, &[CONF, KEY, STATE], &[
+            ("Create a cluster", "init --name shop"),
+            ("Create one with two links", "init --name shop --address 192.0.2.1 --address 198.51.100.1"),
+        ]),
+        "join" => (USUAL, &[CONF, KEY, REMOTE_KEY, STATE], &[
+            ("Join the cluster of anna", "join anna TOKEN"),
+            ("Keep the token out of the process list and the shell's history", "join anna - <token.txt"),
+        ]),
+        "token" => (USUAL, &[STATE], &[
+            ("Print the command for one new node", "token"),
+            ("Print three tokens for a script", "token --count 3 --valid-for 5m --quiet"),
+        ]),
         "adopt" => (USUAL, &[CONF, CIB], &[("Check that all nodes are ready", "adopt --dry-run")]),
         "release" => (USUAL, &[CONF, CIB], &[("Check that all nodes are ready", "release --dry-run")]),
         "keygen" => (USUAL, &[KEY], &[("Create the key, to be copied to all nodes", "keygen")]),

@@ -1,0 +1,224 @@
+//! The member's side of a join: adds the new node without a vote, and removes it again if it does not come up.
+
+use std::fs;
+use std::net::IpAddr;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use cluster_configuration::NodeSettings;
+use cluster_configuration::edit::{Document, Edit};
+use cluster_configuration::settings::secrets_of;
+use cluster_join::{Bytes, Session};
+use cluster_messaging::report_socket::look;
+use cpg::configuration::Crypto;
+use quorum::device::net::{TLS_FILE, TlsMode};
+
+use super::files::at;
+use super::messages::{
+    Admitted, Application, Content, Offer, PROMPT, Place, RELEASE, Started, Welcome,
+};
+use super::{host, listener, wait_for};
+use crate::calls::Here;
+use crate::ring::change::{self, Change};
+
+/// How long a new node may take to enter the ring, besides [`TOKEN_TIMEOUTS`].
+const RING_TIMEOUT: Duration = Duration::from_secs(15);
+/// Links are probed, and rings are formed, in proportion to the token timeout.
+const TOKEN_TIMEOUTS: u32 = 5;
+/// For the new node to start messaging, and again to take its vote. Other hosts wait meanwhile.
+const STEP_TIMEOUT: Duration = Duration::from_secs(120);
+/// The largest file that is sent, in bytes.
+const MAX_FILE: u64 = 1 << 20;
+/// Levels of directories that are sent.
+const MAX_DEPTH: usize = 3;
+
+pub(super) fn admit(session: &mut Session<'_>, here: &Here) -> Result<String, String> {
+    let settings = listener::settings(here)?;
+    let links: Vec<IpAddr> = settings.cluster().local_node().addresses.values().copied().collect();
+    session.channel.send(&Welcome { release: RELEASE.to_owned(), links: links.clone() })?;
+    let application: Application = session.channel.receive(PROMPT)?;
+    let name = host::name(&application.name)?;
+    check_addresses(&application.addresses, &links)?;
+
+    let mut configuration = read(&here.configuration)?;
+    let current = Document::parse(&configuration.bytes.0).map_err(|error| error.to_string())?;
+    let members = members(here)?;
+    let staged = addition(&current, &application, &members)?.map(|change| {
+        let staged = change::stage(&here.state, &change)?;
+        staged.check().map(|_| staged)
+    });
+    let staged = staged.transpose().map_err(|error| error.to_string())?;
+    if let Some(staged) = &staged {
+        configuration.bytes = Bytes(staged.configuration().into());
+    }
+    let document = Document::parse(&configuration.bytes.0).map_err(|error| error.to_string())?;
+    let offer = offer(here, &settings, configuration)?;
+    session.spend()?;
+    session.channel.send(&offer)?;
+    let Started {} = session.channel.receive(STEP_TIMEOUT)?;
+
+    let warnings = match staged.map(|staged| staged.commit()) {
+        None => Vec::new(),
+        Some(Ok(applied)) => applied.warnings,
+        Some(Err(error)) if error.is_in_doubt() => {
+            return Err(withdraw(here, &name, &error.to_string()));
+        }
+        Some(Err(error)) => return Err(error.to_string()),
+    };
+    let new = document.nodes().into_iter().filter(|node| node.name == name).map(|node| node.id);
+    let wanted: Vec<u32> = members.into_iter().chain(new).collect();
+    if !await_ring(&here.state, |members| wanted.iter().all(|id| members.contains(id))) {
+        return Err(withdraw(here, &name, &unreachable(&name, &settings)));
+    }
+    session.channel.send(&Admitted { warnings })?;
+    // Ends when the node has its vote and closes the connection.
+    let _ = session.channel.receive::<()>(STEP_TIMEOUT);
+    Ok(format!("node {name} was added to the ring"))
+}
+
+/// Waits as long as a node may take to enter the ring, until the ids of the members satisfy the condition.
+pub(super) fn await_ring(state: &Path, is_complete: impl Fn(&[u32]) -> bool) -> bool {
+    let map = look(state).map(|report| report.map).unwrap_or_default();
+    let token = map.iter().find(|(key, ..)| key == "runtime.config.totem.token");
+    let token = Duration::from_millis(token.and_then(|(.., ms)| ms.parse().ok()).unwrap_or(0));
+    let complete = || look(state).ok()?.ring.filter(|ring| is_complete(&ring.members));
+    wait_for(RING_TIMEOUT + token * TOKEN_TIMEOUTS, complete).is_some()
+}
+
+fn members(here: &Here) -> Result<Vec<u32>, String> {
+    let quorate = || look(&here.state).ok().filter(|report| report.quorate)?.ring;
+    let ring = wait_for(Duration::from_secs(5), quorate);
+    ring.map(|ring| ring.members).ok_or(format!("node {} has no quorum", here.node))
+}
+
+fn check_addresses(addresses: &[IpAddr], links: &[IpAddr]) -> Result<(), String> {
+    let kind = |ip: &IpAddr| match ip {
+        _ if ip.is_loopback() && ip.is_ipv4() => "an IPv4 loopback address",
+        _ if ip.is_loopback() => "an IPv6 loopback address",
+        IpAddr::V4(_) => "an IPv4 address",
+        IpAddr::V6(_) => "an IPv6 address",
+    };
+    if addresses.len() != links.len() {
+        let links = links.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(", ");
+        return Err(format!("give one --address for each link, or none; the member has {links}"));
+    }
+    match addresses.iter().zip(links).find(|(new, own)| kind(new) != kind(own)) {
+        Some((new, own)) => Err(format!(
+            "{new} is {}, but the member has {} on that link ({own}); choose another with --address",
+            kind(new),
+            kind(own)
+        )),
+        None => Ok(()),
+    }
+}
+
+/// The change that lists the node; `None` if an interrupted join has left its entry.
+fn addition(
+    current: &Document,
+    Application { name, addresses }: &Application,
+    members: &[u32],
+) -> Result<Option<Change>, String> {
+    let addresses: Vec<String> = addresses.iter().map(IpAddr::to_string).collect();
+    match current.nodes().into_iter().find(|node| node.name.eq_ignore_ascii_case(name)) {
+        None => Ok(Some(Edit::AddNonVoter { name: name.clone(), addresses }.into())),
+        Some(node)
+            if node.name == *name
+                && node.votes == 0
+                && node.addresses.values().eq(&addresses)
+                && !members.contains(&node.id) =>
+        {
+            Ok(None)
+        }
+        Some(node) => Err(format!(
+            "the cluster already has a node {0}. Choose another name with --node; or, if this host \
+             replaces that node, first run `understudy ring remove-node {0}` on a member",
+            node.name
+        )),
+    }
+}
+
+fn unreachable(name: &str, settings: &NodeSettings) -> String {
+    let cluster = settings.cluster();
+    let ends = cluster.addresses(cluster.local_node());
+    let ports: Vec<String> = ends.iter().map(|end| end.address.port().to_string()).collect();
+    format!(
+        "node {name} did not enter the ring; check that it and all members reach each other on UDP port {}",
+        ports.join(" or ")
+    )
+}
+
+/// Removes the node's entry again. Returns the message for the administrator.
+fn withdraw(here: &Here, name: &str, reason: &str) -> String {
+    match change::apply(&here.state, &Edit::RemoveNodes(vec![name.to_owned()]).into()) {
+        Ok(_) => format!("{reason}. The cluster has removed the node again."),
+        Err(error) => format!(
+            "{reason}. The cluster may still list the node, without a vote: {error}. Repeat the \
+             join, or run `understudy ring remove-node {name}` on a member."
+        ),
+    }
+}
+
+/// Collects every file that a node needs besides the CIB, which it receives over the ring.
+fn offer(here: &Here, settings: &NodeSettings, configuration: Content) -> Result<Offer, String> {
+    let directory = here.configuration.parent().unwrap_or(Path::new("/")).to_owned();
+    let mut named = Vec::new();
+    if let Crypto::On { key_file, inline_key: None, .. } = &settings.cluster().crypto {
+        named.push(("totem.keyfile", key_file.clone()));
+    }
+    let device = settings.votes().map_err(|error| error.to_string())?.1;
+    if let Some(device) = device.filter(|device| device.tls != TlsMode::Off) {
+        // As when it is read: the default is the NSS database beside the file, and else the file.
+        let database = device.tls_file.with_file_name("nssdb");
+        let is_default = device.tls_file == Path::new(TLS_FILE);
+        let database = (is_default && database.exists()).then_some(database);
+        let paths = [device.tls_file].into_iter().chain(database);
+        named.extend(paths.map(|path| ("quorum.device.net.tls_file", path)));
+    }
+
+    let relative = |path: &Path| path.strip_prefix(&directory).unwrap_or(path).to_owned();
+    let mut files = Vec::new();
+    for root in named.iter().map(|(_, path)| path).chain([&directory.join("uidgid.d")]) {
+        files.extend(
+            tree(root, MAX_DEPTH)?.into_iter().map(|path| (Place::Path(relative(&path)), path)),
+        );
+    }
+    let secrets = secrets_of(&here.state);
+    for path in tree(&secrets, MAX_DEPTH)? {
+        files.push((Place::Secret(path.strip_prefix(&secrets).unwrap_or(&path).to_owned()), path));
+    }
+    files.extend(tree(&host::remote_key(), 0)?.into_iter().map(|path| (Place::RemoteKey, path)));
+
+    let files = files.into_iter().map(|(place, path)| Ok((place, read(&path)?)));
+    let paths = named.iter().map(|(key, path)| ((*key).to_owned(), relative(path)));
+    let relative_paths = paths.filter(|(_, path)| path.is_relative()).collect();
+    Ok(Offer {
+        configuration,
+        files: files.collect::<Result<_, String>>()?,
+        relative_paths,
+        directory,
+    })
+}
+
+/// The regular files at or below a path, which need not exist.
+fn tree(path: &Path, depth: usize) -> Result<Vec<PathBuf>, String> {
+    if !path.is_dir() || depth == 0 {
+        return Ok(path.is_file().then(|| path.to_owned()).into_iter().collect());
+    }
+    let mut files = Vec::new();
+    for entry in path.read_dir().map_err(at(path))? {
+        files.extend(tree(&entry.map_err(at(path))?.path(), depth - 1)?);
+    }
+    Ok(files)
+}
+
+/// A group may have another meaning on the new host, so a file is either public or its owner's alone.
+fn read(path: &Path) -> Result<Content, String> {
+    let metadata = path.metadata().map_err(at(path))?;
+    if metadata.len() > MAX_FILE {
+        return Err(format!("{} on the member exceeds {MAX_FILE} bytes", path.display()));
+    }
+    let mode = metadata.permissions().mode();
+    let mode = if mode & 0o004 != 0 { 0o644 } else { mode & 0o600 };
+    Ok(Content { bytes: Bytes(fs::read(path).map_err(at(path))?), mode })
+}

@@ -1,0 +1,143 @@
+//! Writes a new node's files so that they can be taken back, also by a later run after an interruption.
+
+use std::fs::{self, DirBuilder, File, Permissions};
+use std::io::{self, BufRead, BufReader, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+
+/// Exists in the state directory while a setup is unfinished. Each line is the JSON of a path that is about to be written.
+const JOURNAL: &str = "setup.journal";
+/// The suffix for a file that was in the way.
+const REPLACED: &str = ".replaced";
+const TEMPORARY: &str = ".new";
+
+/// An unfinished setup. Its lock excludes a second `init` or `join`.
+pub(super) struct Journal {
+    path: PathBuf,
+    file: File,
+    written: Vec<PathBuf>,
+}
+
+impl Journal {
+    /// Begins a setup.
+    pub fn create(state: &Path) -> Result<Journal, String> {
+        cluster_transport::make_private(state).map_err(|error| error.to_string())?;
+        let path = state.join(JOURNAL);
+        let file = File::options().read(true).append(true).create_new(true).open(&path);
+        let file = file.and_then(|file| sync_parent(&path).map(|()| file));
+        Journal::lock(file.map_err(at(&path))?, path)
+    }
+
+    /// The setup that an earlier run left unfinished, if any.
+    pub fn resume(state: &Path) -> Result<Option<Journal>, String> {
+        let path = state.join(JOURNAL);
+        match File::options().read(true).append(true).open(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            file => Journal::lock(file.map_err(at(&path))?, path).map(Some),
+        }
+    }
+
+    fn lock(file: File, path: PathBuf) -> Result<Journal, String> {
+        file.try_lock().map_err(|_| "another init or join is running on this host")?;
+        let lines = BufReader::new(&file).lines().map_while(Result::ok);
+        let written = lines.filter_map(|line| serde_json::from_str(&line).ok()).collect();
+        Ok(Journal { path, file, written })
+    }
+
+    /// Writes a file atomically. An existing one with other content is renamed, with a warning.
+    pub fn put(&mut self, path: &Path, content: &[u8], mode: u32) -> Result<(), String> {
+        if path.is_file() && fs::read(path).is_ok_and(|old| old == content) {
+            return Ok(());
+        }
+        if path.symlink_metadata().is_ok() {
+            let aside = with_suffix(path, REPLACED);
+            fs::rename(path, &aside).map_err(at(path))?;
+            eprintln!("Warning: renamed the existing {} to {}", path.display(), aside.display());
+        }
+        self.record(path).map_err(at(&self.path))?;
+        write(path, content, mode).map_err(at(path))
+    }
+
+    fn record(&mut self, path: &Path) -> io::Result<()> {
+        writeln!(self.file, "{}", serde_json::to_string(path)?)?;
+        self.written.push(path.to_owned());
+        self.file.sync_all()
+    }
+
+    /// Keeps the files.
+    pub fn commit(self) -> Result<(), String> {
+        fs::remove_file(&self.path).and_then(|()| sync_parent(&self.path)).map_err(at(&self.path))
+    }
+
+    /// Removes the files, and restores those that they replaced.
+    pub fn undo(self) -> Result<(), String> {
+        for path in self.written.iter().rev() {
+            let removed = [path, &with_suffix(path, TEMPORARY)].map(fs::remove_file);
+            let restored = fs::rename(with_suffix(path, REPLACED), path);
+            removed.into_iter().chain([restored]).try_for_each(unless_missing).map_err(at(path))?;
+        }
+        self.commit()
+    }
+}
+
+/// Prefixes an error with its path.
+pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> String + use<> {
+    let path = path.display().to_string();
+    move |error| format!("{path}: {error}")
+}
+
+fn unless_missing(result: io::Result<()>) -> io::Result<()> {
+    use io::ErrorKind::{NotADirectory, NotFound};
+    result.or_else(|error| {
+        matches!(error.kind(), NotFound | NotADirectory).then_some(()).ok_or(error)
+    })
+}
+
+fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(suffix);
+    name.into()
+}
+
+fn write(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
+    if let Some(directory) = path.parent() {
+        DirBuilder::new().recursive(true).mode(0o755).create(directory)?;
+    }
+    let temporary = with_suffix(path, TEMPORARY);
+    unless_missing(fs::remove_file(&temporary))?;
+    let mut file = File::options().write(true).create_new(true).mode(0o600).open(&temporary)?;
+    file.write_all(content)?;
+    file.set_permissions(Permissions::from_mode(mode))?;
+    file.sync_all()?;
+    fs::rename(&temporary, path)?;
+    sync_parent(path)
+}
+
+fn sync_parent(path: &Path) -> io::Result<()> {
+    path.parent().map_or(Ok(()), |directory| File::open(directory)?.sync_all())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_later_run_takes_back_exactly_what_was_written() {
+        let scratch = tempfile::tempdir().unwrap();
+        let [state, new, same, other] =
+            ["state", "etc/new", "same", "other"].map(|name| scratch.path().join(name));
+        fs::write(&same, "key").unwrap();
+        fs::write(&other, "old").unwrap();
+        let mut journal = Journal::create(&state).unwrap();
+        [&new, &same, &other].iter().for_each(|path| journal.put(path, b"key", 0o400).unwrap());
+        assert_eq!(new.metadata().unwrap().permissions().mode() & 0o777, 0o400);
+        assert_eq!(fs::read(&other).unwrap(), b"key");
+        assert!(Journal::resume(&state).is_err(), "it is locked");
+        journal.file.unlock().unwrap();
+
+        Journal::resume(&state).unwrap().unwrap().undo().unwrap();
+        let left = [new, same, other].map(|path| fs::read_to_string(path).ok());
+        assert_eq!(left, [None, Some("key".to_owned()), Some("old".to_owned())]);
+        assert!(Journal::resume(&state).unwrap().is_none());
+    }
+}
