@@ -10,6 +10,7 @@ const ADMISSION: &str = "node-daemon/ipc/src/server/admission.rs";
 const ATTRIBUTES: &str = "cib-model/src/attribute_table/manager.rs";
 const CALLS: &str = "node-daemon/messaging/src/calls/mod.rs";
 const CREDENTIALS: &str = "node-daemon/page/src/credentials.rs";
+const JOINS: &str = "node-daemon/join/src/listener.rs";
 const OUTBOX: &str = "node-daemon/ipc/src/server/outbox.rs";
 const PARSER: &str = "cib-model/src/document/guard.rs";
 const PULSE: &str = "node-daemon/src/wiring/pulse.rs";
@@ -33,6 +34,12 @@ const ROWS: &[(&str, &[Constant])] = &[
     ("unread messages of a subsystem", &[
         ("node-daemon/transport/src/outgoing.rs", "MAX_WAITING:"),
         ("node-daemon/transport/src/outgoing.rs", "MAX_WAITING_BYTES:"),
+    ]),
+    ("valid join tokens of a node", &[(JOINS, "MAX_TOKENS:")]),
+    ("connections for a join that have not shown a token", &[(JOINS, "MAX_UNAUTHENTICATED:"), (JOINS, "HELLO_TIMEOUT:")]),
+    ("file that a join copies; all of them, in base64", &[
+        ("node-daemon/tools/src/setup/admit.rs", "MAX_FILE:"),
+        ("node-daemon/join/src/channel.rs", "MAX_MESSAGE:"),
     ]),
     ("socket buffers", &[("cpg/src/driver/load.rs", "SOCKET_BUFFER:")]),
     ("CIB document", &[

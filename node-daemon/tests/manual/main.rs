@@ -34,19 +34,23 @@ const EXCERPTED: [&str; 4] = [
 ];
 
 /// These change the host, need a running node or its files, or do not exit. Only their arguments are checked.
-const PARSED_ONLY: [&str; 14] = [
+const PARSED_ONLY: &[&str] = &[
     "node-daemon adopt",
     "node-daemon apply --try",
     "node-daemon check",
     "node-daemon claims",
     "node-daemon demo",
+    "node-daemon init",
     "node-daemon install",
+    "node-daemon join",
     "node-daemon keygen",
     "node-daemon page",
     "node-daemon release",
+    "node-daemon ring status",
     "node-daemon run",
     "node-daemon simulate /var/lib/",
     "node-daemon status --",
+    "node-daemon token",
     "node-daemon why",
     "pacemakerd",
 ];
@@ -92,7 +96,7 @@ fn check_command(terminal: &Terminal, command: &Command) -> Result<(), String> {
     if is_in(&NOT_RUN) || sets_variable && line.contains(" cargo ") {
         return Ok(());
     }
-    if is_in(&PARSED_ONLY) {
+    if is_in(PARSED_ONLY) {
         let without_redirection = line.split('>').next().unwrap();
         return terminal.run(&format!("{without_redirection} --help")).map(drop);
     }
