@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::net::UdpSocket;
+use std::net::{TcpListener, UdpSocket};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Output};
 
@@ -144,6 +144,35 @@ fn no_key_is_sent_over_an_unencrypted_ring() {
     );
 }
 
+#[test]
+fn a_token_timeout_that_the_watchdog_does_not_cover_needs_force() {
+    let bed = Bed::new();
+    configure(&bed, 2);
+    // Messaging alone does not open it.
+    let device = bed.home(2).join("watchdog");
+    let watchdog = ["--watchdog", device.to_str().unwrap(), "--watchdog-timeout", "10"];
+    let _nodes =
+        [start(&bed, 1), bed.start_with(2, &[&["--messaging-only"], &watchdog[..]].concat())];
+    bed.until("one ring", || (1..=2).all(|n| bed.is(n, 2, 2)));
+    is_refused(&bed, 2, "ring set-token 9000", "node node2: the watchdog (");
+    succeeds(&bed, 1, "ring set-token 9000 --force");
+}
+
+#[test]
+fn two_nodes_get_two_node_in_place_of_their_quorum_device() {
+    let bed = Bed::new();
+    let server = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = server.local_addr().unwrap().port();
+    let net = format!("net {{\n host: 127.0.0.1\n port: {port}\n tls: off\n}}");
+    let quorum = &format!("device {{\n model: net\n votes: 1\n sync_timeout: 2000\n{net}\n}}\n");
+    configure(&bed, 2);
+    (1..=2).for_each(|n| bed.write(n, &File { nodes: 2, quorum, ..File::default() }));
+    let _nodes = [start(&bed, 1), start(&bed, 2)];
+    bed.until("one ring", || (1..=2).all(|n| bed.is(n, 2, 3)));
+    assert!(succeeds(&bed, 1, "ring remove-device").contains("+ quorum.two_node: 1\n"));
+    bed.until("two votes", || (1..=2).all(|n| bed.is(n, 2, 2)));
+}
+
 fn stage(bed: &Bed, n: u32, id: u64, has_key: bool) -> Staged {
     let path = bed.home(n).join("corosync.conf");
     let base = fs::read(&path).unwrap();
@@ -243,7 +272,7 @@ fn a_member_that_is_lost_during_the_vote_leaves_all_unchanged() {
     nodes.push(start(&bed, 3));
     bed.until("nothing is left of it", || [1, 2].map(|n| files(&bed, n)) == before);
     bed.until("one ring", || (1..=3).all(|n| bed.is(n, 3, 3)));
-    succeeds(&bed, 1, "ring rotate-key");
+    succeeds(&bed, 1, "ring set-token 5000");
 }
 
 #[test]

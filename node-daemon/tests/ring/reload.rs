@@ -74,6 +74,21 @@ fn a_file_that_cannot_be_used_changes_nothing_and_is_refused_with_its_place() {
     assert!(!Path::new(&nobody).exists() && !bed.ring(7, &["reload"]).status.success());
 }
 
+#[test]
+fn a_node_that_is_offline_while_the_key_changes_is_named() {
+    let bed = Bed::new();
+    bed.configure(1, 2, 1, "");
+    let _node = bed.start(1);
+    bed.until("a ring", || bed.status(1).is_some_and(|status| !status["ring"].is_null()));
+    bed.write_key(1, 2);
+    let output = bed.ring(1, &["reload"]);
+    let errors = text(&output.stderr);
+    assert!(
+        output.status.success() && errors.contains("node2: is offline, and cannot"),
+        "{errors}"
+    );
+}
+
 /// Node 1 has a valid new file each time.
 #[test]
 fn one_member_refuses_a_reload_for_all_and_is_named() {
@@ -128,6 +143,9 @@ fn a_member_of_the_previous_release_follows_and_orders_reloads() {
     (1..=2).for_each(|n| bed.configure(n, 2, 1, ""));
     let _nodes = [bed.start(1), bed.start_binary(&previous, 2, &["--single-process"])];
     bed.until("a ring of two", || (1..=2).all(|n| bed.is(n, 2, 2)));
+
+    let errors = text(&bed.ring(1, &["rotate-key"]).stderr);
+    assert!(errors.contains("node2: the node runs an older release\nNothing was"), "{errors}");
 
     (1..=2).for_each(|n| bed.configure(n, 3, 2, ""));
     let errors = text(&bed.ring(1, &["reload"]).stderr);

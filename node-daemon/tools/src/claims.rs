@@ -1,5 +1,6 @@
 //! `claims`: lists the tenures and claims of a running cluster, and forces the release of a claim.
 
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -56,6 +57,18 @@ pub fn run(arguments: &Arguments) -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// The resources on which a node holds claims.
+pub(crate) fn held_by(state: &Path, node: &str) -> io::Result<BTreeSet<String>> {
+    let holders = Session::open(state)?.list()?.holders.into_iter();
+    let claims = holders.filter(|it| it.name.eq_ignore_ascii_case(node)).flat_map(|it| it.claims);
+    Ok(claims.map(|claim| claim.resource).collect())
+}
+
+/// As `claims release --force`.
+pub(crate) fn release(state: &Path, resource: &str, node: &str) -> io::Result<()> {
+    Session::open(state)?.release(resource, node, true)
 }
 
 struct Session(Connection);

@@ -82,6 +82,8 @@ pub enum Problem {
     LegacyKey(NodeId),
     /// A node that a staged change needs is no member, or runs release 0.1.0.
     Absent(NodeId),
+    /// A node that is no member cannot show that it has the new key.
+    AbsentKey(NodeId),
     /// The membership changed, or was never known for long enough.
     Unstable,
 }
@@ -100,6 +102,9 @@ impl Problem {
                 (node, format!("did not validate its files within {} s", TIMEOUT.as_secs()))
             }
             Problem::Absent(node) => (node, "is offline".into()),
+            Problem::AbsentKey(node) => {
+                (node, "is offline, and cannot join unless it has the new key".into())
+            }
             Problem::Left(node) => (node, "left the cluster during the reload".into()),
             Problem::Unconfirmed(node) => {
                 (node, "did not confirm the reload, and may still have the old settings".into())

@@ -383,7 +383,9 @@ impl Reloads {
         let Some(round) = &mut self.round else { return };
         match decision::decide(round.id.coordinator, &round.votes, &round.legacy) {
             Err(problems) => self.refuse(problems),
-            Ok(Decision { warnings, .. }) if round.is_trial() => {
+            Ok(Decision { mut warnings, .. }) if round.is_trial() => {
+                // Such a node is stopped between the trial and the change.
+                warnings.retain(|warning| !matches!(warning, Problem::Removed(_)));
                 let outcome = Outcome::Committed { warnings, errors: Vec::new() };
                 self.end(Output::Discard(Vec::new()), outcome);
             }

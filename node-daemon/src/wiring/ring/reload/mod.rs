@@ -68,14 +68,16 @@ pub(super) struct Reloading {
     recovery: Option<Recovery>,
     /// The keys that the last reload changed.
     changed: Vec<String>,
+    /// The nodes that were offline when the last reload changed the key.
+    without_key: Vec<NodeId>,
     /// The key to which the ring is about to change.
     new_key: Option<KeyId>,
 }
 
 impl Reloading {
     pub(super) fn new(waker: Arc<Waker>) -> Reloading {
-        let (stage, recovery, changed, new_key) = Default::default();
-        Reloading { stage, workers: Workers::new(waker), recovery, changed, new_key }
+        let (stage, recovery, changed, without_key, new_key) = Default::default();
+        Reloading { stage, workers: Workers::new(waker), recovery, changed, without_key, new_key }
     }
 }
 
@@ -178,6 +180,7 @@ impl RingLoop {
         let (errors, vote) = match std::mem::take(&mut self.reloading.stage) {
             Stage::Prepared(prepared, vote) => {
                 self.reloading.changed.clone_from(&prepared.candidate.changed);
+                self.reloading.without_key = self.missing_new_key(&prepared.candidate.loaded);
                 (self.apply(*prepared)?.errors, vote)
             }
             _ => (vec!["no validated configuration is left to apply".to_owned()], None),
@@ -189,8 +192,19 @@ impl RingLoop {
         Ok(())
     }
 
+    /// The configured nodes that are no members, if `new` has another key.
+    fn missing_new_key(&self, new: &Loaded) -> Vec<NodeId> {
+        let fingerprint = |loaded: &Loaded| loaded.key.as_ref().map(Key::fingerprint);
+        let ring = self.driver.endpoint().node().protocol().ring();
+        let ring = ring.filter(|_| fingerprint(new) != fingerprint(&self.running));
+        let nodes = new.node.cluster().nodes.iter().map(|node| node.id);
+        let is_absent = |id: &_| ring.as_ref().is_some_and(|(_, members)| !members.contains(id));
+        nodes.filter(is_absent).map(NodeId::from).collect()
+    }
+
     /// Returns the staged change for which this node has voted.
     fn end_round(&mut self, problems: &[Problem]) -> Option<(Box<Prepared>, Vote)> {
+        self.reloading.without_key.clear();
         if !problems.is_empty() {
             log::error!("Unable to reload config file: {}", self.describe(problems).join("; "));
         }
@@ -243,7 +257,8 @@ impl RingLoop {
             Outcome::InDoubt(problems) => {
                 Answer::refused(Code::TryAgain, &self.describe(&problems).join("\n"))
             }
-            Outcome::Committed { warnings, errors } => {
+            Outcome::Committed { mut warnings, errors } => {
+                warnings.extend(self.reloading.without_key.drain(..).map(Problem::AbsentKey));
                 let (notices, errors) = (self.describe(&warnings), self.describe(&errors));
                 notices.iter().for_each(|notice| log::warn!("reload: {notice}"));
                 errors.iter().for_each(|error| log::error!("reload: {error}"));

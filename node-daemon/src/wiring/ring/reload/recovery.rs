@@ -160,8 +160,8 @@ impl RingLoop {
                 self.install(staged, None, Vec::new());
             }
             Err(reason) => log::error!(
-                "failed to apply the interrupted change to config_version {version}: {reason}; copy \
-                 corosync.conf and the key from another node, and restart this one"
+                "failed to apply the interrupted change to config_version {version}: {reason}; fix that, \
+                 or copy corosync.conf and the key from another node; then restart this one"
             ),
         }
         self.end_recovery();

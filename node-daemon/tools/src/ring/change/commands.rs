@@ -19,7 +19,7 @@ pub(in crate::ring) enum Command {
         /// Names or ids of the nodes; all offline nodes must be removed together
         #[arg(required = true, value_name = "NODE")]
         nodes: Vec<String>,
-        /// Go on although a resource would stay stopped, or an offline node could have quorum on its own
+        /// Go on although a resource would stay stopped, or an offline node may still run one or could have quorum
         #[arg(long)]
         force: bool,
         #[command(flatten)]
@@ -125,7 +125,7 @@ fn execute(ring: Ring, command: &Command) -> Result<(), ChangeError> {
     if change.edit == Edit::RemoveDevice && !options.dry_run {
         let name = before.map().text("totem.cluster_name").unwrap_or_default();
         let program = cluster_configuration::program::name();
-        println!("On the server, `{program} arbiter forget {name}` revokes this cluster's access.");
+        println!("If the server is an arbiter, run `{program} arbiter forget {name}` there.");
     }
     Ok(())
 }

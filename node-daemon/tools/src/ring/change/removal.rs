@@ -5,7 +5,8 @@
 //! 3. It is removed from the CIB.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
+use std::io;
+use std::time::{Duration, Instant};
 
 use anstream::println;
 use cluster_client::{Cluster, NodeState, Status};
@@ -18,6 +19,7 @@ use super::commands::{Options, report};
 use super::files::Retire;
 use super::{CALL_TIMEOUT, ChangeError, Ring, refused};
 use crate::calls::{self, CallError};
+use crate::claims;
 
 /// As long as the units allow a node to stop.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30 * 60);
@@ -108,6 +110,11 @@ fn remove_from_ring(
              make sure that the file is gone there, or that the host never starts again"
         ));
     }
+    for node in &offline {
+        let held = claims::held_by(&staged.ring.state, &staged.ring.name(node.id));
+        let risk = |resource| format!("{resource} may still be running on {}", node.name);
+        risks.extend(held.map_err(refused)?.into_iter().map(risk));
+    }
     if !force && !risks.is_empty() {
         return Err(refused(risks.join("\n") + "\nUse --force to go on anyway."));
     }
@@ -121,13 +128,18 @@ fn remove_from_ring(
     for node in &online {
         shut_down(&staged.ring, cluster, node).map_err(unfinished)?;
     }
+    for node in nodes {
+        release_claims(&staged.ring, node, force).map_err(|error| unfinished(error.to_string()))?;
+    }
     let applied = staged.commit().map_err(|error| match error {
         ChangeError::Refused(reason) if !online.is_empty() => unfinished(reason),
         other => other,
     })?;
     report(&before, &applied, options);
     for Node { name, .. } in &offline {
-        println!("{name} was offline: delete its corosync.conf before it starts again.");
+        println!(
+            "{name} was offline: if it still has its corosync.conf, delete that before it starts."
+        );
     }
     println!(
         "Removed nodes still have the key; `{} ring rotate-key` replaces it.",
@@ -229,19 +241,28 @@ fn shut_down(ring: &Ring, cluster: &Cluster, Node { id, name, .. }: &Node) -> Re
         Ok(()) | Err(CallError::NotAMember) => {}
         Err(error) => return Err(format!("node {name}: {error}")),
     }
-    let deadline = std::time::Instant::now() + SHUTDOWN_TIMEOUT;
+    let deadline = Instant::now() + SHUTDOWN_TIMEOUT;
     loop {
         let report = report_socket::look(&ring.state).map_err(|error| error.to_string())?;
         if report.ring.is_some_and(|ring| !ring.members.contains(id)) {
             break;
         }
-        if std::time::Instant::now() > deadline {
+        if Instant::now() > deadline {
             return Err(format!("node {name} has not shut down in time"));
         }
         std::thread::sleep(POLL);
     }
     let clean = cluster.wait_until(IDLE_TIMEOUT, |status| check_node(status, name, false).is_ok());
     clean.map(drop).map_err(|error| format!("node {name} has not stopped cleanly: {error}"))
+}
+
+/// Claims are released by the node's name, so this cannot wait until the node is gone.
+fn release_claims(ring: &Ring, node: &Node, force: bool) -> io::Result<()> {
+    let name = ring.name(node.id);
+    claims::held_by(&ring.state, &name)?.iter().try_for_each(|resource| match force {
+        true => claims::release(&ring.state, resource, &name),
+        false => Err(io::Error::other(format!("{resource} may still be running on {name}"))),
+    })
 }
 
 /// Constraints, fencing levels and fence devices are the administrator's to change.
