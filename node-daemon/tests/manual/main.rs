@@ -46,7 +46,7 @@ const PARSED_ONLY: &[&str] = &[
     "node-daemon keygen",
     "node-daemon page",
     "node-daemon release",
-    "node-daemon ring status",
+    "node-daemon ring",
     "node-daemon run",
     "node-daemon simulate /var/lib/",
     "node-daemon status --",

@@ -159,6 +159,7 @@ fn a_token_timeout_that_the_watchdog_does_not_cover_needs_force() {
 }
 
 #[test]
+#[ignore = "waits for the quorum device to time out"]
 fn two_nodes_get_two_node_in_place_of_their_quorum_device() {
     let bed = Bed::new();
     let server = TcpListener::bind("127.0.0.1:0").unwrap();
