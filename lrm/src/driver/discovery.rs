@@ -53,12 +53,17 @@ impl AgentPaths {
     }
 
     /// The path of an agent that runs as a process. Only the file's existence is checked.
+    ///
+    /// An OCF agent that is in none of the directories is taken from `fallback.d` in the OCF root. So a monitor does
+    /// not fail between the removal of a package's agent and the creation of the link that replaces it.
     #[must_use]
     pub fn find(&self, agent: &AgentSpec) -> Option<PathBuf> {
         match agent.standard() {
             Standard::Ocf => {
                 let relative = Path::new(agent.provider()?).join(agent.kind());
-                self.ocf.iter().map(|dir| dir.join(&relative)).find(|path| path.exists())
+                let fallback = self.ocf_root.join("fallback.d");
+                let dirs = self.ocf.iter().chain([&fallback]);
+                dirs.map(|dir| dir.join(&relative)).find(|path| path.exists())
             }
             Standard::Lsb | Standard::Service => {
                 Some(self.init_script(agent.kind())).filter(|path| path.exists())
