@@ -51,6 +51,8 @@ enum Command {
     Ring(ring::Arguments),
     /// List which node may run which resource, or force the release of a claim
     Claims(claims::Arguments),
+    /// Run a command on one drained node after the other, such as an upgrade and a reboot
+    Roll(cluster_tools::roll::Arguments),
     /// Explain the last incident of a node or resource: cause, timeline and outage
     Why(why::Arguments),
     /// Collect logs, configuration and incident records from all nodes (options of crm_report)
@@ -144,6 +146,7 @@ fn main() -> ExitCode {
             Command::DemoAgent(arguments) => demo::agent(&arguments),
             Command::Ring(arguments) => ring::run(&arguments),
             Command::Claims(arguments) => claims::run(&arguments),
+            Command::Roll(arguments) => cluster_tools::roll::run(&arguments),
             Command::Why(arguments) => why::run(&arguments),
             Command::Report { mut options } => {
                 options.insert(0, "crm_report".into());

@@ -11,6 +11,7 @@ pub(super) fn is_bookkeeping(pair: Element<'_>) -> bool {
     is_option
         && match pair.attribute("name") {
             Some("dc-version" | "cluster-infrastructure" | "last-lrm-refresh") => true,
+            Some("understudy-roll" | "understudy-roll-summary") => true,
             Some("have-watchdog") => pair.attribute("value") == Some("false"),
             _ => false,
         }

@@ -1,6 +1,6 @@
 //! The result of an assessment. Its JSON form is the output of `status --json`.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The health of a cluster, and the findings that determine it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -67,7 +67,7 @@ pub struct Summary {
 }
 
 /// The kind of a finding, causes before effects. `docs/how-to/status.md` describes each.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 #[allow(missing_docs, reason = "the manual describes them")]
@@ -89,6 +89,7 @@ pub enum Code {
     UnfenceableNode,
     Watchdog,
     FenceDevice,
+    RollUnfinished,
     Maintenance,
     NodeStandby,
     NodeUnhealthy,

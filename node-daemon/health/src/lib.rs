@@ -14,7 +14,7 @@ pub mod serving;
 mod tests;
 
 pub use assessment::{Assessment, Code, Finding, Fix, Health, Severity, Summary};
-pub use checks::assess;
+pub use checks::{ROLL_SUMMARY, assess};
 pub use facts::{
     Drift, Facts, FenceOperation, FenceState, Link, Membership, Probe, QuorumDevice, Voter,
     Watchdog,

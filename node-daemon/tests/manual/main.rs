@@ -47,6 +47,7 @@ const PARSED_ONLY: &[&str] = &[
     "node-daemon page",
     "node-daemon release",
     "node-daemon ring",
+    "node-daemon roll",
     "node-daemon run",
     "node-daemon simulate /var/lib/",
     "node-daemon status --",
@@ -97,8 +98,9 @@ fn check_command(terminal: &Terminal, command: &Command) -> Result<(), String> {
         return Ok(());
     }
     if is_in(PARSED_ONLY) {
-        let without_redirection = line.split('>').next().unwrap();
-        return terminal.run(&format!("{without_redirection} --help")).map(drop);
+        // After `--`, `--help` would be an argument of another command.
+        let options = line.split('>').next().unwrap().split(" -- ").next().unwrap();
+        return terminal.run(&format!("{options} --help")).map(drop);
     }
     let output = terminal.run(&line)?;
     let should_plan = canonical.starts_with("node-daemon simulate") && !line.contains("--explain");

@@ -54,7 +54,10 @@ END
     on "$1" 'until [ -e /run/Dummy-web.state ]; do sleep 1; done; crm_resource --wait'
 }
 # Failures, and when each resource was started.
-state() { on "$1" 'crm_resource --wait; crm_mon -1 --exclude=all --include=failures,failcounts; stat -c "%n %y" /run/*.state /run/ping-*'; }
+state() {
+    on "$1" 'crm_resource --wait; crm_mon -1 --exclude=all --include=failures,failcounts
+        stat -c "%n %y" /run/*.state /run/ping-*' | grep -v 'pacemakerd\|mixed-version'
+}
 for node in n1 n2; do tar -C "$ADMIN_DIR/more" -c . | on $node 'tar -C /tmp -x --no-overwrite-dir'; done
 
 echo "== crmsh and PAF without the old stack"

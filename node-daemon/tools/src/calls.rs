@@ -78,6 +78,12 @@ fn answer(here: &Here, name: &str, json: &str) -> Reply {
         entry::<crate::ring::change::files::Discard>(),
         entry::<crate::ring::change::files::Retire>(),
         entry::<crate::setup::Locate>(),
+        entry::<crate::roll::calls::Conclude>(),
+        entry::<crate::roll::calls::Inspect>(),
+        entry::<crate::roll::calls::Output>(),
+        entry::<crate::roll::calls::Prepare>(),
+        entry::<crate::roll::calls::Progress>(),
+        entry::<crate::roll::calls::Task>(),
     ];
     let known = CALLS.iter().find(|(known, _)| *known == name);
     known.map_or(Reply::UnknownCall, |(_, run)| run(here, json))

@@ -68,6 +68,8 @@ mod progress;
 #[doc(hidden)]
 pub mod ring;
 #[doc(hidden)]
+pub mod roll;
+#[doc(hidden)]
 pub mod setup;
 #[doc(hidden)]
 pub mod simulate;

@@ -15,6 +15,9 @@ use policy_engine::report::status::Display;
 
 use crate::{Assessment, Code, Facts, Finding, Health, Probe, Severity, Summary};
 
+/// The cluster option in which `roll` describes its progress.
+pub const ROLL_SUMMARY: &str = "understudy-roll-summary";
+
 /// Names in a list before the rest is counted.
 const LISTED: usize = 4;
 

@@ -3,7 +3,7 @@
 use cluster_client::edit::location::{self, Existing};
 use policy_engine::Level;
 
-use super::{Cluster, counted, fencing};
+use super::{Cluster, ROLL_SUMMARY, counted, fencing};
 use crate::Severity::{Note, Warning};
 use crate::{Code, Finding};
 
@@ -20,6 +20,11 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     if cluster.status.facts.stop_all_resources {
         let (title, reason) = ("All resources are disabled", "stop-all-resources is true.");
         out.push(switch(Code::StopAllResources, "stop-all-resources", title, reason));
+    }
+    if let Some(summary) = cluster.option(ROLL_SUMMARY) {
+        let (title, reason) = ("A roll is unfinished", format!("It is {summary}"));
+        let finding = Finding::new(Warning, Code::RollUnfinished, "cluster", title, reason);
+        out.push(finding.fix("Show it", &[cluster.facts.program, "roll", "--status"]));
     }
     let constraints = location::select(cluster.cib, None, None);
     out.extend(constraints.iter().map(|constraint| leftover(cluster, constraint)));

@@ -12,6 +12,7 @@ mod page;
 mod partition;
 mod policy;
 mod remote;
+mod roll;
 mod start;
 mod subsystem;
 mod upgrade;

@@ -103,6 +103,15 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
             ("List the claims", "claims list"),
             ("Release a claim, after checking that web is stopped on node1", "claims release web node1 --force"),
         ]),
+        "roll" => (&[
+            ("0", "The roll has finished; with --status also if it is in progress."),
+            ("1", "It was refused, has stopped or was aborted, or the cluster cannot be reached."),
+            USAGE,
+        ], &[("/var/lib/understudy/roll/", "The command, its output and its exit status on this node.")], &[
+            ("Show the order of the nodes, and what would move", "roll --dry-run -- reboot"),
+            ("Upgrade and reboot every node", "roll -- 'apt-get -y upgrade && systemctl reboot'"),
+            ("Run the command again where it failed, and go on", "roll --resume --retry"),
+        ]),
         "install" => (USUAL, &[
             ("/usr/sbin/", "The binary and the links to it."),
             ("/usr/lib/systemd/system/", "The units."),

@@ -33,6 +33,23 @@ pub(super) fn facts(arguments: &Arguments) -> Facts {
     }
 }
 
+/// The facts of the running node, whatever file the environment names.
+pub(crate) fn live_facts(state: &Path, config: &Path) -> Facts {
+    let timeout = Duration::from_secs(8);
+    let arguments = Arguments {
+        file: None,
+        all: false,
+        json: false,
+        watch: false,
+        interval: timeout,
+        timeout,
+        messaging_only: false,
+        config: config.to_owned(),
+        state: state.to_owned(),
+    };
+    of_node(&arguments, Facts::of_cib(Probe::Skipped, source::now(), program::name()))
+}
+
 fn of_node(arguments: &Arguments, mut facts: Facts) -> Facts {
     let (state, timeout) = (arguments.state.clone(), arguments.timeout);
     let messaging = in_background(timeout, move || messaging(&state));

@@ -1,0 +1,205 @@
+//! The process that advances a roll. It runs on a node other than the current one, detached from any terminal.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use cluster_health::Probe;
+
+use super::calls::{Conclude, Inspect, TIMEOUT, Task, ask, driver_file};
+use super::files::{Files, WAITING};
+use super::machine::{self, Action, Machine};
+use super::record::{Driver, Phase, Record, State};
+use super::view::{Job, View};
+use super::{POLL, store};
+use crate::calls::{self, CallError};
+use crate::status;
+
+/// How long a driver goes on without its own node.
+const NODE_MISSING: Duration = Duration::from_secs(120);
+
+/// The local node's facts, without reports.
+pub fn view(state: &Path) -> Result<View, String> {
+    fn known<T>(probe: Probe<T>) -> Result<T, String> {
+        match probe {
+            Probe::Known(fact) => Ok(fact),
+            Probe::Failed(reason) => Err(reason),
+            _ => Err("the cluster is not running on this host".to_owned()),
+        }
+    }
+    // Each node checks its own corosync.conf.
+    let facts = status::live_facts(state, Path::new("/dev/null"));
+    Ok(View {
+        membership: known(facts.membership)?,
+        cib: known(facts.cib)?,
+        now: facts.now,
+        fencing: known(facts.fencing)?,
+        reports: BTreeMap::new(),
+    })
+}
+
+/// The facts, after these nodes have answered their requests.
+pub fn view_with(
+    state: &Path,
+    requests: impl Iterator<Item = (String, Inspect)>,
+) -> Result<View, String> {
+    let reports =
+        requests.map(|(node, request)| (node.clone(), ask(state, &node, &request))).collect();
+    Ok(View { reports, ..view(state)? })
+}
+
+/// Makes one of `members` the driver, in place of any other. `next` is the revision after `record`.
+pub fn appoint(
+    state: &Path,
+    record: &Record,
+    next: Record,
+    members: &[String],
+) -> Result<(), String> {
+    let (mut stored, mut next) = (record.clone(), next);
+    let mut reason = "no other node is online to drive the roll".to_owned();
+    for node in next.drivers(members) {
+        let driver = Driver { node: node.clone(), since: next.revision };
+        next.state = State::Running(driver.clone());
+        store::save(&stored, &next)?;
+        match ask(state, &node, &Task::Drive { roll: next.id, driver }) {
+            Ok(()) => return Ok(()),
+            Err(error) => reason = format!("{node} cannot drive the roll: {error}"),
+        }
+        (stored, next) = (next.clone(), next.with_step(|_| ()));
+    }
+    store::save(&stored, &Record { state: State::Stopped(reason.clone()), ..next })?;
+    Err(reason)
+}
+
+/// Ends a roll with the revision `last`. A node that cannot be reached deletes its command with the next roll.
+pub fn conclude(
+    state: &Path,
+    record: &Record,
+    last: &Record,
+    members: &[String],
+) -> Result<(), String> {
+    for node in members {
+        if let Err(error) = ask(state, node, &Conclude(last.clone())) {
+            eprintln!("failed to store the result on {node}: {error}");
+        }
+    }
+    Ok(store::remove(record, last)?)
+}
+
+struct Driving<'d> {
+    state: &'d Path,
+    roll: u64,
+    driver: &'d Driver,
+    machine: Machine,
+    began: Instant,
+    /// Whether the local CIB has shown the appointment.
+    is_appointed: bool,
+    /// Turns since the last action.
+    waits: u32,
+}
+
+/// Drives until the roll stops or is over, or has another driver.
+pub fn drive(state: &Path, roll: u64, driver: &Driver) -> Result<(), String> {
+    let _lock = Files::of(state, roll).lock(&driver_file(driver)).map_err(|it| it.to_string())?;
+    let (machine, began) = (Machine::default(), Instant::now());
+    let mut driving =
+        Driving { state, roll, driver, machine, began, is_appointed: false, waits: 0 };
+    let mut succeeded = began;
+    loop {
+        match driving.turn() {
+            Ok(None) => return Ok(()),
+            Ok(Some(pause)) => {
+                succeeded = Instant::now();
+                thread::sleep(pause);
+            }
+            Err(error) if succeeded.elapsed() >= NODE_MISSING => return Err(error),
+            Err(error) => {
+                driving.note(&error);
+                thread::sleep(POLL);
+            }
+        }
+    }
+}
+
+impl Driving<'_> {
+    /// Takes one action. Returns the time until the next, if this process still drives.
+    fn turn(&mut self) -> Result<Option<Duration>, String> {
+        let before = view(self.state)?;
+        let Some(record) = self.own_record(&before)? else { return Ok(None) };
+        let view = view_with(self.state, requests(&record, before.members()))?;
+        if store::read(&view.cib)?.as_ref() != Some(&record) {
+            return Ok(Some(Duration::ZERO));
+        }
+        let (state, members) = (self.state, view.members());
+        match (self.machine.next(self.began.elapsed(), &record, &view), record.current()) {
+            (Action::Wait(reason), _) => {
+                self.note(&reason);
+                self.waits = self.waits.saturating_add(1);
+                // Each turn runs the scheduler, so a long wait polls less often.
+                return Ok(Some(POLL * (1 + self.waits / 20).min(4)));
+            }
+            (Action::Save(next), _) => {
+                store::save(&record, &next)?;
+                println!(
+                    "roll {}: {:?}",
+                    next.summary(),
+                    next.current().map_or(Phase::Done, |it| it.phase)
+                );
+            }
+            (Action::Launch, Some(step)) => {
+                let task =
+                    Task::Run { roll: self.roll, node: step.node.clone(), attempt: step.attempt };
+                self.launch(&record, &view, &step.node, &task)?;
+            }
+            (Action::HandOver, _) => appoint(state, &record, record.with_step(|_| ()), &members)?,
+            _ => conclude(state, &record, &record.with_state(State::Finished), &members)?,
+        }
+        self.note("");
+        self.waits = 0;
+        Ok(Some(Duration::ZERO))
+    }
+
+    /// Without an answer, the command may have taken the node down at once. The next report shows that.
+    fn launch(&self, record: &Record, view: &View, node: &str, task: &Task) -> Result<(), String> {
+        match calls::ask(self.state, node, task, TIMEOUT) {
+            Err(CallError::Failed(error)) if !self.has_started(record, node) => {
+                let reason = format!("failed to start the command on {node}: {error}");
+                Ok(store::save(record, &machine::stop(record, view, reason))?)
+            }
+            Err(error) => Err(error.to_string()),
+            Ok(()) => Ok(()),
+        }
+    }
+
+    /// True also if the node does not answer.
+    fn has_started(&self, record: &Record, node: &str) -> bool {
+        let attempt = record.current().map_or(0, |step| step.attempt);
+        let report = ask(self.state, node, &Inspect { roll: self.roll, attempt, health: false });
+        !report.is_ok_and(|report| report.job == Job::NotStarted)
+    }
+
+    fn own_record(&mut self, view: &View) -> Result<Option<Record>, String> {
+        let record = store::read(&view.cib)?.filter(|record| record.id == self.roll);
+        self.is_appointed |= record.as_ref().is_some_and(|it| it.revision >= self.driver.since);
+        if !self.is_appointed {
+            return Err("this node's CIB does not show the roll".to_owned());
+        }
+        Ok(record.filter(|record| record.state == State::Running(self.driver.clone())))
+    }
+
+    /// Only for display, so a failure does not matter.
+    fn note(&self, waiting: &str) {
+        let _ = fs::write(Files::of(self.state, self.roll).path(WAITING), waiting);
+    }
+}
+
+/// The current node is always asked, and the others before it is drained and before its command starts.
+fn requests(record: &Record, members: Vec<String>) -> impl Iterator<Item = (String, Inspect)> {
+    members.into_iter().filter_map(|node| {
+        let step = record.current()?;
+        let health = node == step.node;
+        let request = Inspect { roll: record.id, attempt: step.attempt, health };
+        (health || step.phase <= Phase::Draining).then_some((node, request))
+    })
+}

@@ -1,0 +1,267 @@
+//! Chooses the order of the nodes by simulation, and refuses a step that would lose quorum or a resource.
+
+use std::collections::BTreeMap;
+
+use cib_model::{Document, Element};
+use cluster_client::without_number;
+use cluster_health::Membership;
+use policy_engine::forecast::{
+    Assumptions, Change, ChangeKind, End, Event, Forecast, Places, settle,
+};
+
+use super::record::{Instances, Options};
+use super::view::{Kind, View};
+
+/// Every order of the last four nodes is simulated, which takes 64 steps, unless the cluster has more resources than this.
+const SEARCHED: (usize, usize) = (4, 200);
+
+/// The forecast for one node.
+#[derive(Debug, Clone)]
+pub struct Planned {
+    pub node: String,
+    pub on_drain: Vec<Change>,
+    pub on_return: Vec<Change>,
+}
+
+/// How often resources are interrupted, then how many steps follow that of the node on which the administrator is.
+type Cost = (usize, usize);
+
+pub struct Planner<'v> {
+    view: &'v View,
+    options: &'v Options,
+    resources: BTreeMap<&'v str, Element<'v>>,
+    /// The cluster once it is idle.
+    pub settled: Forecast,
+}
+
+impl<'v> Planner<'v> {
+    pub fn new(view: &'v View, options: &'v Options) -> Result<Planner<'v>, String> {
+        let settled = settle(&view.cib, view.now, &Assumptions::default());
+        Ok(Planner {
+            view,
+            options,
+            resources: resources(&view.cib),
+            settled: settled.map_err(|error| error.to_string())?,
+        })
+    }
+
+    /// The steps for `nodes`, in the order that interrupts resources least.
+    pub fn plan(&self, nodes: &[String]) -> Result<Vec<Planned>, String> {
+        self.check_peers()?;
+        for node in nodes {
+            self.check_node(node, &[Kind::Fault, Kind::Outage])?;
+        }
+        Ok(self.search(&self.settled, nodes)?.1)
+    }
+
+    /// No other node may be about to go down, as after an aborted roll. Older releases cannot report that.
+    fn check_peers(&self) -> Result<(), String> {
+        let mut reports = self.view.reports.iter();
+        let unsettled = reports
+            .find_map(|(node, report)| Some((node, report.as_ref().ok()?.unsettled.as_ref()?)));
+        unsettled.map_or(Ok(()), |(node, reason)| Err(format!("on {node}, {reason}")))
+    }
+
+    /// Whether a node is up and sees a healthy cluster.
+    pub fn check_health(&self, node: &str, kinds: &[Kind]) -> Result<(), String> {
+        let report = self.view.report(node)?;
+        self.check_peers()?;
+        if let Some(concern) = report.concerns(kinds, &self.options.ignore).next() {
+            return Err(format!("{node} reports: {concern}"));
+        }
+        match self.settled.before.up.iter().any(|up| up == node) {
+            true => Ok(()),
+            false => Err(format!("{node} is not online")),
+        }
+    }
+
+    /// The same, and whether the others keep quorum without it.
+    pub fn check_node(&self, node: &str, kinds: &[Kind]) -> Result<(), String> {
+        self.check_health(node, kinds)?;
+        check_quorum(&self.view.membership, node)
+    }
+
+    fn search(&self, from: &Forecast, nodes: &[String]) -> Result<(Cost, Vec<Planned>), String> {
+        let local = &self.view.membership.local;
+        let mut candidates: Vec<&String> = nodes.iter().collect();
+        // An empty node goes first, so that the resources of the next one can move to a node that is done.
+        candidates.sort_by_key(|node| (self.active_on(&from.after, node).len(), *node == local));
+        if nodes.len() > SEARCHED.0 || from.after.running.len() > SEARCHED.1 {
+            candidates.truncate(1);
+        }
+        let orders = candidates.into_iter().map(|node| {
+            let (planned, back) = self.step(from, node)?;
+            let rest: Vec<String> = nodes.iter().filter(|other| *other != node).cloned().collect();
+            let ((interruptions, after_local), later) = self.search(&back, &rest)?;
+            let changes = planned.on_drain.iter().chain(&planned.on_return);
+            let own = changes.filter(|it| it.kind.interrupts() && !self.is_device(&it.resource));
+            let cost =
+                (interruptions + own.count(), if node == local { rest.len() } else { after_local });
+            Ok((cost, [vec![planned], later].concat()))
+        });
+        let best =
+            orders.min_by_key(|order| order.as_ref().map_or((usize::MAX, 0), |order| order.0));
+        best.unwrap_or(Ok(((0, 0), Vec::new())))
+    }
+
+    /// Simulates one step, and returns the cluster after it.
+    pub fn step(&self, from: &Forecast, node: &str) -> Result<(Planned, Forecast), String> {
+        let then = |forecast: &Forecast, events: &[Event]| {
+            let next = forecast.then(events).map_err(|error| error.to_string())?;
+            match (next.fenced.first(), &next.end) {
+                (Some(fenced), _) => Err(format!("without {node}, {fenced} would be fenced")),
+                (None, End::Loop { .. } | End::Limit) => {
+                    Err(format!("without {node}, the cluster is not stable: {}", next.end))
+                }
+                _ => Ok(next),
+            }
+        };
+        let standby = |on| [Event::Standby { node: node.to_owned(), on }];
+        let drained = then(from, &standby(true))?;
+        self.check_empty(&drained.after, node)?;
+        // The simulation's own count of votes knows neither weights nor a quorum device.
+        let gone = then(&drained, &[Event::NodeLeaves(node.to_owned()), Event::Quorum(true)])?;
+        let before = self.instances(&from.after);
+        for forecast in [&drained, &gone] {
+            if let Some((id, state)) = self.lost(&before, &forecast.after) {
+                let reason = forecast.reason(&id).map(|it| format!(" {it}")).unwrap_or_default();
+                return Err(format!(
+                    "without {node}, {id} would not be {state}.{reason} (--allow-stop {id} overrides this)"
+                ));
+            }
+        }
+        // From the drained cluster, because only the real agents could restore the attributes of a node that has left.
+        let stays = super::view::standby(&self.view.cib, node).is_some_and(|it| is_on(&it.value));
+        let back =
+            then(&drained, &[&standby(stays), &swapped_scores(&drained, node)[..]].concat())?;
+        let (on_drain, on_return) = (drained.changes, back.changes.clone());
+        Ok((Planned { node: node.to_owned(), on_drain, on_return }, back))
+    }
+
+    pub fn check_empty(&self, places: &Places, node: &str) -> Result<(), String> {
+        self.active_on(places, node).first().map_or(Ok(()), |id| {
+            Err(format!(
+                "standby does not take {id} off {node}; is it unmanaged or in maintenance?"
+            ))
+        })
+    }
+
+    fn active_on<'p>(&self, places: &'p Places, node: &str) -> Vec<&'p str> {
+        let ids = places.running.keys().map(String::as_str);
+        ids.filter(|id| places.nodes_of(id).contains(&node) && !self.is_device(id)).collect()
+    }
+
+    fn resource(&self, id: &str) -> Option<Element<'v>> {
+        self.resources.get(without_number(id)).copied()
+    }
+
+    /// A fence device whose resource is stopped can still fence.
+    fn is_device(&self, id: &str) -> bool {
+        let primitive = self.resource(id);
+        let template = primitive.and_then(|it| self.resource(it.attribute("template")?));
+        template.or(primitive).is_some_and(|it| it.attribute("class") == Some("stonith"))
+    }
+
+    /// The containers and connections of a bundle count as instances of the bundle.
+    pub fn instances(&self, places: &Places) -> Instances {
+        let bundles = self.resources.iter().filter(|(_, it)| it.name() == "bundle");
+        let bundles: Vec<&str> = bundles.map(|(id, _)| *id).collect();
+        let mut instances = Instances::new();
+        for (id, places) in places.running.iter().filter(|(id, _)| !self.is_device(id)) {
+            let key = match self.resource(id) {
+                Some(_) => Some(id.as_str()),
+                None => {
+                    bundles.iter().copied().rfind(|bundle| id.starts_with(&format!("{bundle}-")))
+                }
+            };
+            if let Some(key) = key.filter(|_| !places.is_empty()) {
+                let (running, promoted) = instances.entry(key.to_owned()).or_default();
+                *running += places.len();
+                *promoted += places.iter().filter(|place| place.role == "Promoted").count();
+            }
+        }
+        instances
+    }
+
+    /// A resource that has lost its last instance, or its last promoted one, although it may not stop.
+    pub fn lost(&self, before: &Instances, now: &Places) -> Option<(String, &'static str)> {
+        let may_stop = |id: &str| {
+            let own = self.resource(id).into_iter();
+            let mut lineage =
+                own.flat_map(|it| it.ancestors().chain([it])).filter_map(Element::xml_id);
+            self.options.allow_stop.contains(id)
+                || lineage.any(|id| self.options.allow_stop.contains(id))
+        };
+        self.shortfalls(before, now, 1).find(|(id, _)| !may_stop(id))
+    }
+
+    /// The configured resources that have fewer instances than before, counting at most `enough`.
+    pub fn shortfalls(
+        &self,
+        before: &Instances,
+        now: &Places,
+        enough: usize,
+    ) -> impl Iterator<Item = (String, &'static str)> {
+        let now = self.instances(now);
+        let configured = before.iter().filter(|(id, _)| self.resource(id).is_some());
+        configured.filter_map(move |(id, (running, promoted))| {
+            let now = now.get(id).copied().unwrap_or_default();
+            let counts = [(now.0, *running, "running"), (now.1, *promoted, "promoted")];
+            let (.., state) = counts.into_iter().find(|(now, then, _)| *now < enough.min(*then))?;
+            Some((id.clone(), state))
+        })
+    }
+}
+
+/// Agents give the promoted instance the highest score. Without this, the role would seem to return with the node.
+fn swapped_scores(drained: &Forecast, node: &str) -> Vec<Event> {
+    let promotions = drained.changes.iter().filter(|change| change.kind == ChangeKind::Promote);
+    let swaps = promotions.filter_map(|change| {
+        let name = format!("master-{}", without_number(&change.resource));
+        let score = |node: &str| {
+            let mut states = drained.cib().root().child("status")?.children();
+            let state = states.find(|state| state.attribute("uname") == Some(node))?;
+            let mut pairs = state.child("transient_attributes")?.descendants();
+            pairs.find(|pair| pair.attribute("name") == Some(&name))?.attribute("value")
+        };
+        let successor = change.to.as_deref()?;
+        Some([(node, score(successor)?), (successor, score(node)?)].map(|(node, value)| {
+            Event::Attribute {
+                node: node.to_owned(),
+                name: name.clone(),
+                value: Some(value.to_owned()),
+            }
+        }))
+    });
+    swaps.flatten().collect()
+}
+
+pub fn is_on(value: &str) -> bool {
+    cib_model::scalar::is_true(Some(value))
+}
+
+/// The configured resources and templates by id.
+pub fn resources(cib: &Document) -> BTreeMap<&str, Element<'_>> {
+    let section = cib.root().child("configuration").and_then(|all| all.child("resources"));
+    let kinds = ["primitive", "group", "clone", "bundle", "template"];
+    let all = section.into_iter().flat_map(Element::descendants);
+    all.filter(|it| kinds.contains(&it.name())).filter_map(|it| Some((it.xml_id()?, it))).collect()
+}
+
+/// The quorum device's votes count only while it casts them. A tie-breaker is not relied on.
+fn check_quorum(membership: &Membership, node: &str) -> Result<(), String> {
+    let Membership { votes, needed, quorate, .. } = *membership;
+    let (own, others): (Vec<_>, Vec<_>) = membership.nodes.iter().partition(|it| it.name == node);
+    let left = votes.saturating_sub(own.iter().filter_map(|it| it.votes).sum());
+    if !quorate {
+        Err("this partition has no quorum".to_owned())
+    } else if others.iter().all(|other| other.votes.is_none()) {
+        Err(format!("without {node}, no node would be left"))
+    } else if left < needed {
+        Err(format!(
+            "without {node}, quorum would be lost: it needs {needed} votes, and {left} would be left"
+        ))
+    } else {
+        Ok(())
+    }
+}

@@ -1,0 +1,123 @@
+//! The facts on which a roll decides.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use cib_model::{DateTime, Document, Element};
+use cluster_client::edit::attribute::Setting;
+use cluster_health::{FenceOperation, Membership};
+use serde::{Deserialize, Serialize};
+
+pub const STANDBY: &str = "standby";
+
+/// The cluster as one node sees it.
+pub struct View {
+    pub cib: Document,
+    pub now: DateTime,
+    pub membership: Membership,
+    pub fencing: Vec<FenceOperation>,
+    /// What nodes have reported, or why they have not. The reports are older than the other facts.
+    pub reports: BTreeMap<String, Result<Report, String>>,
+}
+
+/// What only a node itself knows.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Report {
+    pub job: Job,
+    /// Whether the node has booted since the job started.
+    pub rebooted: bool,
+    /// Why the node is about to go down, or is not up yet.
+    pub unsettled: Option<String>,
+    /// The findings of `status` on the node.
+    pub concerns: Vec<Concern>,
+}
+
+/// One run of the command.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Job {
+    #[default]
+    NotStarted,
+    Running,
+    Exited(i32),
+    Signaled(i32),
+    /// A clean shutdown of the node ended it.
+    EndedByShutdown,
+    /// It left no result.
+    Vanished,
+}
+
+/// A health finding that matters to a roll.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Concern {
+    /// As in the output of `status --json`.
+    pub code: String,
+    pub subject: String,
+    pub text: String,
+    pub kind: Kind,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Kind {
+    /// No step is taken while it lasts.
+    Fault,
+    /// A resource is down. A fault, unless a node is drained.
+    Outage,
+    /// An operation has failed. It stops the roll if it is new.
+    Failure,
+}
+
+impl fmt::Display for Concern {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} (--ignore {} overrides this)", self.text, self.code)
+    }
+}
+
+impl Report {
+    /// The concerns of these kinds, except for the ignored codes.
+    pub fn concerns(
+        &self,
+        kinds: &[Kind],
+        ignore: &BTreeSet<String>,
+    ) -> impl Iterator<Item = &Concern> {
+        self.concerns.iter().filter(|it| kinds.contains(&it.kind) && !ignore.contains(&it.code))
+    }
+
+    pub fn failures(&self) -> BTreeSet<String> {
+        let failures = self.concerns.iter().filter(|concern| concern.kind == Kind::Failure);
+        failures.map(|concern| concern.subject.clone()).collect()
+    }
+}
+
+impl View {
+    pub fn report(&self, node: &str) -> Result<&Report, String> {
+        let report = self.reports.get(node).map(|report| report.as_ref().map_err(String::as_str));
+        let report = report.unwrap_or(Err("the node is offline"));
+        report.map_err(|error| format!("no answer from {node}: {error}"))
+    }
+
+    /// The members of this partition.
+    pub fn members(&self) -> Vec<String> {
+        let members = self.membership.nodes.iter().filter(|node| node.votes.is_some());
+        members.map(|node| node.name.clone()).collect()
+    }
+
+    pub fn fencings(&self, node: &str) -> usize {
+        let own = self.fencing.iter().filter(|op| op.target.eq_ignore_ascii_case(node));
+        own.filter(|op| op.action != "on").count()
+    }
+}
+
+/// A node's entry in the configuration.
+pub fn entry<'c>(cib: &'c Document, node: &str) -> Option<Element<'c>> {
+    let mut nodes = cib.root().child("configuration")?.child("nodes")?.children();
+    nodes.find(|entry| entry.attribute("uname").is_some_and(|name| name.eq_ignore_ascii_case(node)))
+}
+
+/// A node's permanent `standby` attribute, unless it is under a rule.
+pub fn standby(cib: &Document, node: &str) -> Option<Setting> {
+    let sets = entry(cib, node)?.children_named("instance_attributes");
+    let mut pairs = sets.filter(|set| set.child("rule").is_none()).flat_map(Element::children);
+    let pair = pairs.find(|pair| pair.attribute("name") == Some(STANDBY))?;
+    let value = pair.attribute("value").unwrap_or_default().to_owned();
+    Some(Setting { id: pair.xml_id()?.to_owned(), name: STANDBY.to_owned(), value })
+}
