@@ -62,7 +62,7 @@ pub fn agents() -> Vec<Item> {
         items.push(item(PROGRAM, &path, Content::Script(script)));
         items.extend(name.map(|name| link(name, Content::Link(path))));
     }
-    let program = Path::new("/usr/sbin").join(PROGRAM);
+    let program = Path::new("../../../sbin").join(PROGRAM);
     items.extend(TOOLS.map(|tool| item(PROGRAM, tool, Content::Link(program.clone()))));
     items
 }
