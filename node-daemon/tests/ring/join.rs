@@ -51,6 +51,7 @@ impl Hosts {
         command.env("PCMK_authkey_location", self.path(n, "remote-key"));
         command.stdin(File::open(self.path(n, "stdin")).map_or(Stdio::null(), Stdio::from));
         let output = command.output().unwrap();
+        assert!(!text(&output.stderr).contains("Set two_node"), "advice about a passing state");
         if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
     }
 

@@ -47,6 +47,7 @@ ExecStart=sh -c 'until ip address show eth0 | grep "state UP"; do sleep 0.1; don
 WantedBy=multi-user.target
 END
     on $host 'apt-get purge -qq -y corosync pacemaker pacemaker-cli-utils pacemaker-common pacemaker-resource-agents >purge.log 2>&1
+        rm -f /etc/corosync/authkey /etc/pacemaker/authkey
         echo "APT::Get::Assume-Yes true; APT::Get::Upgrade false; quiet 2;" >/etc/apt/apt.conf.d/unattended
         mv /usr/sbin/fence_ipmilan /root/; cat >/usr/sbin/fence_ipmilan; chmod +x /usr/sbin/fence_ipmilan' <<'END'
 #!/bin/sh
@@ -57,7 +58,7 @@ echo "$input" | sed -n '/^action=/p; s/^ip=192.0.2.10/plug=n/p' | /usr/sbin/fenc
 END
     on $host "mkdir -p target/debian; cat >target/debian/$(basename "$package")" <"$package"
     on $host "$(listing 'git clone URL understudy' | tail -n 1)" >/dev/null
-    follow $host 'apt install nginx'
+    follow $host 'apt install nginx' >/dev/null 2>&1
 done
 
 follow anna 'understudy init'
@@ -70,10 +71,8 @@ listing '# shop.toml' | on bert 'cat >shop.toml'
 follow bert 'understudy apply'
 serves bert
 on bert 'stonith_admin --reboot cleo; until crm_mon -1 | grep -F "Online: [ anna bert cleo ]"; do sleep 1; done'
-first=$(holder bert)
 follow bert 'crm_resource --resource shop --move'
 victim=$(holder bert)
-echo "moved from $first to $victim"
 witness=anna
 [ "$victim" != anna ] || witness=bert
 "$machines" off "${machine[$victim]}"
@@ -83,7 +82,7 @@ on $witness 'until crm_mon -1 | grep -F "Online: [ anna bert cleo ]"; do sleep 1
 follow $witness 'understudy simulate'
 echo "the tutorial passed"
 
-# The resources run on anna, and the fence devices would work, while bert and cleo join again.
+# While bert and cleo join again, the resources must stay on anna, and nobody may be fenced although the devices work.
 fencings=$(cat "$ADMIN_DIR/$CLUSTER/power.log")
 leave() {
     on anna "understudy ring remove-node $1"
@@ -95,15 +94,15 @@ begin_join() {
     on "$1" "rm -f log; systemd-run --quiet --collect --unit joining -p StandardOutput=file:/root/log understudy join 192.0.2.1 $2
         until grep -s Waiting log; do sleep 0.01; done"
 }
-block() { on "$1" "ip rule $2 ipproto udp blackhole"; }
+block() { on "$1" "ip rule $2 ipproto udp dport 5405 blackhole"; }
 listed() { on anna "until understudy claims | grep '^$1: absent'; do sleep 0.1; done"; }
 web() { on anna 'systemctl show --value -p ActiveEnterTimestampMonotonic nginx'; }
-on anna 'crm_resource --resource shop --move --node anna || true; crm_resource --wait'
 listing '# shop.toml' | on anna 'cat >shop.toml'
 on anna 'for node in bert cleo; do crm_resource --resource power-$node --delete --resource-type primitive; done'
 leave cleo
 leave bert
-on anna 'IPMI_PASSWORD=secret understudy apply shop.toml --yes --force >/dev/null'
+on anna 'IPMI_PASSWORD=secret understudy apply shop.toml --yes --force >/dev/null
+    crm_resource --resource shop --meta --set-parameter resource-stickiness --parameter-value 100'
 
 echo "== UDP is blocked: a resource starts meanwhile, and both sides undo the join"
 block bert add

@@ -141,6 +141,7 @@ fn check_ignored_device_keys(
 
 /// Warns if two partitions can both have quorum, or if one failure costs it.
 fn check_votes(settings: &Settings, nodes: &[NodeVotes], findings: &mut Findings) {
+    let nodes: Vec<&NodeVotes> = nodes.iter().filter(|node| node.votes > 0).collect();
     let all =
         nodes.iter().fold(settings.device_votes(), |sum, node| sum.saturating_add(node.votes));
     let expected = settings.expected_votes;

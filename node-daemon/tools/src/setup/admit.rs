@@ -53,6 +53,7 @@ pub(super) fn admit(session: &mut Session<'_>, here: &Here) -> Result<String, St
         configuration.bytes = Bytes(staged.configuration().into());
     }
     let document = Document::parse(&configuration.bytes.0).map_err(|error| error.to_string())?;
+    document.edited(&Edit::GiveVote(name.clone())).map_err(|error| error.to_string())?;
     let offer = offer(here, &settings, configuration)?;
     session.spend()?;
     session.channel.send(&offer)?;

@@ -5,7 +5,8 @@ use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-/// Exists in the state directory while a setup is unfinished. Each line is the JSON of a path that is about to be written.
+/// Exists in the state directory while a setup is unfinished. Each line is the JSON of a path that is about to be
+/// written, and of whether a file was in the way.
 const JOURNAL: &str = "setup.journal";
 /// The suffix for a file that was in the way.
 const REPLACED: &str = ".replaced";
@@ -15,7 +16,7 @@ const TEMPORARY: &str = ".new";
 pub(super) struct Journal {
     path: PathBuf,
     file: File,
-    written: Vec<PathBuf>,
+    written: Vec<(PathBuf, bool)>,
 }
 
 impl Journal {
@@ -49,18 +50,19 @@ impl Journal {
         if path.is_file() && fs::read(path).is_ok_and(|old| old == content) {
             return Ok(());
         }
-        if path.symlink_metadata().is_ok() {
+        let replaces = path.symlink_metadata().is_ok();
+        if replaces {
             let aside = with_suffix(path, REPLACED);
             fs::rename(path, &aside).map_err(at(path))?;
             eprintln!("Warning: renamed the existing {} to {}", path.display(), aside.display());
         }
-        self.record(path).map_err(at(&self.path))?;
+        self.record((path.to_owned(), replaces)).map_err(at(&self.path))?;
         write(path, content, mode).map_err(at(path))
     }
 
-    fn record(&mut self, path: &Path) -> io::Result<()> {
-        writeln!(self.file, "{}", serde_json::to_string(path)?)?;
-        self.written.push(path.to_owned());
+    fn record(&mut self, entry: (PathBuf, bool)) -> io::Result<()> {
+        writeln!(self.file, "{}", serde_json::to_string(&entry)?)?;
+        self.written.push(entry);
         self.file.sync_all()
     }
 
@@ -71,10 +73,10 @@ impl Journal {
 
     /// Removes the files, and restores those that they replaced.
     pub fn undo(self) -> Result<(), String> {
-        for path in self.written.iter().rev() {
+        for (path, replaces) in self.written.iter().rev() {
             let removed = [path, &with_suffix(path, TEMPORARY)].map(fs::remove_file);
-            let restored = fs::rename(with_suffix(path, REPLACED), path);
-            removed.into_iter().chain([restored]).try_for_each(unless_missing).map_err(at(path))?;
+            let restored = replaces.then(|| fs::rename(with_suffix(path, REPLACED), path));
+            removed.into_iter().chain(restored).try_for_each(unless_missing).map_err(at(path))?;
         }
         self.commit()
     }

@@ -170,9 +170,9 @@ fn locate(state: &Path) -> Result<Here, String> {
 
 /// The member's configuration as its file has it now.
 pub(super) fn settings(here: &Here) -> Result<NodeSettings, String> {
-    let settings = NodeSettings::read(&Places {
+    let places = |name| Places {
         config: here.configuration.clone(),
-        name: Some(here.node.clone()),
+        name,
         state: here.state.clone(),
         ocf_root: here.ocf_root.clone(),
         fence_agents: here.fence_agents.clone(),
@@ -180,6 +180,10 @@ pub(super) fn settings(here: &Here) -> Result<NodeSettings, String> {
         schema: String::new(),
         watchdog: None,
         log: LogSettings::default(),
-    });
-    settings.map_err(|error| format!("node {}: {error}", here.node))
+    };
+    // A node that the list does not name finds itself by its addresses.
+    let settings = NodeSettings::read(&places(Some(here.node.clone())));
+    settings
+        .or_else(|_| NodeSettings::read(&places(None)))
+        .map_err(|error| format!("node {}: {error}", here.node))
 }
