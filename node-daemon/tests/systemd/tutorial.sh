@@ -23,7 +23,7 @@ follow() {
     local text commands line
     text=$(listing "$2")
     commands=$(sed -n 's/^\$ //p' <<<"$text")
-    sed "s/^/$1# /" <<<"${commands:-$text}"
+    echo "$1# ${commands:-$text}"
     if [ -z "$commands" ]; then on "$1" "$text"; return; fi
     on "$1" "${commands/TOKEN/${3:-}}" | tee "$ADMIN_DIR/output"
     while IFS= read -r line; do
@@ -56,7 +56,7 @@ input=$(cat)
 case $input in *action=metadata*) exec /root/fence_ipmilan -o metadata ;; *password=secret*) ;; *) exit 1 ;; esac
 echo "$input" | sed -n '/^action=/p; s/^ip=192.0.2.10/plug=n/p' | /usr/sbin/fence_test
 END
-    on $host "mkdir -p target/debian; cat >target/debian/$(basename "$package")" <"$package"
+    on $host "mkdir -p target/debian; cat >target/debian/${package##*/}" <"$package"
     on $host "$(listing 'git clone URL understudy' | tail -n 1)" >/dev/null
     follow $host 'apt install nginx' >/dev/null 2>&1
 done
@@ -71,7 +71,10 @@ listing '# shop.toml' | on bert 'cat >shop.toml'
 follow bert 'understudy apply'
 serves bert
 on bert 'stonith_admin --reboot cleo; until crm_mon -1 | grep -F "Online: [ anna bert cleo ]"; do sleep 1; done'
+first=$(holder bert)
 follow bert 'crm_resource --resource shop --move'
+[ "$(holder bert)" != "$first" ]
+follow bert 'crm_resource --resource shop --clear'
 victim=$(holder bert)
 witness=anna
 [ "$victim" != anna ] || witness=bert

@@ -123,7 +123,7 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
         ]),
         "join" => (USUAL, &[CONF, KEY, REMOTE_KEY, STATE], &[
             ("Join the cluster of anna", "join anna TOKEN"),
-            ("Keep the token out of the process list and the shell's history", "join anna - <token.txt"),
+            ("Read the token from standard input, to keep it out of the process list", "join anna -"),
         ]),
         "token" => (USUAL, &[STATE], &[
             ("Print the command for one new node", "token"),
