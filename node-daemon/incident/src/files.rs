@@ -32,9 +32,9 @@ fn paths(directory: &Path, stream: Stream) -> [PathBuf; 2] {
 }
 
 /// A missing file is empty.
-fn read_file(path: &Path) -> io::Result<String> {
+fn read_file(opened: io::Result<impl Read>) -> io::Result<String> {
     let mut bytes = Vec::new();
-    match File::open(path) {
+    match opened {
         Ok(file) => drop(file.take(2 * MAX_BYTES as u64).read_to_end(&mut bytes)?),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         Err(error) => return Err(error),
@@ -51,9 +51,17 @@ fn read_file(path: &Path) -> io::Result<String> {
 
 /// The stored text of each stream, and a message for each file that could not be read.
 pub fn read(directory: &Path) -> ([String; 2], Vec<String>) {
+    read_with(directory, |path| File::open(path))
+}
+
+/// As [`read`], for files that are not on disk, such as those of an archive.
+pub fn read_with<R: Read>(
+    directory: &Path,
+    open: impl Fn(&Path) -> io::Result<R>,
+) -> ([String; 2], Vec<String>) {
     let mut errors = Vec::new();
     let mut read = |path: PathBuf| {
-        read_file(&path).unwrap_or_else(|error| {
+        read_file(open(&path)).unwrap_or_else(|error| {
             errors.push(format!("failed to read {}: {error}", path.display()));
             String::new()
         })
@@ -194,7 +202,7 @@ impl OpenFile {
     fn new(directory: &Path, stream: Stream) -> io::Result<OpenFile> {
         DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
         let [old, current] = paths(directory, stream);
-        let kept = match read_file(&current) {
+        let kept = match read_file(File::open(&current)) {
             Ok(text) => Some(text).filter(|text| text.len() < MAX_BYTES),
             Err(error) if error.kind() == io::ErrorKind::Unsupported => None,
             Err(error) => return Err(error),

@@ -50,6 +50,8 @@ pub struct Outage {
     pub of: Unavailable,
     /// The node on which it began.
     pub node: String,
+    /// Its start, since the incident began.
+    pub offset_ms: i64,
     /// `None` if no recovery is recorded.
     pub duration_ms: Option<i64>,
     pub recovered_on: Option<String>,

@@ -42,6 +42,17 @@ pub fn explain(records: &Records, subject: &str, count: usize) -> Report {
     }
 }
 
+/// The last `count` incidents of the whole cluster, the latest first, and the number of earlier ones.
+pub fn latest(records: &Records, count: usize) -> (Vec<Incident>, usize) {
+    let timeline = Timeline::merge(records);
+    let cases = Cases::find(&timeline);
+    let has_subject = |case: &&Case| !case.nodes.is_empty() || !case.outages.is_empty();
+    let mut all: Vec<&Case> = cases.all.iter().filter(has_subject).collect();
+    all.sort_by_key(|case| case.opened);
+    let latest = all.iter().rev().take(count).map(|case| incident(&timeline, &cases, case, None));
+    (latest.collect(), all.len().saturating_sub(count))
+}
+
 /// Instances of a globally unique clone are `NAME:NUMBER`.
 fn is_instance_of(resource: &str, subject: &str) -> bool {
     resource == subject || resource.split_once(':').is_some_and(|(name, _)| name == subject)
@@ -87,6 +98,7 @@ fn incident(timeline: &Timeline<'_>, cases: &Cases, case: &Case, only: Option<&s
     let outage = |outage: &cases::Downtime| Outage {
         of: outage.of.clone(),
         node: outage.node.clone(),
+        offset_ms: outage.began_ms.saturating_sub(began_ms),
         duration_ms: outage
             .end
             .map(|end| timeline.time(end).saturating_sub(outage.began_ms).max(0)),
