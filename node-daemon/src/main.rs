@@ -40,10 +40,10 @@ enum Command {
     Plan(policy::PlanArguments),
     /// Apply a policy file to the running cluster as one change
     Apply(policy::ApplyArguments),
-    /// Serve the web UI, which explains placement and simulates changes
+    /// Serve the web UI: health, placement and its reasons, incidents, and simulations
     Page(page::Arguments),
     /// Demonstrate a failover in a three-node cluster on this host
-    Demo(demo::Arguments),
+    Demo(demo::Invocation),
     /// Run a resource or fence agent of the demo cluster
     #[command(hide = true)]
     DemoAgent(demo::AgentArguments),
@@ -141,7 +141,7 @@ fn main() -> ExitCode {
             Command::Demo(arguments) => {
                 let links: Vec<&str> =
                     cluster_tools::links().iter().map(|(name, _)| *name).collect();
-                demo::run_with_links(&arguments, &links)
+                demo::invoke(&arguments, &links)
             }
             Command::DemoAgent(arguments) => demo::agent(&arguments),
             Command::Ring(arguments) => ring::run(&arguments),

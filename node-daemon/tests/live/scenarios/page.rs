@@ -1,8 +1,12 @@
 //! The page of a running node.
 
-use std::fs;
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use nix::unistd::Group;
+use rustix::process::{Pid, Signal, kill_process};
 
 use crate::bed::Bed;
 
@@ -35,4 +39,37 @@ fn the_clusters_group_reads_advice_until_access_control_is_on() {
     assert!(advice("hacluster").contains("hasty"));
     cluster.finish();
     page.wait().unwrap();
+}
+
+#[test]
+#[ignore = "needs curl"]
+fn the_demo_opens_the_web_ui_of_its_cluster() {
+    // `true` stands in for a browser.
+    let mut demo = Command::new(env!("CARGO_BIN_EXE_node-daemon"))
+        .args(["demo", "--page", "--token", "3000"])
+        .env("BROWSER", "true")
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut lines = BufReader::new(demo.stdout.take().unwrap()).lines().map(Result::unwrap);
+    let url = lines.find_map(|line| Some(line.split_once("The web UI is at ")?.1.to_owned()));
+    let state = |url: &str| {
+        let curl = Command::new("curl")
+            .args(["--silent", "--noproxy", "*"])
+            .arg(format!("{url}api/state"))
+            .output();
+        String::from_utf8(curl.unwrap().stdout).unwrap()
+    };
+    let deadline = Instant::now() + Duration::from_secs(60);
+    let is_shown = url.as_ref().is_some_and(|url| {
+        while !state(url).contains("DemoService") && Instant::now() < deadline {
+            thread::sleep(Duration::from_millis(50));
+        }
+        Instant::now() < deadline
+    });
+    kill_process(Pid::from_child(&demo), Signal::INT).unwrap();
+    let rest: Vec<String> = lines.collect();
+    demo.wait().unwrap();
+    assert!(is_shown, "{url:?}: {rest:?}");
+    assert_eq!(state(&url.unwrap()), "", "the web UI outlives the demo");
 }

@@ -49,7 +49,7 @@ impl DemoNode {
     }
 }
 
-fn private(path: &Path) -> io::Result<()> {
+pub fn private(path: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(path)
 }
 

@@ -6,6 +6,7 @@ mod client;
 mod janitor;
 mod layout;
 mod observer;
+mod page;
 mod story;
 
 pub use agents::{AgentArguments, agent};
@@ -34,6 +35,16 @@ pub struct Arguments {
     pub single_process: bool,
 }
 
+/// The command line of `demo`: [`Arguments`], and the options that were added after its release.
+#[derive(Debug, Clone, Args)]
+pub struct Invocation {
+    #[command(flatten)]
+    arguments: Arguments,
+    /// Serve the web UI for the cluster on a free port, and open it in a browser; implies --keep
+    #[arg(long)]
+    page: bool,
+}
+
 /// Whether somebody pressed Ctrl-C or closed the terminal.
 #[derive(Debug, Clone)]
 pub(crate) struct Interrupted(Arc<AtomicBool>);
@@ -60,9 +71,14 @@ pub fn run(arguments: &Arguments) -> ExitCode {
 /// Runs the demo. With `--keep` it provides the CLI tools named in `links`, which this binary must implement when
 /// invoked under those names.
 pub fn run_with_links(arguments: &Arguments, links: &[&str]) -> ExitCode {
+    invoke(&Invocation { arguments: arguments.clone(), page: false }, links)
+}
+
+/// As [`run_with_links`], with all options of the command line.
+pub fn invoke(invocation: &Invocation, links: &[&str]) -> ExitCode {
     let told = Interrupted::watch().and_then(|interrupted| {
-        let cluster = layout::Cluster::build(arguments)?;
-        story::tell(arguments, links, cluster, &interrupted)
+        let cluster = layout::Cluster::build(&invocation.arguments)?;
+        story::tell(invocation, links, cluster, &interrupted)
     });
     match told {
         Ok(true) => ExitCode::SUCCESS,

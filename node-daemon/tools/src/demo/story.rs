@@ -11,7 +11,8 @@ use clap::builder::styling::{AnsiColor, Style};
 use super::client::{Answers, Client};
 use super::layout::Cluster;
 use super::observer::{self, Observer, View};
-use super::{Arguments, Interrupted};
+use super::page::WebUi;
+use super::{Interrupted, Invocation};
 
 /// What went well.
 const GOOD: Style = AnsiColor::Green.on_default().bold();
@@ -21,8 +22,13 @@ const BAD: Style = AnsiColor::Red.on_default().bold();
 /// How long any one step may take.
 const PATIENCE: Duration = Duration::from_secs(25);
 
+/// Between the start of the web UI and the failure.
+const TIME_TO_LOOK: Duration = Duration::from_secs(8);
+
 /// The teller of the story.
 struct Teller<'t> {
+    /// Dropped before the cluster that it shows.
+    web_ui: Option<WebUi>,
     cluster: Cluster,
     interrupted: &'t Interrupted,
     began: Instant,
@@ -31,7 +37,7 @@ struct Teller<'t> {
 
 /// Runs the scenario; returns true if it succeeded. `links` are the names of the CLI tools that this binary implements.
 pub fn tell(
-    arguments: &Arguments,
+    invocation: &Invocation,
     links: &[&str],
     cluster: Cluster,
     interrupted: &Interrupted,
@@ -41,10 +47,11 @@ pub fn tell(
         .iter()
         .filter_map(|node| format!("{}:{}", node.address, cluster.port).parse().ok())
         .collect();
-    let mut teller = Teller { cluster, interrupted, began: Instant::now(), shown: String::new() };
+    let (began, shown) = (Instant::now(), String::new());
+    let mut teller = Teller { web_ui: None, cluster, interrupted, began, shown };
     let client = Client::start(addresses);
-    let good = teller.play(&client)?;
-    if arguments.keep && !interrupted.is_set() {
+    let good = teller.play(&client, invocation.page)?;
+    if (invocation.arguments.keep || invocation.page) && !interrupted.is_set() {
         teller.explain(links)?;
         while !interrupted.is_set() {
             teller.show_change();
@@ -64,7 +71,20 @@ impl Teller<'_> {
         self.say(&format!("{GOOD}{text}{GOOD:#}"));
     }
 
-    fn play(&mut self, client: &Client) -> io::Result<bool> {
+    /// Starts the web UI, and leaves time to look at the healthy cluster.
+    fn open_web_ui(&mut self) -> io::Result<()> {
+        let web_ui = WebUi::start(&self.cluster)?;
+        self.say_good(&format!("The web UI is at {}", web_ui.address));
+        if let Err(error) = web_ui.open_in_browser() {
+            self.say(&format!("Open that address in a browser ({error})."));
+        }
+        self.web_ui = Some(web_ui);
+        self.say(&format!("A node will be killed in {} seconds.", TIME_TO_LOOK.as_secs()));
+        self.pause(TIME_TO_LOOK);
+        Ok(())
+    }
+
+    fn play(&mut self, client: &Client, with_web_ui: bool) -> io::Result<bool> {
         let count = self.cluster.nodes.len();
         self.say(&format!("Starting {count} nodes."));
         for index in 0..count {
@@ -78,7 +98,11 @@ impl Teller<'_> {
         }
         self.say_good("All nodes are online and all resources are started. The service answers.");
         self.show_change();
-        self.pause(Duration::from_millis(1500));
+        if with_web_ui {
+            self.open_web_ui()?;
+        } else {
+            self.pause(Duration::from_millis(1500));
+        }
         let answers = client.answers();
         let Some(victim) =
             answers.last().map(|who| who.split(' ').next().unwrap_or(who).to_owned())
@@ -232,6 +256,9 @@ impl Teller<'_> {
             if let Some(leader) = node.process_group() {
                 println!("    kill -9 -- -{leader:<22} # {} dies", node.name);
             }
+        }
+        if let Some(web_ui) = &self.web_ui {
+            println!("  The web UI, as node1 sees the cluster: {}", web_ui.address);
         }
         println!("  Logs and configuration: {}", self.cluster.directory.display());
         Ok(())

@@ -90,6 +90,7 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
         "page" => (USUAL, &[STATE, INPUTS], &[]),
         "demo" => (USUAL, &[("$TMPDIR", "Holds the temporary directory with the nodes' files.")], &[
             ("Watch a failover, and keep the cluster running afterwards", "demo --keep"),
+            ("Watch it in the web UI", "demo --page"),
         ]),
         "ring" => (&[SUCCESS, FAILURE, ("2", "For status, there is no quorum; or the command line is invalid.")],
             &[CONF, STATE], &[
