@@ -12,7 +12,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut cib = Document::parse_bytes(&std::fs::read(&path)?)?;
     schema::upgrade(&mut cib)?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
-    let board = Arc::new(Board::new(&path));
+    let board = Arc::new(Board::of_file(&path));
     board.show(cib, DateTime::from_epoch(i64::try_from(now)?, 0));
     let server = Server::bind(address.parse()?, Access::default(), board)?;
     println!("http://{}/", server.address());

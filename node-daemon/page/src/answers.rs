@@ -4,6 +4,11 @@
 //! |---|---|
 //! | `/` | the web UI |
 //! | `/api/state` | the cluster state that the web UI shows |
+//! | `/api/health` | the assessment of `status --json` |
+//! | `/api/incidents` | the latest incidents with their timelines; `?id=ID` limits them to a resource or node |
+//! | `/api/steps` | the actions of the next transition in order; with `POST`, of those that follow changes |
+//! | `/api/survival` | the outcome of node failures, calculated in slices; with `POST`, after changes |
+//! | `/api/drill` | the result of the last drill |
 //! | `/api/advice` | warnings about configuration that will not work as intended |
 //! | `/api/events` | a line for each change, as server-sent events |
 //! | `/api/why?id=ID` | an explanation of the state of a resource or node |
@@ -11,24 +16,26 @@
 //! | `POST /api/what-if` | the simulated outcome of changes: `{"changes": [...]}` |
 //! | `POST /api/survey` | the simulated outcome of every single and double node failure, after changes |
 //! | `POST /api/export` | the CIB with the changes applied; secrets are masked |
+//! | `POST /api/policy` | the same configuration as a TOML policy file |
 //! | `/health/RESOURCE` | 200 if this node runs the resource and has quorum, else 503 |
 //! | `/metrics` | the state as OpenMetrics |
 //! | `/api/transitions` | the scheduler inputs of an incident; `?transition=N` on the paths above selects one, from 1 |
 
 use crate::board::{Board, Seen};
+use crate::cache::Cache;
 use crate::change::Change;
 use crate::http::{Request, Response};
 use crate::incident::{Incident, Step};
 use crate::secrets::mask;
-use crate::{metrics, whatif, why};
+use crate::survival::Surveys;
+use crate::timeline::Timelines;
+use crate::{assets, health, metrics, policy, steps, whatif, why};
 use cib_model::Document;
+use cluster_health::Assessment;
 use policy_engine::explain::advice::advise;
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, Mutex, PoisonError};
 
-const PAGE: &str = include_str!("assets/page.html");
-const STYLE: &str = include_str!("assets/page.css");
-const SCRIPT: &str = include_str!("assets/page.js");
 const JSON: &str = "application/json";
 
 /// A question about a changed cluster.
@@ -45,10 +52,13 @@ struct Question {
 #[derive(Serialize)]
 struct State<'s> {
     title: &'s str,
+    source: &'static str,
     number: u64,
     #[serde(flatten)]
     contact: &'s crate::Contact,
     cluster: Option<&'s crate::picture::Picture>,
+    #[serde(flatten)]
+    annex: Option<&'s crate::picture::Annex>,
     #[serde(skip_serializing_if = "Option::is_none")]
     transition: Option<Step>,
 }
@@ -60,12 +70,16 @@ pub struct Answers {
     board: Arc<Board>,
     /// Held while a question is calculated: one at a time leaves the machine to others.
     calculation: Mutex<()>,
+    health: Cache<Assessment>,
+    timelines: Timelines,
+    surveys: Surveys,
 }
 
 impl Answers {
     /// Creates a handler that serves this state cache.
     pub fn new(board: Arc<Board>) -> Answers {
-        Answers { board, calculation: Mutex::new(()) }
+        let (calculation, health, timelines, surveys) = Default::default();
+        Answers { board, calculation, health, timelines, surveys }
     }
 
     /// The state cache that this handler serves.
@@ -75,27 +89,32 @@ impl Answers {
 
     /// Answers a request.
     pub fn answer(&self, request: &Request) -> Response {
-        let is_post = request.method == "POST";
-        match request.path.as_str() {
-            "/" if !is_post => page(self.board.incident().map_or("cluster", |_| "incident")),
-            "/api/state" if !is_post => self.state(request).unwrap_or_else(|refusal| refusal),
-            "/api/transitions" if !is_post => {
-                json(&self.board.incident().map(Incident::inputs).unwrap_or_default())
+        let read: fn(&Answers, &Request) -> Result<Response, Response> = match &*request.path {
+            "/" => |answers, _| Ok(assets::page(answers.board.source())),
+            "/api/state" => Answers::state,
+            "/api/health" => Answers::health,
+            "/api/incidents" => Answers::incidents,
+            "/api/drill" => |answers, _| Ok(json(&answers.board.drill())),
+            "/api/transitions" => |answers, _| {
+                Ok(json(&answers.board.incident().map(Incident::inputs).unwrap_or_default()))
+            },
+            "/metrics" => {
+                |answers, _| Ok(Response::new(metrics::MEDIA_TYPE, metrics::scrape(&answers.board)))
             }
-            "/metrics" if !is_post => {
-                Response::new(metrics::MEDIA_TYPE, metrics::scrape(&self.board))
-            }
-            "/api/advice" | "/api/why" | "/api/what-if" | "/api/survey" | "/api/export" => {
-                self.question(request).unwrap_or_else(|refusal| refusal)
-            }
-            "/" | "/api/state" | "/api/transitions" | "/metrics" => {
-                Response::error(405, "method not allowed; use GET")
+            "/api/survival" => return self.survival(request).unwrap_or_else(|refusal| refusal),
+            "/api/advice" | "/api/why" | "/api/steps" | "/api/what-if" | "/api/survey"
+            | "/api/export" | "/api/policy" => {
+                return self.question(request).unwrap_or_else(|refusal| refusal);
             }
             path if path.starts_with(crate::load_balancer::PREFIX) => {
-                crate::load_balancer::answer(&self.board, request)
+                return crate::load_balancer::answer(&self.board, request);
             }
-            _ => Response::error(404, "path not found"),
+            _ => return Response::error(404, "path not found"),
+        };
+        if request.method == "POST" {
+            return Response::error(405, "method not allowed; use GET");
         }
+        read(self, request).unwrap_or_else(|refusal| refusal)
     }
 
     fn state(&self, request: &Request) -> Result<Response, Response> {
@@ -109,11 +128,33 @@ impl Answers {
         }
         Ok(json(&State {
             title: self.board.title(),
+            source: self.board.source(),
             number: glance.number,
             contact: &glance.contact,
             cluster: glance.seen.as_ref().map(|seen| &seen.picture),
+            annex: glance.seen.as_ref().map(|seen| &seen.annex),
             transition,
         }))
+    }
+
+    fn health(&self, request: &Request) -> Result<Response, Response> {
+        match health::of_node(&self.board, &self.health) {
+            Some(assessment) => Ok(json(&*assessment)),
+            None => Ok(json(health::of_cib(&*self.seen(request)?))),
+        }
+    }
+
+    fn incidents(&self, request: &Request) -> Result<Response, Response> {
+        let timelines = self.timelines.latest(&self.board, request.parameter("id"));
+        timelines.map(|timelines| json(&timelines)).map_err(|reason| Response::error(503, &reason))
+    }
+
+    /// A survey has a lock of its own, so that other questions need not wait for it.
+    fn survival(&self, request: &Request) -> Result<Response, Response> {
+        let changes = Question::of(request)?.changes;
+        let begun_at = request.parameter("number").and_then(|number| number.parse().ok());
+        let survival = self.surveys.advance(self.seen(request)?, changes, begun_at);
+        survival.map(|survival| json(&survival)).map_err(refused)
     }
 
     fn seen(&self, request: &Request) -> Result<Arc<Seen>, Response> {
@@ -125,23 +166,18 @@ impl Answers {
     }
 
     fn question(&self, request: &Request) -> Result<Response, Response> {
-        let question = if request.method == "POST" {
-            asked(request)?
-        } else {
-            Question { id: request.parameter("id").map(str::to_owned), changes: Vec::new() }
-        };
+        let question = Question::of(request)?;
         let seen = self.seen(request)?;
         let _turn = self.calculation.lock().unwrap_or_else(PoisonError::into_inner);
-        let refused = |error: whatif::WhatIfError| Response::error(422, &error.to_string());
         match request.path.as_str() {
             "/api/why" => {
                 let id = question.id.ok_or_else(|| Response::error(400, "the id is missing"))?;
                 let unknown =
                     || Response::error(404, &format!("no resource or node is called '{id}'"));
                 let answer = if question.changes.is_empty() {
-                    why::why(&seen, &id)
+                    why::detailed(&seen, &id)
                 } else {
-                    why::why(&whatif::after(&seen, &question.changes).map_err(refused)?, &id)
+                    why::detailed(&whatif::after(&seen, &question.changes).map_err(refused)?, &id)
                 };
                 answer.map(|answer| json(&answer)).ok_or_else(unknown)
             }
@@ -153,6 +189,9 @@ impl Answers {
                 let cib = cib.map_err(|error| unreadable(error.to_string()))?;
                 Ok(json(&advise(&cib, seen.now, &advised)))
             }
+            "/api/steps" => {
+                steps::of(&seen, &question.changes).map(|steps| json(&steps)).map_err(refused)
+            }
             _ if request.method != "POST" => {
                 Err(Response::error(405, "method not allowed; use POST"))
             }
@@ -162,6 +201,10 @@ impl Answers {
             "/api/survey" => whatif::survey(&seen.cib, seen.now, &question.changes)
                 .map(|failures| json(&failures))
                 .map_err(refused),
+            "/api/policy" => {
+                let text = policy::export(&seen.cib, &question.changes).map_err(unreadable)?;
+                Ok(download("application/toml", "what-if.toml", text))
+            }
             _ => export(&seen, &question.changes).map_err(refused),
         }
     }
@@ -180,13 +223,24 @@ fn unreadable(reason: String) -> Response {
     Response::error(422, &mask(&reason))
 }
 
-/// The question in a body. Pages of others can send a body only as another type without asking first.
-fn asked(request: &Request) -> Result<Question, Response> {
-    let media_type = request.header("content-type").unwrap_or_default();
-    if media_type.split(';').next().map(str::trim) != Some(JSON) {
-        return Err(Response::error(415, "the request body must be application/json"));
+fn refused(error: whatif::WhatIfError) -> Response {
+    Response::error(422, &error.to_string())
+}
+
+impl Question {
+    /// Other sites can send a body without a preflight request only under another media type.
+    fn of(request: &Request) -> Result<Question, Response> {
+        if request.method != "POST" {
+            let id = request.parameter("id").map(str::to_owned);
+            return Ok(Question { id, changes: Vec::new() });
+        }
+        let media_type = request.header("content-type").unwrap_or_default();
+        if media_type.split(';').next().map(str::trim) != Some(JSON) {
+            return Err(Response::error(415, "the request body must be application/json"));
+        }
+        let question = serde_json::from_slice(&request.body);
+        question.map_err(|error| Response::error(400, &error.to_string()))
     }
-    serde_json::from_slice(&request.body).map_err(|error| Response::error(400, &error.to_string()))
 }
 
 fn json(answer: &impl Serialize) -> Response {
@@ -198,30 +252,11 @@ fn json(answer: &impl Serialize) -> Response {
 
 fn export(seen: &Seen, changes: &[Change]) -> Result<Response, whatif::WhatIfError> {
     let (cib, _) = whatif::changed(&seen.cib, changes)?;
-    let mut response = Response::new("application/xml", mask(&cib.to_xml()));
-    response.headers.push(("Content-Disposition", "attachment; filename=\"cib.xml\"".to_owned()));
-    Ok(response)
+    Ok(download("application/xml", "cib.xml", mask(&cib.to_xml())))
 }
 
-/// The page with its style and script inside. Only these two may run: each page has its own mark for them.
-fn page(shows: &str) -> Response {
-    let mut random = [0_u8; 16];
-    if rustix::rand::getrandom(&mut random, rustix::rand::GetRandomFlags::empty())
-        != Ok(random.len())
-    {
-        return Response::error(503, "failed to get random numbers from the kernel");
-    }
-    let mark: String = random.iter().map(|byte| format!("{byte:02x}")).collect();
-    let page = PAGE
-        .replace("{shows}", shows)
-        .replace("{mark}", &mark)
-        .replace("{style}", STYLE)
-        .replace("{script}", SCRIPT);
-    let mut response = Response::new("text/html; charset=utf-8", page);
-    let policy = format!(
-        "default-src 'none'; style-src 'nonce-{mark}'; script-src 'nonce-{mark}'; connect-src 'self'; \
-         img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
-    );
-    response.headers.push(("Content-Security-Policy", policy));
+fn download(media_type: &'static str, name: &str, content: String) -> Response {
+    let mut response = Response::new(media_type, content);
+    response.headers.push(("Content-Disposition", format!("attachment; filename=\"{name}\"")));
     response
 }

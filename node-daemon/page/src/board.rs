@@ -2,9 +2,11 @@
 
 use crate::incident::Incident;
 use crate::metrics::Ring;
-use crate::picture::{Picture, is_masked};
+use crate::picture::{Annex, Picture, is_masked};
 use crate::secrets::mask;
 use cib_model::{DateTime, Document};
+use cluster_health::Assessment;
+use cluster_incident::exchange::Records;
 use policy_engine::{Options, Plan, plan};
 use serde::Serialize;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -39,13 +41,17 @@ pub struct Seen {
     pub now: DateTime,
     /// The view model that the web UI renders for this CIB snapshot.
     pub picture: Picture,
+    pub(crate) annex: Annex,
     explained: OnceLock<Plan>,
+    /// The health that this CIB alone shows.
+    pub(crate) assessed: OnceLock<Assessment>,
 }
 
 impl Seen {
     pub(crate) fn new(number: u64, cib: Document, now: DateTime) -> Seen {
-        let picture = Picture::of(&cib, now);
-        Seen { number, cib, now, picture, explained: OnceLock::new() }
+        let (picture, annex) = Picture::with_annex(&cib, now);
+        let (explained, assessed) = Default::default();
+        Seen { number, cib, now, picture, annex, explained, assessed }
     }
 
     /// The scheduler's result for this CIB snapshot, with the reasons for its decisions. Calculated on first use.
@@ -63,6 +69,9 @@ impl Seen {
 #[doc(alias = "StateCache")]
 pub struct Board {
     title: String,
+    is_file: bool,
+    pub(crate) assess: Option<Assess>,
+    pub(crate) records: Option<ReadRecords>,
     state: Mutex<State>,
     changed: Condvar,
     ring: Option<LookAtRing>,
@@ -73,6 +82,8 @@ pub struct Board {
 }
 
 type AskAgent = Box<dyn Fn(&str, &str) -> Option<u64> + Send + Sync>;
+type Assess = Box<dyn Fn(Option<Document>) -> Assessment + Send + Sync>;
+type ReadRecords = Box<dyn Fn() -> Result<Records, String> + Send + Sync>;
 type LookAtRing = Box<dyn Fn() -> Option<Ring> + Send + Sync>;
 
 #[derive(Debug)]
@@ -100,6 +111,9 @@ impl Board {
         let state = State { number: 0, contact: Contact::Waiting, seen: None };
         Board {
             title: title.to_owned(),
+            is_file: false,
+            assess: None,
+            records: None,
             state: Mutex::new(state),
             changed: Condvar::new(),
             ring: None,
@@ -108,6 +122,40 @@ impl Board {
             serves: None,
             drill: None,
         }
+    }
+
+    /// Creates an empty state cache for a CIB file of this name, which the web UI does not present as a live cluster.
+    pub fn of_file(name: &str) -> Board {
+        Board { is_file: true, ..Board::new(name) }
+    }
+
+    /// Where the state comes from: `live`, `file` or `report`.
+    pub(crate) fn source(&self) -> &'static str {
+        match (&self.incident, self.is_file) {
+            (Some(_), _) => "report",
+            (None, true) => "file",
+            (None, false) => "live",
+        }
+    }
+
+    /// Sets the function that assesses a live node. It gets the current CIB, if there is one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_assessment(
+        self,
+        assess: impl Fn(Option<Document>) -> Assessment + Send + Sync + 'static,
+    ) -> Board {
+        Board { assess: Some(Box::new(assess)), ..self }
+    }
+
+    /// Sets the function that reads the nodes' records of events.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_records(
+        self,
+        read: impl Fn() -> Result<Records, String> + Send + Sync + 'static,
+    ) -> Board {
+        Board { records: Some(Box::new(read)), ..self }
     }
 
     /// Sets the function that supplies ring and quorum state for the corosync metrics. It is called for each scrape.

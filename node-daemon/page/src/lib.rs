@@ -1,4 +1,4 @@
-//! A read-only web UI for a cluster: it shows where resources run, explains why, and simulates changes.
+//! A read-only web UI for a cluster: it shows its health and where resources run, explains why, and simulates changes.
 //!
 //! The caller updates a [`Board`] (the state cache) whenever the CIB changes; a [`Server`] answers browsers and API
 //! clients from it. Nothing here can change a cluster: what-if simulations run on copies.
@@ -34,7 +34,19 @@ pub mod change;
 
 pub mod whatif;
 
+mod steps;
+
+mod survival;
+
+mod policy;
+
 pub mod incident;
+
+mod health;
+
+mod timeline;
+
+mod cache;
 
 pub mod metrics;
 
@@ -47,6 +59,8 @@ pub mod credentials;
 pub mod access;
 
 pub mod http;
+
+mod assets;
 
 pub mod answers;
 

@@ -116,24 +116,65 @@ pub struct Finding {
     pub text: String,
 }
 
+/// The rest of the view model; [`Picture`] is released and cannot gain fields.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct Annex {
+    /// The resource that launches each guest node, by node name.
+    guests: BTreeMap<String, String>,
+    /// The ids of the parts of each replica, by bundle.
+    pub replicas: BTreeMap<String, Vec<Vec<String>>>,
+    /// `crm_report` has masked the passwords.
+    masked: bool,
+    /// The online nodes have different feature sets.
+    mixed_version: bool,
+}
+
+impl Annex {
+    fn of(status: &Monitored, masked: bool) -> Annex {
+        let guest = |node: &NodeStatus| Some((node.name.clone(), node.id_as_resource.clone()?));
+        let ids = |parts: &Vec<ResourceStatus>| parts.iter().map(|part| Row::of(part).id).collect();
+        let bundles = status.snapshot.resources.iter().filter_map(|resource| match resource {
+            ResourceStatus::Bundle { facts, replicas, .. } => {
+                Some((facts.id.clone(), replicas.iter().map(ids).collect()))
+            }
+            _ => None,
+        });
+        Annex {
+            guests: status.snapshot.nodes.iter().filter_map(guest).collect(),
+            replicas: bundles.collect(),
+            masked,
+            mixed_version: status.facts.mixed_version,
+        }
+    }
+}
+
 impl Picture {
     /// Builds the view model from a CIB of the current schema.
     pub fn of(cib: &Document, now: DateTime) -> Picture {
+        Picture::with_annex(cib, now).0
+    }
+
+    pub(crate) fn with_annex(cib: &Document, now: DateTime) -> (Picture, Annex) {
         let sanitized = is_masked(cib);
         let options = Options { sanitized, ..Options::default() };
-        let mut picture = Picture::before(cib, now, plan(cib, now, &options).summary);
+        let status = monitor(cib, now, &Display::monitor());
+        let annex = Annex::of(&status, sanitized);
+        let mut picture = Picture::of_status(cib, status, plan(cib, now, &options).summary);
         if sanitized {
             let notice =
                 "passwords are masked: a restart for a changed definition may come from that alone";
             picture.notices.push(notice.to_owned());
         }
-        picture
+        (picture, annex)
     }
 
     /// Like [`Picture::of`], but with a next transition that is already known.
     pub fn before(cib: &Document, now: DateTime, next: Summary) -> Picture {
-        let Monitored { facts, snapshot, details, messages, .. } =
-            monitor(cib, now, &Display::monitor());
+        Picture::of_status(cib, monitor(cib, now, &Display::monitor()), next)
+    }
+
+    fn of_status(cib: &Document, status: Monitored, next: Summary) -> Picture {
+        let Monitored { facts, snapshot, details, messages, .. } = status;
         let notices = [
             (
                 facts.maintenance_mode,

@@ -17,6 +17,11 @@ pub(crate) fn mask(text: &str) -> String {
     mask_with(text, &|_| false)
 }
 
+/// Masks a sentence. Its first word may be an id such as `secret-store:0`, which does not start a `name: value` line.
+pub(crate) fn mask_sentence(text: &str) -> String {
+    mask(&format!("- {text}")).split_off(2)
+}
+
 /// The value of an option or attribute, as it may be shown.
 pub(crate) fn mask_value(name: &str, value: &str) -> String {
     if is_secret_name(name) { MASK.to_owned() } else { mask(value) }

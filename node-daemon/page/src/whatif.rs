@@ -7,7 +7,7 @@ use cib_model::{DateTime, Document, schema, validate};
 use policy_engine::report::summary::Summary;
 
 use policy_engine::simulate::{Bounds, Ending, Event, Place, simulate_in};
-use policy_engine::survey::{Outcome, Survey, Surveyor};
+use policy_engine::survey::{Depth, Outcome, Survey, Surveyor};
 use serde::Serialize;
 use std::num::NonZero;
 use std::sync::Mutex;
@@ -18,7 +18,7 @@ use std::thread;
 pub const MOST_CHANGES: usize = 64;
 
 /// A simulation ends there: what has not come to rest by then is told as such.
-const BOUNDS: Bounds = Bounds { transitions: 16, actions: 200_000 };
+pub(crate) const BOUNDS: Bounds = Bounds { transitions: 16, actions: 200_000 };
 
 /// The maximum number of failure scenarios that one simulation of all single and double node failures may have.
 pub const MOST_FAILURES: usize = 5_000;
@@ -149,7 +149,10 @@ pub fn after(seen: &Seen, changes: &[Change]) -> Result<Seen, WhatIfError> {
 }
 
 /// The changed copy and all events, the loss of quorum first if it comes with them.
-fn settled(seen: &Seen, changes: &[Change]) -> Result<(Document, Vec<Event>), WhatIfError> {
+pub(crate) fn settled(
+    seen: &Seen,
+    changes: &[Change],
+) -> Result<(Document, Vec<Event>), WhatIfError> {
     let (cib, mut events) = changed(&seen.cib, changes)?;
     if loses_quorum(&seen.picture, &events) {
         events.insert(0, Event::Quorum(false));
@@ -172,7 +175,7 @@ fn loses_quorum(picture: &Picture, events: &[Event]) -> bool {
 }
 
 /// How a simulation ended, in words.
-fn ending(ending: &Ending) -> String {
+pub(crate) fn ending(ending: &Ending) -> String {
     match ending {
         Ending::Stable => "the cluster reaches a stable state".to_owned(),
         Ending::Loop { length, .. } => {
@@ -222,6 +225,16 @@ impl Failure {
     }
 }
 
+/// Prepares a survey of node failures that starts where the events leave the cluster.
+pub(crate) fn surveyor(
+    (cib, events): (Document, Vec<Event>),
+    now: DateTime,
+    nodes: Depth,
+) -> Surveyor {
+    let start = simulate_in(cib, &events, now, &BOUNDS).cib;
+    Surveyor::prepare(&start, now, &Survey { nodes, bounds: BOUNDS, ..Survey::default() })
+}
+
 /// Simulates the failure of every node and of every pair of nodes, after applying these changes.
 ///
 /// # Errors
@@ -231,9 +244,7 @@ pub fn survey(
     now: DateTime,
     changes: &[Change],
 ) -> Result<Vec<Failure>, WhatIfError> {
-    let (cib, events) = changed(cib, changes)?;
-    let start = simulate_in(cib, &events, now, &BOUNDS).cib;
-    let surveyor = Surveyor::prepare(&start, now, &Survey { bounds: BOUNDS, ..Survey::default() });
+    let surveyor = surveyor(changed(cib, changes)?, now, Depth::Pairs);
     let scenarios = surveyor.scenarios();
     if scenarios.len() > MOST_FAILURES {
         return Err(WhatIfError::TooManyFailures(scenarios.len()));

@@ -3,7 +3,9 @@
 use crate::board::Seen;
 use crate::change::command;
 use crate::picture::{Column, Row};
+use crate::secrets::{mask_sentence, mask_value};
 use policy_engine::explain::{Contribution, NodeStory, Placement};
+use policy_engine::report::profile::{Graph, Primitive, profile};
 use serde::Serialize;
 
 /// Resources that are told in one answer: a clone has an instance for each node.
@@ -96,6 +98,32 @@ pub fn why(seen: &Seen, id: &str) -> Option<Why> {
         Some(node) => Some(of_node(seen, node)),
         None => of_resource(seen, id),
     }
+}
+
+/// A [`Why`] with the fields that the released type cannot gain.
+#[derive(Debug, Serialize)]
+pub(crate) struct Detailed {
+    #[serde(flatten)]
+    why: Why,
+    /// The scheduler's deciding reason, in one sentence; none for a node.
+    reason: Option<String>,
+    primitives: Vec<Primitive>,
+    graph: Option<Graph>,
+}
+
+pub(crate) fn detailed(seen: &Seen, id: &str) -> Option<Detailed> {
+    let why = why(seen, id)?;
+    if why.kind == "node" {
+        return Some(Detailed { why, reason: None, primitives: Vec::new(), graph: None });
+    }
+    let reason = seen.explained().record.as_ref().and_then(|record| record.reason(id));
+    let profile = profile(&seen.cib, seen.now, id);
+    let (primitives, graph) = profile.map(|profile| (profile.primitives, profile.graph)).unzip();
+    let mut primitives = primitives.unwrap_or_default();
+    for (name, value) in primitives.iter_mut().flat_map(|primitive| &mut primitive.parameters) {
+        *value = mask_value(name, value);
+    }
+    Some(Detailed { why, reason: reason.map(mask_sentence), primitives, graph })
 }
 
 fn of_node(seen: &Seen, node: &Column) -> Why {

@@ -1,6 +1,8 @@
 //! What the server answers, and what it refuses.
 
 mod clusters;
+#[path = "requests/dashboard.rs"]
+mod dashboard;
 
 use cluster_page::access::{Access, AccessError, Refusal};
 use cluster_page::board::Board;
@@ -50,7 +52,7 @@ fn the_page_needs_nothing_else_and_tells_the_state() {
     let address = serve(board(), Access::default());
     let (status, page) = get(address, "/");
     assert_eq!(status, 200);
-    for outside in ["src=", "@import", "url(", "http:", "https:", "{mark}", "{style}", "{script}"] {
+    for outside in ["src=", "@import url", "url(", "https:", "{nonce}", "{style}", "{modules}"] {
         assert!(!page.contains(outside), "{outside}");
     }
     let (_, state) = get(address, "/api/state");
@@ -115,7 +117,7 @@ fn what_if_shows_the_end_and_changes_nothing() {
     assert!(commands[0].contains("score=\"-INFINITY\""), "{commands:?}");
     assert_eq!(commands[1], "crm_attribute --node bert --name standby --update on");
     assert!(answer["moved"].to_string().contains("cleo"), "{answer}");
-    let export = ask_for_text(address, &configured);
+    let export = ask_for_text(address, "/api/export", &configured);
     assert!(export.contains("no-quorum-policy") && export.contains("target-role"), "{export}");
 
     let (_, failures) = ask(address, "/api/survey", &json!({"changes": []}));
@@ -123,10 +125,10 @@ fn what_if_shows_the_end_and_changes_nothing() {
     assert_eq!(get(address, "/api/state"), before, "the cluster is as it was");
 }
 
-fn ask_for_text(address: SocketAddr, question: &Value) -> String {
+fn ask_for_text(address: SocketAddr, path: &str, question: &Value) -> String {
     let body = question.to_string();
     let head = format!(
-        "POST /api/export HTTP/1.1\r\nHost: {address}\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n",
+        "POST {path} HTTP/1.1\r\nHost: {address}\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n",
         body.len()
     );
     exchange(address, &(head + &body)).1
@@ -215,7 +217,7 @@ fn names_are_data_whatever_they_contain() {
     board.show(cluster(&[(hostile, String::new())], &primitive(hostile), ""), now());
     let address = serve(board, Access::default());
     let (_, page) = get(address, "/");
-    assert!(!page.contains("alert"), "the page itself has no names in it");
+    assert!(!page.contains("alert(1)"), "the page itself has no names in it");
     let (_, state) = get(address, "/api/state");
     let state: Value = serde_json::from_str(&state).expect("JSON");
     assert_eq!(state["cluster"]["nodes"][0]["name"], "</script><img src=x onerror=alert(1)>");
@@ -386,14 +388,16 @@ fn no_answer_has_a_secret() {
     let address = serve(board, Access::default());
     let changes = json!({"changes": [{"change": "node-fails", "node": "bert"}]});
     let masked = [
-        ask_for_text(address, &changes),
+        ask_for_text(address, "/api/export", &changes),
         get(address, "/api/state").1,
         get(address, "/api/why?id=web").1,
+        get(address, "/api/why?id=fence").1,
+        get(address, "/api/health").1,
         get(address, "/metrics").1,
         ask(address, "/api/what-if", &changes).1.to_string(),
     ];
-    let others =
-        [get(address, "/api/advice").1, ask(address, "/api/survey", &changes).1.to_string()];
+    let others = ["/api/advice", "/api/survey", "/api/survival", "/api/steps", "/api/policy"]
+        .map(|path| ask_for_text(address, path, &changes));
     for answer in &masked {
         assert!(answer.contains("****"), "{answer}");
     }

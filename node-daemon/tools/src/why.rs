@@ -66,7 +66,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
     }
 }
 
-fn read_cluster(state: &Path) -> io::Result<Records> {
+pub(crate) fn read_cluster(state: &Path) -> io::Result<Records> {
     let error = match query(state) {
         Ok(records) => return Ok(records),
         Err(error) => error,

@@ -69,6 +69,9 @@ impl Browser {
         browser.session = session["sessionId"].as_str().map(str::to_owned);
         browser.order("Runtime.enable", json!({}));
         browser.order("Log.enable", json!({}));
+        browser.order("Emulation.setTimezoneOverride", json!({"timezoneId": "UTC"}));
+        browser.order("Emulation.setScrollbarsHidden", json!({"hidden": true}));
+        browser.order("Emulation.setFocusEmulationEnabled", json!({"enabled": true}));
         browser
     }
 
@@ -98,13 +101,16 @@ impl Browser {
         }
     }
 
+    /// Loads a new document, even if only the fragment differs.
     pub fn open(&mut self, address: &str) {
+        self.order("Page.navigate", json!({"url": "about:blank"}));
+        self.wait_for("location.href === 'about:blank'");
         self.order("Page.navigate", json!({"url": address}));
     }
 
     /// The value of an expression in the page.
     pub fn evaluate(&mut self, expression: &str) -> Value {
-        let asked = json!({"expression": expression, "returnByValue": true});
+        let asked = json!({"expression": expression, "returnByValue": true, "awaitPromise": true});
         let mut answer = self.order("Runtime.evaluate", asked);
         assert!(answer["exceptionDetails"].is_null(), "{expression}: {answer}");
         answer["result"]["value"].take()
@@ -117,8 +123,10 @@ impl Browser {
             "(() => {{ try {{ return Boolean({expression}); }} catch {{ return false; }} }})()"
         );
         while self.evaluate(&guarded) != json!(true) {
-            let errors = &self.errors;
-            assert!(Instant::now() < until, "never: {expression}; errors: {errors:?}");
+            if Instant::now() > until {
+                let text = self.evaluate("document.body.innerText.slice(0, 3000)");
+                panic!("never: {expression}; errors: {:?}; text: {text}", self.errors);
+            }
             thread::sleep(Duration::from_millis(5));
         }
     }
@@ -126,8 +134,11 @@ impl Browser {
     /// Presses a key where the focus is.
     pub fn press(&mut self, key: &str) {
         let mut event = json!({"type": "keyDown", "key": key});
-        if key.len() == 1 {
-            event["text"] = json!(key);
+        match key {
+            "Tab" => event["windowsVirtualKeyCode"] = json!(9),
+            "Enter" => event["text"] = json!("\r"),
+            _ if key.len() == 1 => event["text"] = json!(key),
+            _ => {}
         }
         self.order("Input.dispatchKeyEvent", event);
         self.order("Input.dispatchKeyEvent", json!({"type": "keyUp", "key": key}));
@@ -141,10 +152,16 @@ impl Browser {
         self.order("Emulation.setEmulatedMedia", feature);
     }
 
+    /// Has downloads saved in a directory.
+    pub fn download_to(&mut self, directory: &std::path::Path) {
+        self.order(
+            "Page.setDownloadBehavior",
+            json!({"behavior": "allow", "downloadPath": directory}),
+        );
+    }
+
     /// What is to be seen, as PNG.
     pub fn picture(&mut self) -> Vec<u8> {
-        // Colours fade in.
-        thread::sleep(Duration::from_millis(500));
         let shot = self.order("Page.captureScreenshot", json!({"format": "png"}));
         decoded(shot["data"].as_str().expect("a picture"))
     }

@@ -1,8 +1,12 @@
 //! Clusters for the tests, shared by them.
 #![allow(dead_code, missing_docs)] // Each test uses a part of it.
 
+pub mod live;
+
 use cib_model::{DateTime, Document};
 use cluster_page::{Access, Board, Server};
+use cluster_policy::{Context, Policy};
+use policy_engine::simulate::{Bounds, Event, simulate};
 use std::fmt::Write;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -102,6 +106,23 @@ pub fn shop_with(found: u8) -> Document {
     ];
     let location = "<rsc_location id='web-likes-anna' rsc='web' node='anna' score='100'/>";
     cluster(&nodes, &(primitive("web") + &primitive("db")), location)
+}
+
+/// Three nodes with a promotable database, a group, constraints, and two secrets, both `xyzzy`.
+pub const STORE: &str = include_str!("store.toml");
+/// Three nodes with two bundles.
+pub const BUNDLES: &str = include_str!("bundles.toml");
+
+/// The cluster of a policy file, with everything started.
+pub fn at_rest(policy: &str) -> Document {
+    let policy = Policy::parse(policy.as_bytes()).expect("a valid policy");
+    policy.at_rest(&Context::at(now())).expect("a cluster")
+}
+
+/// A cluster that has lost a node, after so many transitions.
+pub fn without(cib: &Document, node: &str, transitions: usize) -> Document {
+    let bounds = Bounds { transitions, ..Bounds::default() };
+    Document::clone(&simulate(cib, &[Event::NodeFails(node.to_owned())], now(), &bounds).cib)
 }
 
 /// Serves a board on a free port of loopback until the test ends.

@@ -15,6 +15,7 @@ use cib_model::{DateTime, Document, acl};
 use clap::Args;
 use cluster_client::{Event, Status, Watch};
 use cluster_configuration::settings;
+use cluster_health::assess;
 use cluster_ipc::server::Authority;
 use cluster_page::access::AccessError;
 use cluster_page::credentials::read_token;
@@ -23,6 +24,7 @@ use cluster_page::{Access, Board, Contact, Server};
 use crate::crm_verify::advised_timeouts;
 use crate::simulate::{Voice, input};
 use crate::source::{USER_VARIABLE, now};
+use crate::status::live_facts_with;
 
 fn voice() -> Voice {
     Voice { tool: cluster_configuration::command_name!("page"), classic: false }
@@ -61,7 +63,10 @@ pub struct Arguments {
     /// Serve only /health/RESOURCE, for load balancers: to everybody, on any address, without a token
     #[arg(long, conflicts_with_all = ["cib", "token_file", "metrics_token_file"])]
     health_only: bool,
-    /// State directory of the node, for the metrics of its ring
+    /// The node's corosync.conf, or its directory, for the check that it is in effect
+    #[arg(long, value_name = "PATH", default_value = "/etc/corosync")]
+    config: PathBuf,
+    /// State directory of the node
     #[arg(long, value_name = "DIR", default_value_os_t = settings::default_state().to_owned())]
     state: PathBuf,
 }
@@ -91,7 +96,7 @@ fn serve(arguments: &Arguments) -> Result<(), String> {
             let board = board.with_health_check(serving::follow(arguments.state.clone())?);
             let board = board.with_drill(crate::drill::last_result(&arguments.state));
             // Only here are agents asked: a file from elsewhere must not choose programs to run.
-            let board = Arc::new(board.with_agents(advised_timeouts()));
+            let board = Arc::new(with_node(board, arguments).with_agents(advised_timeouts()));
             let shown = Arc::clone(&board);
             let watch =
                 crate::node::cluster(voice().tool).watch().map_err(|error| error.to_string())?;
@@ -108,12 +113,20 @@ fn serve(arguments: &Arguments) -> Result<(), String> {
     Ok(())
 }
 
+/// Adds the facts of `status` and the records of `why`.
+fn with_node(board: Board, arguments: &Arguments) -> Board {
+    let (state, config) = (arguments.state.clone(), arguments.config.clone());
+    let board = board.with_assessment(move |cib| assess(&live_facts_with(&state, &config, cib)));
+    let state = arguments.state.clone();
+    board.with_records(move || crate::why::read_cluster(&state).map_err(|error| error.to_string()))
+}
+
 fn open(path: &Path) -> Result<Arc<Board>, String> {
-    let board = Board::new(&path.file_name().unwrap_or(path.as_os_str()).to_string_lossy());
+    let board = Board::of_file(&path.file_name().unwrap_or(path.as_os_str()).to_string_lossy());
     let report =
         report::open(path).map_err(|error| format!("{}: {}", path.display(), input::cause(&error)));
-    if let Some(incident) = report? {
-        return Ok(Arc::new(board.with_incident(incident)));
+    if let Some(report::Report { incident, records }) = report? {
+        return Ok(Arc::new(board.with_incident(incident).with_records(move || records.clone())));
     }
     // What is wrong with a file is said at once.
     let time = changed_at(path);

@@ -1,5 +1,6 @@
-//! Finds the scheduler inputs in a `crm_report` archive or a directory and sorts them by time.
+//! Finds the scheduler inputs and the records of events in a `crm_report` archive or a directory.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt;
@@ -7,10 +8,12 @@ use std::path::{Path, PathBuf};
 
 use cib_model::Document;
 use cib_model::scalar::natural_cmp;
+use cluster_incident::exchange::{Record, Records};
+use cluster_incident::files;
 use cluster_page::incident::{Incident, Input};
 use rayon::prelude::*;
 
-use super::{archive, local_time, prepare};
+use super::{archive, local_time, prepare, voice};
 use crate::source;
 
 const MOST_INPUTS: usize = 50_000;
@@ -21,8 +24,15 @@ const DEEPEST: usize = 4;
 /// Bytes at the start of an input in which the `cib` tag is looked for.
 const HEAD: u64 = 8192;
 
-/// The incident in a folder or an archive; `None` for any other file.
-pub(super) fn open(path: &Path) -> io::Result<Option<Incident>> {
+pub(super) struct Report {
+    /// The scheduler inputs, sorted by time.
+    pub incident: Incident,
+    /// The nodes' records of events, or why there are none.
+    pub records: Result<Records, String>,
+}
+
+/// The report in a folder or an archive; `None` for any other file.
+pub(super) fn open(path: &Path) -> io::Result<Option<Report>> {
     let mut found = Found::default();
     if path.is_dir() {
         found.search(path, PathBuf::new())?;
@@ -31,7 +41,7 @@ pub(super) fn open(path: &Path) -> io::Result<Option<Incident>> {
     {
         return Ok(None);
     }
-    let mut files = found.files;
+    let (mut files, records) = (found.files, records(&found.events));
     // A report of a quiet time has the nodes' CIBs alone.
     if files.iter().any(|file| is_input(file.name.as_ref())) {
         files.retain(|file| is_input(file.name.as_ref()));
@@ -47,12 +57,35 @@ pub(super) fn open(path: &Path) -> io::Result<Option<Incident>> {
         name: file.name.clone(),
         time: local_time(file.time).unwrap_or_else(source::now),
     };
-    Ok(Some(Incident::new(files.iter().map(input).collect(), move |index| {
+    let incident = Incident::new(files.iter().map(input).collect(), move |index| {
         prepare(
             source::decompressed(files[index].bytes.clone())
                 .map_err(|error| source::cause(&error))?,
         )
-    })))
+    });
+    Ok(Some(Report { incident, records }))
+}
+
+fn records(events: &BTreeMap<PathBuf, Vec<u8>>) -> Result<Records, String> {
+    let open =
+        |path: &Path| events.get(path).map(Vec::as_slice).ok_or(io::ErrorKind::NotFound.into());
+    let directories: BTreeSet<&Path> = events.keys().filter_map(|path| path.parent()).collect();
+    let records = directories.into_iter().filter_map(|directory| {
+        let (streams, errors) = files::read_with(directory, open);
+        errors.iter().for_each(|error| eprintln!("{}: {error}", voice().tool));
+        Record::from_stored(&streams)
+    });
+    let records: Vec<Record> = records.collect();
+    if records.is_empty() {
+        return Err(
+            "this report has no records of events, which only `understudy report` collects".into(),
+        );
+    }
+    Ok(Records::from_stored(records))
+}
+
+fn is_record(path: &Path) -> bool {
+    path.parent().is_some_and(|directory| directory.ends_with(files::DIRECTORY))
 }
 
 fn is_input(path: &Path) -> bool {
@@ -63,12 +96,13 @@ fn is_input(path: &Path) -> bool {
 }
 
 fn is_wanted(path: &Path) -> bool {
-    is_input(path) || path.ends_with("cib.xml")
+    is_input(path) || is_record(path) || path.ends_with("cib.xml")
 }
 
 #[derive(Default)]
 struct Found {
     files: Vec<Stored>,
+    events: BTreeMap<PathBuf, Vec<u8>>,
     bytes: usize,
 }
 
@@ -96,14 +130,18 @@ impl Found {
         let (name, mut bytes) = (name.display().to_string(), Vec::new());
         content.take((MOST_BYTES - self.bytes) as u64).read_to_end(&mut bytes)?;
         self.bytes += name.len() + bytes.len();
-        if self.bytes > MOST_BYTES || self.files.len() == MOST_INPUTS {
+        if self.bytes > MOST_BYTES || self.files.len() + self.events.len() == MOST_INPUTS {
             let most = MOST_BYTES >> 20;
             return Err(io::Error::other(format!(
                 "it has more than {MOST_INPUTS} inputs or {most} MiB of them; use a report that covers a shorter period"
             )));
         }
         bytes.shrink_to_fit();
-        self.files.push(Stored { name, time, version: [None; 3], bytes });
+        if is_record(name.as_ref()) {
+            self.events.insert(name.into(), bytes);
+        } else {
+            self.files.push(Stored { name, time, version: [None; 3], bytes });
+        }
         Ok(())
     }
 }
@@ -143,6 +181,9 @@ impl Stored {
 mod tests {
     use std::process::Command;
 
+    use cluster_incident::event::{Entry, Event};
+    use cluster_incident::format;
+
     use super::*;
 
     fn bzip2(bytes: &[u8]) -> Vec<u8> {
@@ -161,6 +202,12 @@ mod tests {
         bzip2(text.as_bytes())
     }
 
+    fn record(node: &str) -> Vec<u8> {
+        let (node, position, event) = (node.to_owned(), Default::default(), Event::Stopped);
+        let entry = Entry { node, run: 1, serial: 1, position, uptime_ms: 0, wall_ms: 0, event };
+        (format::header() + &format::encode(&entry)).into_bytes()
+    }
+
     #[test]
     fn inputs_of_all_nodes_and_series_are_in_the_order_of_time() {
         let directory = tempfile::tempdir().unwrap();
@@ -173,6 +220,8 @@ mod tests {
             ("report/anna/pengine/pe-input-6.bz2", b"BZh9 damaged".to_vec()),
             ("report/anna/pengine/pe-input.last", b"7".to_vec()),
             ("report/anna/cib.xml", input(40, 4)),
+            ("report/anna/events/incidents", record("anna")),
+            ("report/bert/events/incidents.old", record("bert")),
         ];
         for (name, content) in &files {
             fs::create_dir_all(at(name).parent().unwrap()).unwrap();
@@ -185,7 +234,9 @@ mod tests {
         }
         fs::write(at("bzip2"), bzip2(&fs::read(at("plain")).unwrap())).unwrap();
         for form in ["", "plain", "gzip", "bzip2"] {
-            let incident = open(&at(form)).unwrap().unwrap();
+            let Report { incident, records } = open(&at(form)).unwrap().unwrap();
+            let records = records.unwrap().records;
+            assert!(records.iter().map(|record| &record.node).eq(["anna", "bert"]), "{form}");
             let names = incident.inputs().iter().map(|input| &input.name);
             assert!(
                 names.eq(files[..5].iter().map(|(name, _)| name)),

@@ -26,15 +26,19 @@ use crate::source;
 const CLIENT: &str = "status";
 
 pub(super) fn facts(arguments: &Arguments) -> Facts {
-    let nothing = Facts::of_cib(Probe::Skipped, source::now(), program::name());
     match arguments.file.clone().or_else(source::file) {
-        Some(path) => Facts { cib: cib_of_file(&path), ..nothing },
-        None => of_node(arguments, nothing),
+        Some(path) => Facts::of_cib(cib_of_file(&path), source::now(), program::name()),
+        None => of_node(arguments, None),
     }
 }
 
 /// The facts of the running node, whatever file the environment names.
 pub(crate) fn live_facts(state: &Path, config: &Path) -> Facts {
+    live_facts_with(state, config, None)
+}
+
+/// The same; the CIB is queried only if the caller has no current one.
+pub(crate) fn live_facts_with(state: &Path, config: &Path, cib: Option<Document>) -> Facts {
     let timeout = Duration::from_secs(8);
     let arguments = Arguments {
         file: None,
@@ -47,14 +51,16 @@ pub(crate) fn live_facts(state: &Path, config: &Path) -> Facts {
         config: config.to_owned(),
         state: state.to_owned(),
     };
-    of_node(&arguments, Facts::of_cib(Probe::Skipped, source::now(), program::name()))
+    of_node(&arguments, cib)
 }
 
-fn of_node(arguments: &Arguments, mut facts: Facts) -> Facts {
+fn of_node(arguments: &Arguments, cib: Option<Document>) -> Facts {
+    let mut facts = Facts::of_cib(Probe::Skipped, source::now(), program::name());
     let (state, timeout) = (arguments.state.clone(), arguments.timeout);
     let messaging = in_background(timeout, move || messaging(&state));
     if !arguments.messaging_only {
-        let (cib, fencing) = (in_background(timeout, live_cib), in_background(timeout, fencing));
+        let cib = in_background(timeout, || cib.map_or_else(live_cib, Probe::Known));
+        let fencing = in_background(timeout, fencing);
         (facts.cib, facts.fencing) = (cib(), fencing());
     }
     let (report, pid) = match messaging() {

@@ -15,7 +15,7 @@ use cluster_health::{Assessment, Health, assess};
 use crossterm::terminal::{self, Clear, ClearType};
 use crossterm::{cursor, queue};
 
-pub(crate) use self::collect::live_facts;
+pub(crate) use self::collect::{live_facts, live_facts_with};
 use self::screen::Size;
 
 /// Options of `status`.

@@ -1,0 +1,41 @@
+//! The assessment that `status` prints, with secrets masked.
+
+use crate::board::{Board, Contact, Seen};
+use crate::cache::Cache;
+use crate::secrets::{mask, mask_sentence};
+use cib_model::Document;
+use cluster_health::{Assessment, Facts, Probe, assess};
+use std::sync::Arc;
+
+/// The health of a live node; `None` if the board has only a CIB.
+pub(crate) fn of_node(board: &Board, cache: &Cache<Assessment>) -> Option<Arc<Assessment>> {
+    let (assess, glance) = (board.assess.as_ref()?, board.glance());
+    let current = glance.seen.filter(|_| glance.contact == Contact::Present);
+    let cib = || current.map(|seen| with_masked_reasons(&seen.cib));
+    Some(cache.get(glance.number, || masked(assess(cib()))))
+}
+
+/// The health that a CIB alone shows.
+pub(crate) fn of_cib(seen: &Seen) -> &Assessment {
+    seen.assessed.get_or_init(|| {
+        let cib = Probe::Known(with_masked_reasons(&seen.cib));
+        masked(assess(&Facts::of_cib(cib, seen.now, "understudy")))
+    })
+}
+
+/// Findings quote exit reasons within a sentence, where `password: x` would not be recognised.
+fn with_masked_reasons(cib: &Document) -> Document {
+    let mut copy = cib.clone();
+    let reasons = cib.elements().filter_map(|op| Some((op.id(), op.attribute("exit-reason")?)));
+    for (operation, reason) in reasons.filter(|(_, reason)| !reason.is_empty()) {
+        copy.set_attribute(operation, "exit-reason", &mask(reason));
+    }
+    copy
+}
+
+fn masked(mut assessment: Assessment) -> Assessment {
+    for finding in &mut assessment.findings {
+        finding.reason = mask_sentence(&finding.reason);
+    }
+    assessment
+}
