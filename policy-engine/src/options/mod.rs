@@ -31,6 +31,7 @@ pub(crate) const OPERATIONS: &[&str] = &[
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     Boolean,
+    BooleanOrPath,
     Duration,
     Integer,
     NonNegative,
@@ -47,6 +48,7 @@ impl Kind {
     pub fn name(self) -> &'static str {
         match self {
             Kind::Boolean => "boolean",
+            Kind::BooleanOrPath => "boolean or absolute path",
             Kind::Duration => "duration",
             Kind::Integer => "integer",
             Kind::NonNegative => "nonnegative_integer",
@@ -65,7 +67,7 @@ impl Kind {
         match self {
             Kind::Duration | Kind::Timeout => "time",
             Kind::NonNegative | Kind::Port | Kind::Score => "integer",
-            Kind::Version => "string",
+            Kind::BooleanOrPath | Kind::Version => "string",
             other => other.name(),
         }
     }
@@ -74,6 +76,7 @@ impl Kind {
     pub fn admits(self, text: &str) -> bool {
         match self {
             Kind::Boolean => parse_boolean(text).is_some(),
+            Kind::BooleanOrPath => parse_boolean(text).is_some() || text.starts_with('/'),
             Kind::Duration => parse_interval_ms(text).is_ok(),
             Kind::Timeout => parse_interval_ms(text.trim_start_matches('-')).is_ok(),
             Kind::Integer | Kind::Score => Score::parse(text).is_ok(),

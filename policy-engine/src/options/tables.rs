@@ -217,6 +217,9 @@ pub fn group() -> Vec<Described> {
 pub fn other_meta() -> Vec<Described> {
     let option = |name, kind, default, about| Described::new(Scheduler, name, kind, default, about);
     vec![
+        option("monitor-watch", Kind::BooleanOrPath, "true",
+            "Run the recurring monitor as soon as the resource's process, unit, address or mount disappears. A path \
+             names the pid file of the process to watch"),
         option("provides", Kind::Select(&["unfencing"]), "",
             "For a fence device: it must unfence a node before resources are probed or started there"),
         option("description", Kind::Text, "",

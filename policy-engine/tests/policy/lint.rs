@@ -98,6 +98,11 @@ fn each_mistake_is_one_finding() {
             "resource-stickiness?",
         ),
         (with_meta("is-managed", "flase"), "error[invalid-value] shop", "true or false"),
+        (
+            with_meta("monitor-watch", "run/shop.pid"),
+            "error[invalid-value] shop",
+            "an absolute path",
+        ),
         (with_meta("clone-max", "2"), "warning[ineffective-setting] shop", "not a clone"),
         (edited(&plain, "name=\"ip\"", "name=\"ipp\""), "error[unknown-parameter] vip", "ip?"),
         (

@@ -302,6 +302,34 @@ fn changed_parameters_restart_reload_or_reschedule() {
 }
 
 #[test]
+fn setting_monitor_watch_reschedules_only_the_monitor() {
+    let timeout = ("CRM_meta_timeout", "20000");
+    let watch = ("CRM_monitor_watch", "false");
+    for (parameters, wanted) in
+        [(&[timeout][..], &[Remedy::Reschedule][..]), (&[timeout, watch], &[])]
+    {
+        let digest = cib_text::digest::parameter_digest(parameters.iter().copied());
+        let operations = [
+            op("r", "start 0 1 0 0", &format!("op-digest='{EMPTY}'")),
+            op("r", "monitor 10000 2 0 0", &format!("op-digest='{digest}'")),
+        ];
+        let example = Example {
+            options: NO_FENCING,
+            resources: "<primitive id='r' class='ocf' provider='pacemaker' type='Dummy'>\
+                        <meta_attributes id='m'><nvpair id='w' name='monitor-watch' value='false'/>\
+                        </meta_attributes><operations><op id='o1' name='monitor' interval='10s'/>\
+                        </operations></primitive>",
+            histories: [("n1", recorded("r", &operations)), ("n2", String::new())],
+        };
+        example.read(|c| {
+            definition_changes::find(c);
+            let found: Vec<_> = c.redefinitions.iter().map(|found| found.remedy).collect();
+            assert_eq!(found, wanted);
+        });
+    }
+}
+
+#[test]
 fn a_resource_that_only_history_knows_is_to_be_stopped() {
     for (stop, score, managed) in
         [("true", Score::MINUS_INFINITY, true), ("false", Score::INFINITY, false)]

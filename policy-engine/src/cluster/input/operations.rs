@@ -7,6 +7,7 @@ use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Notes;
 use crate::model::task::Key;
 use cib_model::nvpair::NameValues;
+use std::borrow::Cow;
 
 impl<'d> Cluster<'d> {
     /// The first configured operation of that name and interval. A migration without definition of
@@ -36,6 +37,9 @@ impl<'d> Cluster<'d> {
     }
 
     /// Instance attributes of an operation's definition, evaluated for a node.
+    ///
+    /// A recurring monitor also gets the resource's `monitor-watch`. As a parameter it is part of the monitor's digest in
+    /// every release, so a change reschedules the monitor and leaves the resource running.
     pub fn operation_parameters(
         &self,
         resource: ResourceId,
@@ -54,6 +58,14 @@ impl<'d> Cluster<'d> {
                 &mut values,
                 notes,
             );
+        }
+        let r = self.resource(resource);
+        if name == "monitor"
+            && interval_ms > 0
+            && let Some(Cow::Borrowed(setting)) = r.meta.get("monitor-watch")
+            && !(r.flags.fence_device || r.flags.remote_connection)
+        {
+            values.insert_if_absent("CRM_monitor_watch", setting);
         }
         values
     }

@@ -125,6 +125,7 @@ impl Setting<'_> {
                 format!("one of {}{hint}", words.join(", "))
             }
             Kind::Boolean => "true or false".to_owned(),
+            Kind::BooleanOrPath => "true, false or an absolute path".to_owned(),
             Kind::Duration | Kind::Timeout => "a duration, such as 30s".to_owned(),
             Kind::Score => "a number or INFINITY".to_owned(),
             _ => "a number".to_owned(),

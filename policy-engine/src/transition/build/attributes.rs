@@ -101,6 +101,7 @@ fn is_plain(graph: &Graph<'_, '_>, r: ResourceId) -> bool {
         && res.launcher.is_none()
         && res.meta("remote-node").is_none()
         && res.meta("external-ip").is_none()
+        && res.meta("monitor-watch").is_none()
         && graph
             .cluster
             .definition(r)
@@ -471,5 +472,35 @@ mod tests {
         assert_eq!(timeouts, [Some("30000"), Some("30000"), Some("40000"), Some("30000")]);
         assert_eq!((a.get("x"), d.get("x")), (None, Some("1")));
         assert!(Arc::ptr_eq(&a.shared(), &b.shared()));
+    }
+
+    #[test]
+    fn only_the_recurring_monitor_of_a_resource_with_monitor_watch_gets_it() {
+        let primitive = |id: &str, meta: &str| {
+            format!(
+                "<primitive id='{id}' class='ocf' provider='p' type='t'>{meta}<operations>
+                 <op id='{id}-m' name='monitor' interval='10s'/></operations></primitive>"
+            )
+        };
+        let meta = "<meta_attributes id='m'><nvpair id='w' name='monitor-watch' value='/p'/></meta_attributes>";
+        let text = format!(
+            "<cib validate-with='pacemaker-4.0' have-quorum='1'><configuration><crm_config>
+             <cluster_property_set id='o'><nvpair id='f' name='fencing-enabled' value='false'/></cluster_property_set>
+             </crm_config><nodes><node id='1' uname='n1'/></nodes><resources>{}<group id='g'>{meta}{}</group>{}
+             </resources><constraints/></configuration><status><node_state id='1' uname='n1' in_ccm='true'
+             crmd='online' join='member' expected='member'/></status></cib>",
+            primitive("a", ""),
+            primitive("b", ""),
+            primitive("c", ""),
+        );
+        let document = Document::parse(&text).unwrap();
+        let plan = plan(&document, DateTime::from_epoch(1_790_000_000, 0), &Options::default());
+        let actions = plan.transition.synapses().iter().map(|step| &step.action);
+        let watched: Vec<_> = actions
+            .filter_map(|it| {
+                Some((&*it.head.operation_key, it.attributes.get("CRM_monitor_watch")?))
+            })
+            .collect();
+        assert_eq!(watched, [("b_monitor_10000", "/p")]);
     }
 }
