@@ -9,7 +9,8 @@
 //! with real processes, D-Bus and clocks in one `mio` loop, and [`driver::run_first`] raises that thread's scheduling
 //! priority so that results arrive promptly under load. [`invocation`] builds an agent's command line and environment,
 //! [`outcome`] interprets its exit status, and [`history`] builds the CIB history entries. [`protocol`] implements
-//! Pacemaker's executor protocol, and [`service`] serves its clients.
+//! Pacemaker's executor protocol, and [`service`] serves its clients. The driver also [watches](watch) running
+//! resources, and runs a monitor as soon as a process, unit, address or mount disappears.
 //!
 //! ```
 //! # #[cfg(feature = "driver")]
@@ -71,6 +72,7 @@ pub mod executor;
 pub mod invocation;
 pub mod outcome;
 pub mod systemd;
+pub mod watch;
 
 pub mod metadata;
 

@@ -109,6 +109,17 @@ impl Launcher {
     /// # Errors
     /// Fails if the process cannot be created, or the command cannot be executed as specified.
     pub fn launch(&mut self, command: &Command<'_>, limit: usize) -> io::Result<Process> {
+        self.launch_with_slack(command, limit, None)
+    }
+
+    /// Like [`launch`](Self::launch), and sets the timer slack of the process, which its descendants inherit.
+    #[doc(hidden)]
+    pub fn launch_with_slack(
+        &mut self,
+        command: &Command<'_>,
+        limit: usize,
+        timer_slack_ns: Option<u32>,
+    ) -> io::Result<Process> {
         let environment = environment(command)?;
         let mut arguments = vec![c_text(command.path)?];
         for argument in command.arguments {
@@ -126,10 +137,10 @@ impl Launcher {
             }
         }
         let path = arguments[0].clone();
-        let made = match self.make(&path, &arguments, &environment, command.user) {
+        let made = match self.make(&path, &arguments, &environment, command.user, timer_slack_ns) {
             Err(error) if command.shell && error.raw_os_error() == Some(libc::ENOEXEC) => {
                 arguments.insert(0, SHELL.into());
-                self.make(SHELL, &arguments, &environment, command.user)
+                self.make(SHELL, &arguments, &environment, command.user, timer_slack_ns)
             }
             other => other,
         };
@@ -146,6 +157,7 @@ impl Launcher {
         arguments: &[CString],
         environment: &[CString],
         user: Option<User>,
+        timer_slack_ns: Option<u32>,
     ) -> io::Result<(Pid, OwnedFd)> {
         let (arguments, environment) = (pointers(arguments), pointers(environment));
         let mut plan = Plan {
@@ -154,6 +166,7 @@ impl Launcher {
             environment: environment.as_ptr(),
             streams: self.places.each_ref().map(AsRawFd::as_raw_fd),
             user,
+            timer_slack_ns,
             error: 0,
         };
         let (pid, pidfd) = plan.carry_out(&mut self.stack)?;
@@ -214,6 +227,7 @@ struct Plan {
     environment: *const *const c_char,
     streams: [c_int; 3],
     user: Option<User>,
+    timer_slack_ns: Option<u32>,
     /// Why it could not become the agent; written by the child.
     error: c_int,
 }
@@ -280,6 +294,10 @@ impl Plan {
                 }
             }
             crate::scheduling::back_to_normal();
+            // A real-time thread has no timer slack, so this comes second.
+            if let Some(slack) = self.timer_slack_ns {
+                libc::prctl(libc::PR_SET_TIMERSLACK, libc::c_ulong::from(slack));
+            }
             libc::execve(self.path, self.arguments, self.environment);
             errno()
         }

@@ -7,12 +7,13 @@
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io;
 use std::os::unix::fs::FileExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal};
 use rustix::time::{ClockId, clock_gettime};
 
+use super::stat::{Stat, TICK_NS, all_pids};
 use crate::invocation::CommandLine;
 
 /// Slot: state, pid, boot clock (ns) before the start, length and bytes of path and argument.
@@ -21,8 +22,6 @@ const TEXT: usize = SLOT - 16;
 const EMPTY: u8 = 0;
 const INTENDED: u8 = 1;
 const STARTED: u8 = 2;
-/// A process record has its start time in clock ticks of 10 ms.
-const TICK_NS: u64 = 10_000_000;
 /// How long making a process may take.
 const SLACK_NS: u64 = 2_000_000_000;
 
@@ -170,7 +169,7 @@ impl Slot {
 
     /// A process that leads its group and started when the slot was written.
     fn started_then(&self, pid: u32) -> bool {
-        let Some((group, start_ns)) = stat(pid) else { return false };
+        let Some(Stat { group, start_ns, .. }) = Stat::of(pid) else { return false };
         group == pid
             && start_ns + TICK_NS >= self.before_ns
             && start_ns <= self.before_ns.saturating_add(SLACK_NS)
@@ -201,24 +200,6 @@ fn locks_within(file: &File, patience: Duration) -> bool {
 fn boot_ns() -> u64 {
     let now = clock_gettime(ClockId::Boottime);
     u64::try_from(now.tv_sec).unwrap_or(0) * 1_000_000_000 + u64::try_from(now.tv_nsec).unwrap_or(0)
-}
-
-fn all_pids() -> impl Iterator<Item = u32> {
-    let entries = std::fs::read_dir(PathBuf::from("/proc")).into_iter().flatten().flatten();
-    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
-}
-
-/// Process group and start time of a process that is not a zombie.
-fn stat(pid: u32) -> Option<(u32, u64)> {
-    let text = std::fs::read(format!("/proc/{pid}/stat")).ok()?;
-    // The name in parentheses may hold anything; the fields follow its last parenthesis.
-    let end = text.iter().rposition(|byte| *byte == b')')?;
-    let fields = std::str::from_utf8(&text[end + 1..]).ok()?;
-    let mut fields = fields.split_ascii_whitespace();
-    let state = fields.next()?;
-    let group = fields.nth(1)?.parse().ok()?;
-    let ticks: u64 = fields.nth(16)?.parse().ok()?;
-    (state != "Z").then_some((group, ticks * TICK_NS))
 }
 
 #[cfg(test)]

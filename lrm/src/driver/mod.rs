@@ -5,13 +5,16 @@
 //! [`Driver::timeout`], and then calls `turn` with a zero timeout. Only `turn` blocks, and no longer than requested.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
-#[cfg(feature = "dbus")]
 mod agent_log;
+#[cfg(feature = "dbus")]
 mod bus;
 mod discovery;
+mod early_monitors;
 mod journal;
 mod process;
 mod secrets;
+mod stat;
+mod watch;
 
 #[cfg(feature = "dbus")]
 use std::collections::BTreeMap;
@@ -35,6 +38,7 @@ pub use journal::Orphan;
 
 use self::journal::Journal;
 use self::process::{Processes, os_text};
+use self::watch::Sources;
 use crate::agent::{AgentSpec, Standard};
 use crate::executor::{
     Alert, CancelError, Config, Event, ExecuteError, Executor, FenceRequest, Input, Invocation,
@@ -44,6 +48,7 @@ use crate::invocation::CommandLine;
 use crate::metadata;
 use crate::operation::{Action, CallId, ClientId, Interval, Request, Resource, ResourceId};
 use crate::outcome::{ExecStatus, OcfExit, Outcome, ProcessEnd, StartError, StartErrorKind};
+use crate::watch::Watcher;
 
 /// Wakes the loop from another thread.
 const WAKE: Token = Token(usize::MAX);
@@ -118,6 +123,8 @@ pub struct Driver {
     ready: Events,
     executor: Executor,
     processes: Processes,
+    watcher: Watcher,
+    sources: Sources,
     #[cfg(feature = "dbus")]
     systemd: bus::Systemd,
     #[cfg(feature = "dbus")]
@@ -150,11 +157,15 @@ impl Driver {
         if let Some(directory) = &config.agent_directory {
             make_agent_directory(directory);
         }
+        let mut executor = Executor::new(config.executor.clone());
+        executor.track_monitors();
         Ok(Self {
             processes: Processes::new(poll.registry().try_clone()?, journal)?,
+            watcher: Watcher::default(),
+            sources: Sources::new(poll.registry(), waker.clone(), &config)?,
             poll,
             ready: Events::with_capacity(256),
-            executor: Executor::new(config.executor.clone()),
+            executor,
             #[cfg(feature = "dbus")]
             systemd: bus::Systemd::new(config.systemd.clone(), waker.clone()),
             #[cfg(feature = "dbus")]
@@ -324,7 +335,12 @@ impl Driver {
         if was_full || self.processes.has_unread() || !self.events.is_empty() {
             return Some(Duration::ZERO);
         }
-        let wakes = [self.executor.poll_timeout(), self.processes.poll_timeout()];
+        let wakes = [
+            self.executor.poll_timeout(),
+            self.processes.poll_timeout(),
+            self.watcher.poll_timeout(),
+            self.sources.poll_timeout(),
+        ];
         let at = wakes.into_iter().flatten().min()?;
         Some(at.saturating_sub(self.began.elapsed()))
     }
@@ -354,12 +370,18 @@ impl Driver {
             if token == WAKE {
                 continue;
             }
-            if let Some((run, end)) = self.processes.ready(token) {
+            if token.0 >= watch::FIRST_TOKEN {
+                self.watch(|driver, now| driver.sources.ready(now, token, &mut driver.watcher));
+            } else if let Some((run, end)) = self.processes.ready(token) {
                 self.ended(run, end);
             }
         }
         self.processes.watch_output(self.began.elapsed());
         self.turn_systemd();
+        self.watch(|driver, now| {
+            driver.sources.collect(now, &mut driver.watcher);
+            driver.watcher.handle_timeout(now);
+        });
         if self.executor.poll_timeout().is_some() {
             self.with_core(Executor::handle_timeout);
         }
@@ -375,10 +397,20 @@ impl Driver {
     pub fn with_core<R>(&mut self, call: impl FnOnce(&mut Executor, Now) -> R) -> R {
         let now = self.now();
         let result = call(&mut self.executor, now);
-        while let Some(output) = self.executor.poll_output() {
-            self.perform(output);
-        }
+        self.drain();
         result
+    }
+
+    /// Performs the outputs of the executor and of the watcher, which can cause each other.
+    fn drain(&mut self) {
+        loop {
+            while let Some(output) = self.executor.poll_output() {
+                self.perform(output);
+            }
+            if !self.step_watcher() {
+                return self.sources.flush(self.began.elapsed());
+            }
+        }
     }
 
     fn perform(&mut self, output: Output) {
@@ -485,8 +517,15 @@ impl Driver {
             Standard::Alert if rustix::process::geteuid().is_root() => self.config.alert_user,
             _ => None,
         };
+        // A helper that a monitor leaves running must not cause the next monitor when it exits.
+        let tag = match &invocation.task {
+            Task::Resource { key, .. } if !key.action.asks_status() => {
+                Some(self.sources.tags.of(&key.resource))
+            }
+            _ => None,
+        };
         let now = self.began.elapsed();
-        self.processes.spawn(now, invocation.run, standard, &line, user)
+        self.processes.spawn(now, invocation.run, standard, &line, user, tag)
     }
 
     #[cfg(feature = "dbus")]
@@ -517,7 +556,7 @@ impl Driver {
 
     #[cfg(feature = "dbus")]
     fn turn_systemd(&mut self) {
-        for (run, end) in self.systemd.turn() {
+        for (run, end) in self.systemd.turn(self.began.elapsed(), &mut self.watcher) {
             if let Some(invocation) = self.units.remove(&run) {
                 self.unit_ended(&invocation, end);
             }

@@ -74,6 +74,7 @@ impl Processes {
         standard: Standard,
         line: &CommandLine,
         user: Option<User>,
+        timer_slack_ns: Option<u32>,
     ) -> Result<u32, StartError> {
         let path = line.path.to_string_lossy();
         let error = |error: &io::Error| {
@@ -90,7 +91,7 @@ impl Processes {
             user,
             shell: true,
         };
-        let process = match self.launcher.launch(&command, LIMIT) {
+        let process = match self.launcher.launch_with_slack(&command, LIMIT, timer_slack_ns) {
             Ok(process) => process,
             Err(error) => {
                 if let Some(journal) = &mut self.journal {

@@ -59,6 +59,7 @@ impl Executor {
     /// the waiting lists, and examines the resource afterwards.
     pub(super) fn conclude(&mut self, now: Now, op: usize, mut ending: Ending) {
         self.remember_device(op, &ending.outcome);
+        self.note_result(op, &ending.outcome);
         let operation = &mut self.operations[op];
         let key = operation.registration;
         self.timers.set(Owner::Operation(op), None);

@@ -12,13 +12,14 @@ mod cancel;
 mod conclude;
 mod detached;
 mod fence;
+mod monitors;
 mod output;
 mod queue;
 mod slow;
 mod task;
 mod timers;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,6 +28,7 @@ use slab::Slab;
 use thiserror::Error;
 
 pub use fence::fence_outcome;
+pub(crate) use monitors::Monitored;
 pub use output::{
     Alert, Event, EventKind, FenceAction, FenceRequest, Input, Invocation, Now, OperationResult,
     Output, Recipients, RunEnd, RunId, Scope, Signal, Started, Task,
@@ -36,6 +38,7 @@ pub use slow::SlowRun;
 
 use self::conclude::Ending;
 use self::detached::Detached;
+use self::monitors::Health;
 use self::task::{Clock, Means, Operation, Phase, Queued, Registration};
 use self::timers::{Owner, Timers};
 use crate::agent::AgentSpec;
@@ -167,6 +170,8 @@ pub struct Executor {
     timers: Timers,
     outputs: VecDeque<Output>,
     slow_runs: VecDeque<SlowRun>,
+    /// `None` unless a driver drains it.
+    monitor_changes: Option<BTreeSet<ResourceId>>,
     last_run: u64,
     last_call: u32,
     last_alert: u64,
@@ -187,6 +192,7 @@ impl Executor {
             timers: Timers::default(),
             outputs: VecDeque::new(),
             slow_runs: VecDeque::new(),
+            monitor_changes: None,
             last_run: 0,
             last_call: 0,
             last_alert: 0,
@@ -408,10 +414,12 @@ impl Executor {
             phase: Phase::Queued(Queued { ready_at }),
             clock: Clock { queued: Some(now.monotonic), ..Clock::default() },
             exit: OcfExit::Ok,
+            health: Health::Unchecked,
             told: None,
             time_left: None,
         });
         self.registrations[registration].pending.push_back(op);
+        self.note_monitor_change(registration);
         Ok(())
     }
 

@@ -74,6 +74,7 @@ impl Executor {
             means: if fence { Means::Fencer } else { Means::Process(None) },
             fate: Fate::Own,
         });
+        self.note_start(op);
         let immediate = if fence {
             self.start_fence(op, run).map(Output::Fence)
         } else {
@@ -174,7 +175,7 @@ impl Executor {
 
     /// The interval has passed, or a duplicate request hurries it. Fence devices go through the
     /// queue; other repetitions wait only for the resource.
-    fn repeat(&mut self, now: Now, op: usize) {
+    pub(super) fn repeat(&mut self, now: Now, op: usize) {
         let operation = &mut self.operations[op];
         let key = operation.registration;
         self.timers.set(Owner::Operation(op), None);

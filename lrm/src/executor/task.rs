@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::fence::DeviceMemory;
+use super::monitors::Health;
 use super::output::{Output, RunId, Scope, Signal};
 use super::{Config, Termination};
 use crate::operation::{CallId, ClientId, Request, Resource};
@@ -52,6 +53,7 @@ pub(super) struct Operation {
     pub(super) clock: Clock,
     /// Exit code of the latest run.
     pub(super) exit: OcfExit,
+    pub(super) health: Health,
     /// Last exit and execution status that clients were told, since the latest request.
     pub(super) told: Option<(OcfExit, ExecStatus)>,
     /// Time left for a conclusive answer, when an earlier one was not.

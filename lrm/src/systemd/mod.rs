@@ -4,8 +4,12 @@
 mod action;
 mod state;
 mod unit;
+#[cfg(feature = "dbus")]
+mod watch;
 
 pub use action::{Call, Progress, Reply, Step, UnitAction};
 pub use unit::{
     UnitName, override_directory, override_text, override_text_for, service_of, unit_agents,
 };
+#[cfg(feature = "dbus")]
+pub(crate) use watch::{UnitState, WatchedUnits};

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use lrm::driver::AgentPaths;
 use lrm::metadata::AgentMetadata;
+use rustix::process::{Signal, getpgid, kill_process_group};
 
 use crate::rig::{Rig, has_program, needs, request};
 
@@ -19,7 +20,7 @@ const OCF_ROOT: &str = "/usr/lib/ocf";
 const SLOWLY: Duration = Duration::from_secs(90);
 
 /// A rig with the system's agents, and in front of them those in `agents` in its scratch directory.
-fn rig(agents: &[&str], programs: &[&str]) -> Rig {
+pub fn rig(agents: &[&str], programs: &[&str]) -> Rig {
     for agent in agents {
         needs(agent, Path::new(OCF_ROOT).join("resource.d").join(agent).exists());
     }
@@ -86,6 +87,23 @@ fn live(
     run_expect(rig.0, "monitor_0", parameters, "Not running/Done");
 }
 
+/// Starts the resource of [`live`] again, calls `before`, and expects an early monitor when the process in `pid_file`
+/// is killed with its process group.
+fn crash(
+    rig: &mut Rig,
+    parameters: &[(&str, &str)],
+    pid_file: &str,
+    before: impl FnOnce(&mut Rig),
+) {
+    let rig = Stop(rig, parameters);
+    run_expect(rig.0, "start_0", parameters, "OK/Done");
+    rig.0.watch(parameters);
+    before(rig.0);
+    let group = getpgid(Some(rig.0.pid(pid_file))).unwrap();
+    kill_process_group(group, Signal::KILL).unwrap();
+    rig.0.expect_failure();
+}
+
 #[test]
 #[ignore = "needs Debian's resource agents and servers"]
 fn pacemaker_dummy() {
@@ -126,6 +144,7 @@ fn heartbeat_anything() {
         let pid = std::fs::read_to_string(&pidfile).unwrap();
         assert!(crate::rig::is_alive(&pid));
     });
+    crash(&mut rig, &parameters, "pid", |_| ());
 }
 
 #[test]

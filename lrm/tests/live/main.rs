@@ -16,3 +16,4 @@ mod scenarios;
 mod secrets;
 #[cfg(feature = "dbus")]
 mod units;
+mod watch;

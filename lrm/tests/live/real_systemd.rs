@@ -9,6 +9,7 @@ use lrm::driver::{SystemdConfig, list_units};
 use lrm::outcome::{ExecStatus, OcfExit};
 
 use crate::rig::{Rig, has_program, ms, needs, request};
+use crate::watch::MONITOR;
 
 const PROGRAM: &str = "/lib/systemd/systemd";
 
@@ -67,6 +68,16 @@ impl UserManager {
         format!("unix:path={}", self.directory.path().join("bus").display())
     }
 
+    /// Runs `systemctl`, while the driver keeps running.
+    fn systemctl(&self, rig: &mut Rig, arguments: &str) {
+        let mut command = Command::new("nsenter");
+        command.args(["-m", "-t", &self.manager.id().to_string(), "systemctl", "--user"]);
+        command.args(arguments.split(' ')).env("XDG_RUNTIME_DIR", self.directory.path());
+        let mut child = command.env_remove("DBUS_SESSION_BUS_ADDRESS").spawn().unwrap();
+        rig.until(arguments, |_| child.try_wait().unwrap().is_some());
+        assert!(child.wait().unwrap().success(), "{arguments}");
+    }
+
     fn rig(&self) -> Rig {
         Rig::with(|config, _| config.systemd = self.config())
     }
@@ -104,7 +115,7 @@ impl Drop for UserManager {
 #[ignore = "needs root and systemd"]
 fn units_of_a_real_systemd_live_their_lives() {
     let units = [
-        ("web.service", "[Service]\nExecStart=/bin/sleep 1000\nRestart=always\n"),
+        ("web.service", "[Service]\nType=exec\nExecStart=/bin/sleep 1000\nRestart=always\n"),
         ("slow.service", "[Service]\nExecStartPre=/bin/sleep 4\nExecStart=/bin/sleep 1000\n"),
         (
             "skipped.service",
@@ -125,8 +136,7 @@ fn units_of_a_real_systemd_live_their_lives() {
     assert!(overriding.exists());
     rig.run_expect("r_monitor_200", &[], "OK/Done");
     // Killed, it is not restarted: the override forbids what the unit file asks for.
-    let of_manager = ["-P", &manager.manager.id().to_string(), "sleep"];
-    assert!(Command::new("pkill").args(of_manager).status().unwrap().success());
+    manager.systemctl(&mut rig, "kill web");
     while rig.result("r_monitor_200").outcome.exit != OcfExit::NotRunning {}
     rig.expect("r_monitor_200", "Not running/Done");
     rig.cancel("r_monitor_200").unwrap();
@@ -165,4 +175,35 @@ fn units_of_a_real_systemd_live_their_lives() {
     let missing = rig.expect("n_start_0", "Not installed/Not installed");
     assert_eq!(missing.outcome.reason.as_deref(), Some("systemd unit nothing not found"));
     rig.run_expect("n_stop_0", &[], "OK/Done");
+}
+
+#[test]
+#[ignore = "needs root and systemd"]
+fn a_unit_is_monitored_early_only_when_it_stays_down() {
+    let web = "[Unit]\nStartLimitIntervalSec=0\n[Service]\nType=exec\nExecStart=/bin/sleep 1000\nExecReload=/bin/true\n\
+               ExecStopPost=/bin/sleep 0.1\nRestart=on-abort\n";
+    // A restart of web waits for this unit, while web is inactive and has a job.
+    let base = "[Unit]\nBefore=web.service\n[Service]\nExecStartPre=/bin/sleep 0.2\nExecStart=/bin/sleep 1000\n";
+    let manager = UserManager::start(&[("web.service", web), ("base.service", base)]);
+    let mut rig = manager.rig();
+    // The cluster does not start the unit, so `Restart=` stays in effect.
+    manager.systemctl(&mut rig, "start web base");
+    rig.register("r", "service:web");
+    rig.watch(&[]);
+    for harmless in [
+        "reload web",
+        "restart web base",
+        "kill -s KILL web",
+        "start web",
+        "stop base",
+        "daemon-reload",
+        "daemon-reexec",
+    ] {
+        manager.systemctl(&mut rig, harmless);
+        rig.expect_no_monitor();
+    }
+    let config = manager.config();
+    rig.until("systemd is back on the bus", |_| list_units(&config).is_ok());
+    manager.systemctl(&mut rig, "kill -s TERM web");
+    rig.expect(MONITOR, "Not running/Done");
 }

@@ -10,7 +10,7 @@ use std::process::{Child, Command as Process, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lrm::operation::{Action, Parameters, Request, Resource, ResourceId};
+use lrm::operation::{Action, Interval, Parameters, Request, Resource, ResourceId};
 use lrm::protocol::{
     ClientMessage, Command, Hello, Notification, Numbered, Payload, ProxyMessage, ServerMessage,
     Service, VERSION,
@@ -151,6 +151,32 @@ fn a_cluster_runs_resources_on_it_and_stops_them_before_it_ends() {
     assert!(daemon.process.try_wait().unwrap().is_none(), "it did not wait");
     drop(cluster);
     assert!(daemon.process.wait().unwrap().success());
+}
+
+#[test]
+fn it_runs_a_monitor_early_when_a_process_exits() {
+    let daemon = Daemon::start();
+    let mut cluster = Cluster::connect(&daemon);
+    let id = ResourceId::new("d").unwrap();
+    let agent = Arc::new("ocf:understudy:Dummy".parse().unwrap());
+    let resource = Resource { id: id.clone(), agent, drop_recurring: true };
+    assert_eq!(cluster.ask(Command::Register(resource)), 0);
+    let mut service = Process::new("cat").stdin(Stdio::piped()).spawn().unwrap();
+    let [state, pid_file] = ["state", "pid"].map(|name| daemon.directory.path().join(name));
+    fs::write(&pid_file, service.id().to_string()).unwrap();
+    let pairs = [("state", &state), (lrm::watch::SETTING, &pid_file)];
+    let pairs = pairs.map(|(name, path)| (name, path.to_str().unwrap()));
+    for (action, interval) in [("start", 0), ("monitor", 3_600_000)] {
+        let request = Request::once(id.clone(), Action::new(action).unwrap(), PATIENCE)
+            .every(Interval::from_millis(interval))
+            .with(Parameters::from_pairs(pairs).unwrap());
+        assert!(cluster.ask(Command::Execute(request)) > 0);
+        assert_eq!(cluster.result(), format!("{action} OK"));
+    }
+    fs::remove_file(&state).unwrap();
+    service.kill().unwrap();
+    service.wait().unwrap();
+    assert_eq!(cluster.result(), "monitor Not running");
 }
 
 #[test]

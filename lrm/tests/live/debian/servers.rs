@@ -5,8 +5,10 @@ use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::{live, rig};
-use crate::rig::Rig;
+use rustix::process::{Signal, kill_process};
+
+use super::{crash, live, rig};
+use crate::rig::{Rig, is_alive};
 
 /// A port that is free now.
 fn free_port() -> u16 {
@@ -39,6 +41,20 @@ fn nginx_serves_while_it_runs() {
         let mut answer = String::new();
         stream.read_to_string(&mut answer).unwrap();
         assert!(answer.ends_with("here\n"), "{answer}");
+    });
+    crash(&mut rig, &parameters, "pid", |rig| {
+        rig.signal("pid", Signal::HUP);
+        rig.expect_no_monitor();
+        // A binary upgrade.
+        let (old, old_text) = (rig.pid("pid"), rig.read("pid"));
+        rig.signal("pid", Signal::USR2);
+        rig.until("a new master", |rig| {
+            let text = std::fs::read_to_string(rig.scratch.path().join("pid")).unwrap_or_default();
+            text.ends_with('\n') && text != old_text
+        });
+        kill_process(old, Signal::QUIT).unwrap();
+        rig.until("the old master has exited", |_| !is_alive(&old_text));
+        rig.expect_no_monitor();
     });
 }
 
@@ -82,6 +98,8 @@ fn redis_answers_while_it_runs() {
         stream.read_exact(&mut answer).unwrap();
         assert_eq!(&answer, b"+PONG\r\n");
     });
+    // No parameter has the path of the pid file, and the agent starts the server through `su`.
+    crash(&mut rig, &parameters, "redis/pid", |_| ());
 }
 
 /// Where the newest installed PostgreSQL has its programs.
@@ -121,6 +139,7 @@ fn postgresql_answers_while_it_runs() {
         let answer = psql.args(query).output().unwrap();
         assert_eq!(String::from_utf8_lossy(&answer.stdout), "42\n");
     });
+    crash(&mut rig, &parameters, "pg/data/postmaster.pid", |_| ());
 }
 
 #[test]
@@ -155,6 +174,7 @@ fn apache_serves_while_it_runs() {
         stream.read_to_string(&mut answer).unwrap();
         assert!(answer.contains("BusyWorkers"), "{answer}");
     });
+    crash(&mut rig, &parameters, "apache/pid", |_| ());
 }
 
 #[test]

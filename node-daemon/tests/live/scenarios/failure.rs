@@ -46,6 +46,28 @@ fn on_loopback_a_failed_service_is_restarted_then_moved_and_comes_back() {
 }
 
 #[test]
+#[ignore = "needs root, for namespaces"]
+fn a_killed_service_does_not_wait_for_its_hourly_monitor() {
+    let mut bed = Bed::three();
+    let place = "<rsc_location id='at' rsc='d' node='node2' score='INFINITY'/>";
+    bed.resources = Some((Bed::service("d", "", 3600), place.to_owned()));
+    let mut cluster = bed.settled();
+    let log = cluster.node("node2").log();
+    let is_logged = |text: &str| std::fs::read_to_string(&log).unwrap().contains(text);
+    cluster.wait("it is watched", || is_logged("d: watching the processes"));
+    cluster.kill_service("d", "node2");
+    cluster.started(|node| node == "node2");
+    cluster.settled_with("one failure is counted", |status| count_is(status, "node2", "1"));
+
+    cluster.mark();
+    cluster.run("crm_resource -r d -m -p monitor-watch -v maybe");
+    cluster.wait("the value is reported", || is_logged("monitor-watch of d is \"maybe\""));
+    cluster.settle();
+    assert_eq!(cluster.changes(), []);
+    cluster.finish();
+}
+
+#[test]
 #[ignore = "needs root, for namespaces; minutes of real time"]
 fn what_does_not_start_is_started_elsewhere_and_what_does_not_stop_has_its_node_fenced() {
     let mut cluster = Bed::three().settled();

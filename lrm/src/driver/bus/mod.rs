@@ -3,6 +3,8 @@
 //! One thread connects and sends, and another reads. The driver passes calls to the first and takes replies from the
 //! second, so it never blocks, even if the bus hangs.
 
+mod watch;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
@@ -10,18 +12,21 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
+use std::time::Duration;
 
 use mio::Waker;
 use zbus::blocking::{Connection, MessageIterator, connection::Builder};
 use zbus::message::{Message, Type};
 use zbus::zvariant::{OwnedObjectPath, OwnedValue};
 
+use self::watch::Notice;
 use crate::executor::RunId;
 use crate::outcome::{ExecStatus, OcfExit, Outcome, StartError};
 use crate::systemd::{
-    Call, Progress, Reply, Step, UnitAction, UnitName, override_directory, override_text_for,
-    service_of, unit_agents,
+    Call, Progress, Reply, Step, UnitAction, UnitName, WatchedUnits, override_directory,
+    override_text_for, service_of, unit_agents,
 };
+use crate::watch::{WatchId, Watcher};
 
 const SYSTEMD: &str = "org.freedesktop.systemd1";
 const MANAGER_PATH: &str = "/org/freedesktop/systemd1";
@@ -50,6 +55,7 @@ enum Heard {
     Unreachable(zbus::Error),
     Answer { serial: u32, reply: Reply },
     JobRemoved { job: String, result: String },
+    Notice(Notice),
     Closed,
 }
 
@@ -77,11 +83,15 @@ pub(super) struct Systemd {
     link: Option<Link>,
     actions: BTreeMap<RunId, UnitAction>,
     calls: BTreeMap<u32, RunId>,
+    watched: WatchedUnits,
+    /// The calls of inspections, by serial number.
+    queries: BTreeMap<u32, WatchId>,
 }
 
 impl Systemd {
     pub(super) fn new(config: SystemdConfig, waker: Arc<Waker>) -> Self {
-        Self { config, waker, link: None, actions: BTreeMap::new(), calls: BTreeMap::new() }
+        let (actions, calls, watched, queries) = Default::default();
+        Self { config, waker, link: None, actions, calls, watched, queries }
     }
 
     /// Begins an action; its end comes from here or from [`turn`](Self::turn).
@@ -113,18 +123,26 @@ impl Systemd {
         self.calls.retain(|_, other| *other != run);
     }
 
-    /// Takes what the reading thread heard; returns the actions that ended.
-    pub(super) fn turn(&mut self) -> Vec<(RunId, UnitEnd)> {
+    /// Processes the messages from the reading thread, and returns the actions that completed.
+    pub(super) fn turn(&mut self, now: Duration, watcher: &mut Watcher) -> Vec<(RunId, UnitEnd)> {
         let mut ended = Vec::new();
         while let Some(heard) = self.link.as_ref().and_then(|link| link.heard.try_recv().ok()) {
             match heard {
+                Heard::Notice(notice) => self.noticed(now, notice, watcher),
                 Heard::Answer { serial, reply } => {
+                    if let Some(id) = self.queries.remove(&serial) {
+                        if let Some(finding) = self.query_answered(id, reply) {
+                            watcher.inspected(now, id, finding);
+                        }
+                        continue;
+                    }
                     let Some(run) = self.calls.remove(&serial) else { continue };
                     let progress = self.actions.get_mut(&run).map(|unit| unit.reply(reply));
                     let end = progress.and_then(|progress| self.advance(run, progress));
                     ended.extend(end.map(|end| (run, end)));
                 }
                 Heard::JobRemoved { job, result } => {
+                    self.watched.concerned_by(&job).for_each(|id| watcher.changed(id));
                     let units = self.actions.iter_mut();
                     let over: Vec<(RunId, Progress)> = units
                         .filter_map(|(run, unit)| Some((*run, unit.job_ended(&job, &result)?)))
@@ -136,6 +154,7 @@ impl Systemd {
                 }
                 Heard::Unreachable(error) => {
                     log::warn!("failed to reach systemd over D-Bus: {error}");
+                    self.end_watches(now, watcher);
                     ended.extend(self.unlink().map(|(run, mut unit)| {
                         match unit.reply(Reply::NotSent) {
                             Progress::NoSuchUnit => (run, UnitEnd::Script),
@@ -144,6 +163,7 @@ impl Systemd {
                     }));
                 }
                 Heard::Closed => {
+                    self.end_watches(now, watcher);
                     ended.extend(self.unlink().map(|(run, mut unit)| match unit.reply(lost()) {
                         Progress::Over(outcome) => (run, UnitEnd::Answered(outcome)),
                         Progress::NoSuchUnit => (run, UnitEnd::Script),
@@ -192,7 +212,7 @@ impl Systemd {
 
     fn take_step(&mut self, run: RunId, step: &Step) -> Option<Progress> {
         match step {
-            Step::Call(call) => match self.send(call) {
+            Step::Call(call) => match self.send(message(call)) {
                 Ok(serial) => {
                     if *call != Call::Reload {
                         self.calls.insert(serial, run);
@@ -220,9 +240,9 @@ impl Systemd {
         }
     }
 
-    fn send(&self, call: &Call) -> zbus::Result<u32> {
+    fn send(&self, message: zbus::Result<Message>) -> zbus::Result<u32> {
         let link = self.link.as_ref().ok_or(zbus::Error::InvalidReply)?;
-        let message = message(call)?;
+        let message = message?;
         let serial = message.primary_header().serial_num().get();
         link.calls.send(message).map_err(|_| zbus::Error::InvalidReply)?;
         Ok(serial)
@@ -283,22 +303,12 @@ fn talk(
     waker: &Arc<Waker>,
 ) -> zbus::Result<()> {
     let connection = open(config)?;
-    let rule =
-        format!("type='signal',sender='{SYSTEMD}',interface='{MANAGER}',path='{MANAGER_PATH}'");
-    let bus = "org.freedesktop.DBus";
-    connection.call_method(
-        Some(bus),
-        "/org/freedesktop/DBus",
-        Some(bus),
-        "AddMatch",
-        &(rule.as_str(),),
-    )?;
+    let bus = Some("org.freedesktop.DBus");
+    for rule in watch::match_rules() {
+        connection.call_method(bus, "/org/freedesktop/DBus", bus, "AddMatch", &(rule,))?;
+    }
     let incoming = MessageIterator::from(&connection);
-    let subscribe = Message::method_call(MANAGER_PATH, "Subscribe")?
-        .destination(SYSTEMD)?
-        .interface(MANAGER)?
-        .build(&())?;
-    connection.send(&subscribe)?;
+    connection.send(&subscribe()?)?;
     let (sender, waker) = (heard.clone(), waker.clone());
     std::thread::Builder::new()
         .name("systemd-answers".into())
@@ -311,6 +321,13 @@ fn talk(
         }
     }
     connection.close()
+}
+
+fn subscribe() -> zbus::Result<Message> {
+    Message::method_call(MANAGER_PATH, "Subscribe")?
+        .destination(SYSTEMD)?
+        .interface(MANAGER)?
+        .build(&())
 }
 
 fn lost() -> Reply {
@@ -371,6 +388,9 @@ fn listen(incoming: MessageIterator, sender: &Sender<Heard>, waker: &Waker) {
 }
 
 fn understand(message: &Message) -> Option<Heard> {
+    if let Some(notice) = watch::notice(message) {
+        return Some(Heard::Notice(notice));
+    }
     let header = message.header();
     let serial = header.reply_serial().map(|serial| serial.get());
     match header.message_type() {
