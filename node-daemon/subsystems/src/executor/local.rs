@@ -1,8 +1,9 @@
 //! The executor's backend for running agents: child processes, or a simulation of them.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::os::fd::{AsRawFd, RawFd};
+use std::os::unix::fs::MetadataExt;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -54,6 +55,13 @@ pub trait LocalExecutor {
         client: ClientId,
         agent: Arc<AgentSpec>,
     ) -> Result<(), ExecuteError>;
+
+    /// Whether the agent's file is known to be the same as at the last request for its metadata.
+    #[doc(hidden)]
+    fn is_unchanged(&self, agent: &AgentSpec) -> bool {
+        let _ = agent;
+        false
+    }
 
     /// Runs an alert agent.
     ///
@@ -110,6 +118,9 @@ impl Fencer for Requests {
     }
 }
 
+/// A file's inode number, and its change time in seconds and nanoseconds.
+type FileVersion = (u64, i64, i64);
+
 /// A [`LocalExecutor`] that runs agents as child processes.
 pub struct RealExecutor {
     driver: Driver,
@@ -119,6 +130,8 @@ pub struct RealExecutor {
     no_alert_user: bool,
     /// Set when a service is started.
     mark: Option<BootMark>,
+    /// Each agent's file at the last request for its metadata.
+    described: BTreeMap<AgentSpec, FileVersion>,
 }
 
 impl RealExecutor {
@@ -130,7 +143,14 @@ impl RealExecutor {
         let requests = Requests::default();
         let no_alert_user = rustix::process::geteuid().is_root() && config.alert_user.is_none();
         let driver = Driver::new(config)?.with_fencer(Box::new(requests.clone()));
-        Ok(RealExecutor { driver, requests, began, no_alert_user, mark: None })
+        Ok(RealExecutor {
+            driver,
+            requests,
+            began,
+            no_alert_user,
+            mark: None,
+            described: BTreeMap::new(),
+        })
     }
 
     /// Sets the marker file in which the executor records that resources have been started on this node since it
@@ -138,6 +158,11 @@ impl RealExecutor {
     #[must_use]
     pub fn with_boot_mark(self, mark: BootMark) -> RealExecutor {
         RealExecutor { mark: Some(mark), ..self }
+    }
+
+    fn version_of(&self, agent: &AgentSpec) -> Option<FileVersion> {
+        let file = self.driver.paths().find(agent)?.metadata().ok()?;
+        Some((file.ino(), file.ctime(), file.ctime_nsec()))
     }
 }
 
@@ -181,7 +206,14 @@ impl LocalExecutor for RealExecutor {
         client: ClientId,
         agent: Arc<AgentSpec>,
     ) -> Result<(), ExecuteError> {
-        self.driver.metadata(client, agent).map(drop)
+        let version = self.version_of(&agent);
+        self.driver.metadata(client, agent.clone())?;
+        self.described.extend(version.map(|version| (AgentSpec::clone(&agent), version)));
+        Ok(())
+    }
+
+    fn is_unchanged(&self, agent: &AgentSpec) -> bool {
+        self.described.get(agent).is_some_and(|then| self.version_of(agent) == Some(*then))
     }
 
     fn alert(&mut self, _: Now, alert: Alert) -> Result<(), ExecuteError> {

@@ -52,18 +52,17 @@ impl Agents {
         })
     }
 
-    /// The queue in which an operation has to wait for its agent's metadata. A start has the
-    /// metadata read again, since the agent may have been replaced. `ask` says whether an answer
-    /// will come.
+    /// The queue in which an operation has to wait for its agent's metadata. With `refresh` the metadata is read again,
+    /// since the agent may have been replaced. `ask` returns whether an answer will come.
     pub(super) fn queue_for(
         &mut self,
         agent: &AgentSpec,
-        starts: bool,
+        refresh: bool,
         ask: impl FnOnce() -> bool,
     ) -> Option<&mut Waiting> {
         let asked = match self.0.get(agent) {
             None => ask().then(|| Metadata::Asked(Waiting::new())),
-            Some(Metadata::Known(known)) if starts => {
+            Some(Metadata::Known(known)) if refresh => {
                 let known = known.clone();
                 ask().then(|| Metadata::Refreshed(known, Waiting::new()))
             }
@@ -74,7 +73,7 @@ impl Agents {
         }
         match self.0.get_mut(agent)? {
             Metadata::Asked(waiting) => Some(waiting),
-            Metadata::Refreshed(_, waiting) if starts => Some(waiting),
+            Metadata::Refreshed(_, waiting) if refresh => Some(waiting),
             Metadata::Refreshed(..) | Metadata::Known(_) => None,
         }
     }

@@ -20,7 +20,7 @@ pub use local::{LocalExecutor, RealExecutor};
 pub use network::NetworkLinks;
 pub(crate) use programs::relay_answer;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -57,6 +57,8 @@ pub struct ExecutorRoom<E> {
     local: E,
     connections: Connections,
     agents: Agents,
+    /// Agents with a failed monitor since their last start.
+    failed_agents: BTreeSet<AgentSpec>,
     gate: Gate,
     memory: Memory,
     fences: BTreeMap<u64, RunId>,
@@ -74,6 +76,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
             local,
             connections: Connections::new(Box::new(NoLinks::default())),
             agents: Agents::default(),
+            failed_agents: BTreeSet::new(),
             gate: Gate::default(),
             memory: Memory::default(),
             fences: BTreeMap::new(),
@@ -274,6 +277,9 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
             }
         };
         if history::needs_metadata(agent.standard(), &operation.action) {
+            // Running the agent once more would only prolong the outage.
+            let refresh = operation.action == "start"
+                && !(self.failed_agents.remove(&agent) && self.local.is_unchanged(&agent));
             let local = &mut self.local;
             let ask = || match local.metadata(now, CONTROLLER, Arc::new(agent.clone())) {
                 Ok(()) => true,
@@ -284,7 +290,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
                     false
                 }
             };
-            if let Some(waiting) = self.agents.queue_for(&agent, operation.action == "start", ask) {
+            if let Some(waiting) = self.agents.queue_for(&agent, refresh, ask) {
                 return waiting.push_back((place, ExecutorRequest::Execute(operation)));
             }
         }
@@ -403,6 +409,12 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
     }
 
     fn completed(&mut self, place: ExecutorPlace, result: &OperationResult, out: &mut Outputs) {
+        let (exit, status) = (result.outcome.exit, result.outcome.status);
+        if result.interval.recurs()
+            && history::is_failure(exit, status, history::expected_exit(&result.user_data))
+        {
+            self.failed_agents.insert(AgentSpec::clone(&result.agent));
+        }
         let metadata = self.agents.known(&result.agent);
         let node = remote::name_at(&place, &self.name);
         let entries = history::entries(result, &context(node, metadata));

@@ -16,6 +16,7 @@ struct Notes {
     fencers_lost: usize,
     /// Agents that were asked for metadata, if any may be.
     asked: Option<Vec<Arc<AgentSpec>>>,
+    is_replaced: bool,
     events: VecDeque<Event>,
 }
 
@@ -50,6 +51,10 @@ impl LocalExecutor for Notes {
 
     fn metadata(&mut self, _: Now, _: ClientId, agent: Arc<AgentSpec>) -> Result<(), ExecuteError> {
         self.asked.as_mut().map(|asked| asked.push(agent)).ok_or(ExecuteError::Busy(0))
+    }
+
+    fn is_unchanged(&self, _: &AgentSpec) -> bool {
+        !self.is_replaced
     }
 
     fn alert(&mut self, _: Now, _: Alert) -> Result<(), ExecuteError> {
@@ -196,6 +201,42 @@ fn a_reload_has_the_name_that_the_agent_knows() {
             let name = if action == "reload" { "reload" } else { "reload-agent" };
             assert_eq!(room.done(), [format!("r {name}")]);
         }
+    }
+}
+
+#[test]
+fn the_start_after_a_failed_monitor_reads_the_metadata_only_of_a_replaced_agent() {
+    for (exit, is_replaced, reads) in
+        [(OcfExit::NotRunning, false, 1), (OcfExit::NotRunning, true, 2), (OcfExit::Ok, false, 2)]
+    {
+        let mut room = Asked::new();
+        room.order("r", "monitor");
+        room.answer("1.1", "start");
+        let request = room.executor.local.requests[0].clone();
+        let result = OperationResult {
+            resource: request.resource,
+            agent: Arc::new("ocf:p:T".parse().unwrap()),
+            action: request.action,
+            interval: Interval::from_millis(1000),
+            timeout: request.timeout,
+            start_delay: Duration::ZERO,
+            call: CallId(2),
+            user_data: request.user_data,
+            parameters: request.parameters,
+            outcome: Outcome { exit, ..Outcome::OK },
+            output: None,
+            deleted: false,
+            last_run: 0,
+            last_change: 0,
+            exec_time: Duration::ZERO,
+            queue_time: Duration::ZERO,
+        };
+        room.executor.completed(ExecutorPlace::Here, &result, &mut Outputs::default());
+        room.executor.local.is_replaced = is_replaced;
+        room.order("r", "start");
+        assert_eq!(room.asked(), reads, "{exit:?}, replaced: {is_replaced}");
+        room.order("r", "start");
+        assert_eq!(room.asked(), 2);
     }
 }
 
