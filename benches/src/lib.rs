@@ -8,4 +8,5 @@ pub mod live;
 pub mod messaging;
 
 pub mod process;
+pub mod recovery;
 pub mod scale;

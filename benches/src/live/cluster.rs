@@ -60,7 +60,7 @@ pub struct Cluster {
     generation: usize,
 }
 
-fn executable(path: &Path, text: &str) -> Result<(), Failure> {
+pub(crate) fn executable(path: &Path, text: &str) -> Result<(), Failure> {
     if let Some(parent) = path.parent() {
         fs::create_dir_all(parent)?;
     }
@@ -152,6 +152,10 @@ impl Cluster {
 
     pub(crate) fn launch(&self, name: &str) -> Result<(), Failure> {
         self.node(name)?.launch(&self.setup.options)
+    }
+
+    pub(crate) fn folder(&self) -> &Path {
+        &self.folder
     }
 
     pub(crate) fn switch(&self) -> &Namespaces {

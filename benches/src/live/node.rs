@@ -16,8 +16,7 @@ use super::{Failure, wait_for, wall};
 const FIRST: &str = "echo \"$1\" >/proc/sys/kernel/hostname
 for place in /run /dev/shm; do mount -t tmpfs -o mode=0755,size=512m tmpfs $place || exit 1; done
 mkdir /run/lock && : >/run/ready
-trap '' CHLD
-exec sleep \"$2\"";
+exec env --ignore-signal=CHLD sleep \"$2\"";
 
 /// The first process of the network between the nodes.
 const SWITCH: &str = "ip link set lo up; ip link add bridge type bridge mcast_snooping 0

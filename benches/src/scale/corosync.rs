@@ -35,7 +35,7 @@ pub fn measure(setup: &Setup, delay: Duration) -> Result<(), Failure> {
     Ok(())
 }
 
-fn launch(node: &Node, setup: &Setup) -> Result<(), Failure> {
+pub(crate) fn launch(node: &Node, setup: &Setup) -> Result<(), Failure> {
     // With real-time priority a ring that does not form would keep this program from ending it.
     let text = format!(
         "{}system {{\nstate_dir: /run\nsched_rr: no\npriority: -10\n}}\nresources {{\nwatchdog_device: off\n}}\n\
