@@ -18,6 +18,9 @@ pub const FIGURES: [(&str, &str, Option<f64>); 3] = [
     ("cluster", "the same without the agent's run times", Some(100.0)),
 ];
 
+/// The values of [`FIGURES`] for one kill.
+type Times = [f64; 3];
+
 /// The names of the services.
 pub fn services() -> impl Iterator<Item = &'static str> {
     SERVICES.iter().map(|service| service.agent)
@@ -37,8 +40,7 @@ pub fn understudy(setup: &Setup, runs: usize, idle: Duration) -> Result<Figures,
         for service in &SERVICES {
             // Stays below the limit on the rate of early monitors.
             std::thread::sleep(Duration::from_secs(2));
-            let killed = service.kill(node)?;
-            record(&cluster, service, killed, &mut figures)?;
+            record(&mut figures, service, kill(&cluster, node, service)?);
             cluster.settled(&[])?;
         }
     }
@@ -59,25 +61,51 @@ pub fn pacemaker(setup: &Setup, runs: u32) -> Result<Figures, Failure> {
     services::install(&cluster)?;
     pacemaker::launch(&cluster, setup)?;
     let node = services::start(&cluster)?;
+    let results = std::thread::scope(|scope| {
+        let cluster = &cluster;
+        let threads = SERVICES.each_ref().map(|service| {
+            let run = move |run| {
+                let delay = MONITOR_INTERVAL * (2 * run + 1) / (2 * runs);
+                kill_after_monitor(cluster, node, service, delay).map_err(|error| error.to_string())
+            };
+            scope.spawn(move || (0..runs).map(run).collect::<Result<Vec<_>, _>>())
+        });
+        threads.map(|thread| thread.join().expect("measuring does not panic"))
+    });
     let mut figures = Figures::default();
-    for run in 0..runs {
-        std::thread::sleep(MONITOR_INTERVAL * (2 * run + 1) / (2 * runs));
-        let killed: Result<Vec<u128>, _> = SERVICES.iter().map(|it| it.kill(node)).collect();
-        for (service, killed) in SERVICES.iter().zip(killed?) {
-            record(&cluster, service, killed, &mut figures)?;
-        }
-        cluster.settled(&[])?;
+    for (service, kills) in SERVICES.iter().zip(results) {
+        kills?.into_iter().for_each(|times| record(&mut figures, service, times));
     }
     Ok(figures)
 }
 
-/// Waits until the service has been started again, and takes its figures from the agent's log.
-fn record(
+/// Kills the service this long after the first monitor since its last start.
+fn kill_after_monitor(
     cluster: &Cluster,
+    node: &Node,
     service: &Service,
-    killed: u128,
-    figures: &mut Figures,
-) -> Result<(), Failure> {
+    delay: Duration,
+) -> Result<Times, Failure> {
+    let is = |event: &Event<'_>, action| event.resource == service.agent && event.action == action;
+    let log = cluster.events()?;
+    let started = log.lines().filter_map(Event::read).rfind(|event| is(event, "start=0"));
+    let started = started.map_or(0, |event| event.at);
+    let monitored = cluster.event(started, "the first monitor", |event| is(event, "monitor=0"))?;
+    std::thread::sleep(
+        delay.saturating_sub(Duration::from_secs_f64(millis(monitored, wall()) / 1e3)),
+    );
+    kill(cluster, node, service)
+}
+
+fn record(figures: &mut Figures, service: &Service, times: Times) {
+    for ((figure, ..), time) in FIGURES.iter().zip(times) {
+        figures.add(&format!("{} {figure}", service.agent), time);
+    }
+}
+
+/// Kills the service, waits until it has been started again, and takes the times from the agent's log.
+fn kill(cluster: &Cluster, node: &Node, service: &Service) -> Result<Times, Failure> {
+    let killed = service.kill(node)?;
     let name = service.agent;
     let event = |action: &str| {
         let what = format!("{action} of {name}");
@@ -92,12 +120,7 @@ fn record(
         log.lines().filter_map(Event::read).filter(during).map(|it| it.at).collect();
     let in_agent: f64 = stamps.chunks_exact(2).map(|run| millis(run[0], run[1])).sum();
     let total = millis(killed, back);
-    for ((figure, ..), value) in
-        FIGURES.iter().zip([millis(killed, monitor), total, total - in_agent])
-    {
-        figures.add(&format!("{name} {figure}"), value);
-    }
-    Ok(())
+    Ok([millis(killed, monitor), total, total - in_agent])
 }
 
 /// The CPU time of all daemons, in milliseconds per second, with `monitor-watch` set to this value.
