@@ -313,7 +313,8 @@ fn a_missing_pid_file_is_looked_for_again_but_daemons_are_not() {
 fn targets_follow_from_agent_and_parameters() {
     let daemons = "the processes that its agent started";
     let file = |path: &str| format!("the process in {path}, {daemons}");
-    let cases: [(&str, &[(&str, &str)], String); 16] = [
+    type Pairs<'a> = &'a [(&'a str, &'a str)];
+    let cases: [(&str, Pairs, String); 16] = [
         ("systemd:web", &[], "unit web.service".into()),
         ("service:web", &[], format!("unit web.service, {daemons}")),
         ("lsb:web", &[("pid", "/p")], daemons.into()),

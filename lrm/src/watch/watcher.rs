@@ -17,6 +17,12 @@ use crate::operation::ResourceId;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct WatchId(u64);
 
+impl WatchId {
+    pub(crate) fn new(number: u64) -> Self {
+        Self(number)
+    }
+}
+
 /// The result of an inspection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Finding {
@@ -200,7 +206,7 @@ impl Watcher {
             );
         }
         self.last_id += 1;
-        let id = WatchId(self.last_id);
+        let id = WatchId::new(self.last_id);
         let watch = Watch {
             resource: resource.clone(),
             candidates: setting.targets(resource, &monitored.agent, &monitored.parameters),

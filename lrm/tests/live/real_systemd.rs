@@ -16,6 +16,8 @@ const PROGRAM: &str = "/lib/systemd/systemd";
 struct UserManager {
     manager: Child,
     directory: tempfile::TempDir,
+    /// Managers share their control groups, and would kill each other's units. Tests may be separate processes.
+    _turn: std::fs::File,
 }
 
 impl UserManager {
@@ -24,6 +26,8 @@ impl UserManager {
         needs("systemd and unshare", Path::new(PROGRAM).exists() && has_program("unshare"));
         needs("root, for a mount namespace", rustix::process::geteuid().is_root());
         needs("dbus-user-session", Path::new("/usr/lib/systemd/user/dbus.socket").exists());
+        let turn = std::fs::File::open(std::env::current_exe().unwrap()).unwrap();
+        turn.lock().unwrap();
         let directory = tempfile::tempdir().unwrap();
         let home = directory.path().to_path_buf();
         let configured = home.join("config/systemd/user");
@@ -44,7 +48,7 @@ impl UserManager {
             .stderr(std::fs::File::create(home.join("log")).unwrap())
             .spawn()
             .unwrap();
-        let this = Self { manager, directory };
+        let this = Self { manager, directory, _turn: turn };
         let end = Instant::now() + Duration::from_secs(60);
         while Instant::now() < end {
             if list_units(&this.config()).is_ok() {

@@ -140,3 +140,32 @@ fn has_exited(pidfd: &OwnedFd) -> bool {
     let readable = || poll(&mut [PollFd::new(pidfd, PollFlags::IN)], Some(&Timespec::default()));
     rustix::io::retry_on_intr(readable) == Ok(1)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_running_process_with_the_id_of_the_one_that_exited_is_not_its_successor() {
+        let (poll, mut pidfds) = (mio::Poll::new().unwrap(), Pidfds::default());
+        let (id, pid) = (WatchId::new(1), std::process::id().cast_signed());
+        pidfds.by_watch.entry(id).or_default().exited = Some(pid);
+        assert_eq!(
+            pidfds.watch_pid_file(poll.registry(), id, Ok(pid)),
+            Finding::Lost(Loss::Process(pid))
+        );
+    }
+
+    #[test]
+    fn processes_beyond_the_limit_are_not_watched() {
+        let (poll, mut pidfds) = (mio::Poll::new().unwrap(), Pidfds::default());
+        let pid = std::process::id().cast_signed();
+        let watch = |pidfds: &mut Pidfds, id| {
+            pidfds.watch_pid_file(poll.registry(), WatchId::new(id), Ok(pid))
+        };
+        let refused =
+            (0..=MAX_PIDFDS).find(|id| watch(&mut pidfds, *id) == Finding::Unavailable).unwrap();
+        pidfds.release(WatchId::new(0));
+        assert_eq!(watch(&mut pidfds, refused), Finding::Present);
+    }
+}
