@@ -11,7 +11,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use cluster_configuration::{command_name, program};
 use cluster_tools::setup;
 use cluster_tools::{check, claims, install, keygen, moving, page, policy, ring, simulate, survey};
-use cluster_tools::{manual, status, why};
+use cluster_tools::{drill, manual, status, why};
 use node_daemon::{demo, remote, supervisor};
 
 #[cfg(test)]
@@ -32,6 +32,8 @@ enum Command {
     Simulate(Box<simulate::Arguments>),
     /// Predict the outcome of every single and double failure
     Survey(survey::Invocation),
+    /// Check on the nodes whether failover would work and how long it would take, without moving anything
+    Drill(drill::Arguments),
     /// Print the configuration of a cluster or a CIB as a TOML policy file
     Export(policy::ExportArguments),
     /// Lint a policy file and check its expectations, without a cluster
@@ -102,7 +104,8 @@ fn links() -> Vec<install::Link> {
 fn parse(args: &[OsString]) -> Cli {
     let matches = manual::named(Cli::command(), program::name()).try_get_matches_from(args);
     matches.and_then(|matches| Cli::from_arg_matches(&matches)).unwrap_or_else(|error| {
-        if error.use_stderr() && args.get(1).is_some_and(|word| word == "status") {
+        if error.use_stderr() && args.get(1).is_some_and(|word| word == "status" || word == "drill")
+        {
             let _ = error.print();
             std::process::exit(status::USAGE.into());
         }
@@ -133,6 +136,7 @@ fn main() -> ExitCode {
             Command::Simulate(arguments) => policy::refuse_in_place(&arguments)
                 .unwrap_or_else(|| simulate::run(command_name!("simulate"), *arguments)),
             Command::Survey(arguments) => survey::invoke(&arguments),
+            Command::Drill(arguments) => drill::run(&arguments),
             Command::Export(arguments) => policy::export(&arguments),
             Command::Verify(arguments) => policy::verify(&arguments),
             Command::Plan(arguments) => policy::plan(&arguments),

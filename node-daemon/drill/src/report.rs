@@ -1,5 +1,8 @@
 //! The result of a drill. It contains no parameter values that are secret.
 
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde::{Deserialize, Serialize};
 
 /// The result of one drill.
@@ -30,7 +33,7 @@ pub struct Failure {
     pub findings: Vec<Finding>,
     /// The resources that must be started or promoted, or that would be lost.
     pub takeovers: Vec<Takeover>,
-    /// The time until the last takeover is complete; none if the failover would fail.
+    /// The time until the last takeover is complete; none if the failover would fail, or for a remote node.
     pub duration: Option<Estimate>,
 }
 
@@ -100,6 +103,40 @@ pub struct Finding {
     pub text: String,
 }
 
+impl Finding {
+    /// A finding that follows from the CIB.
+    pub fn new(verdict: Verdict, check: Check, text: impl Into<String>) -> Finding {
+        Finding { verdict, check, nodes: Vec::new(), text: text.into() }
+    }
+
+    /// The same finding, made on a node.
+    #[must_use]
+    pub fn on(mut self, node: &str) -> Finding {
+        self.nodes.push(node.to_owned());
+        self
+    }
+}
+
+pub(crate) fn worst<'f>(findings: impl IntoIterator<Item = &'f Finding>) -> Verdict {
+    findings.into_iter().map(|finding| finding.verdict).max().unwrap_or(Verdict::Ok)
+}
+
+/// Joins findings that differ only in their nodes, and puts the worst first.
+pub(crate) fn merged(findings: Vec<Finding>) -> Vec<Finding> {
+    let mut nodes: BTreeMap<_, BTreeSet<String>> = BTreeMap::new();
+    for finding in findings {
+        let key = (Reverse(finding.verdict), finding.check, finding.text);
+        nodes.entry(key).or_default().extend(finding.nodes);
+    }
+    let findings = nodes.into_iter().map(|((Reverse(verdict), check, text), nodes)| Finding {
+        verdict,
+        check,
+        nodes: nodes.into_iter().collect(),
+        text,
+    });
+    findings.collect()
+}
+
 /// The kinds of checks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -142,6 +179,6 @@ pub struct Part {
     pub name: String,
     /// Its duration.
     pub seconds: f64,
-    /// False if some of it was never measured, so that `seconds` is a lower bound.
+    /// False if some of it was never measured, so that `seconds` is probably too low.
     pub measured: bool,
 }

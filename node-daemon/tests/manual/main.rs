@@ -40,6 +40,7 @@ const PARSED_ONLY: &[&str] = &[
     "node-daemon check",
     "node-daemon claims",
     "node-daemon demo",
+    "node-daemon drill",
     "node-daemon init",
     "node-daemon install",
     "node-daemon join",

@@ -84,6 +84,10 @@ fn answer(here: &Here, name: &str, json: &str) -> Reply {
         entry::<crate::roll::calls::Prepare>(),
         entry::<crate::roll::calls::Progress>(),
         entry::<crate::roll::calls::Task>(),
+        entry::<crate::drill::inspect::InspectHost>(),
+        entry::<crate::drill::inspect::InspectResources>(),
+        entry::<crate::drill::inspect::InspectDevice>(),
+        entry::<crate::drill::store::StorePiece>(),
     ];
     let known = CALLS.iter().find(|(known, _)| *known == name);
     known.map_or(Reply::UnknownCall, |(_, run)| run(here, json))

@@ -43,7 +43,8 @@ mod crm_verify;
 mod crmadmin;
 #[doc(hidden)]
 pub mod demo;
-mod drill;
+#[doc(hidden)]
+pub mod drill;
 mod exit;
 mod fencing_events;
 #[doc(hidden)]

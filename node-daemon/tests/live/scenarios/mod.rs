@@ -3,6 +3,7 @@
 
 mod client;
 mod double_start;
+mod drill;
 mod failure;
 mod fencing;
 mod hanging;

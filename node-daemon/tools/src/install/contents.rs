@@ -117,6 +117,8 @@ fn node(is_debian: bool) -> Vec<Item> {
         unit(MESSAGING_UNIT, include_bytes!("../../../understudy-messaging.service")),
         unit(REMOTE_UNIT, include_bytes!("../../../understudy-remote.service")),
         unit("understudy-health.service", include_bytes!("../../../understudy-health.service")),
+        unit("understudy-drill.service", include_bytes!("../../../understudy-drill.service")),
+        unit("understudy-drill.timer", include_bytes!("../../../understudy-drill.timer")),
         unit(QDEVICE_DROP_IN, include_bytes!("../../../system/corosync-qdevice.conf")),
         item(
             PROGRAM,

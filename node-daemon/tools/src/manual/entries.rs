@@ -68,6 +68,15 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
             &[INPUTS, CIB_FILE], &[]),
         "survey" => (&[SUCCESS, FAILURE, USAGE, ("other", "The input cannot be used; crm_error -X STATUS explains it.")],
             &[CIB_FILE], &[]),
+        "drill" => (&[
+            ("0", "No fault was found. Some checks may have the result unknown."),
+            ("1", "Failover may work, but there is a fault to fix."),
+            ("2", "A failover would fail, or a node cannot be fenced."),
+            ("3", "The drill could not run, or the command line is invalid."),
+        ], &[STATE, ("/var/lib/pacemaker/drill/last.json", "The result of the last drill, on every node.")], &[
+            ("Check every single node failure", "drill"),
+            ("Read the result of the last drill in a script", "drill --last --json"),
+        ]),
         "export" => (USUAL, &[CIB_FILE], &[
             ("Save the running cluster's configuration", "export -L --no-run-time-state >cluster.toml"),
         ]),

@@ -1,7 +1,7 @@
 //! `status`: the health of the cluster on one screen, for people and for monitoring.
 
 mod collect;
-mod processes;
+pub(crate) mod processes;
 mod screen;
 
 use std::io::{self, IsTerminal, Write};

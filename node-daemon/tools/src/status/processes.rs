@@ -19,7 +19,7 @@ fn at<T>(path: &Path, access: impl FnOnce(&Path) -> io::Result<T>) -> io::Result
 }
 
 /// The process id of the supervisor.
-pub(super) fn supervisor(state: &Path) -> io::Result<u32> {
+pub(crate) fn supervisor(state: &Path) -> io::Result<u32> {
     at(&state.join("supervisor.lock"), |lock| {
         let pid = fs::read_to_string(lock)?.trim().parse().ok();
         let running = pid.filter(|pid| in_proc(*pid, "").exists());
@@ -28,7 +28,7 @@ pub(super) fn supervisor(state: &Path) -> io::Result<u32> {
 }
 
 /// The path of the first of these processes' binaries that now has other content, or none.
-pub(super) fn replaced_binary(pids: impl Iterator<Item = u32>) -> io::Result<Option<String>> {
+pub(crate) fn replaced_binary(pids: impl Iterator<Item = u32>) -> io::Result<Option<String>> {
     for pid in pids {
         let running = in_proc(pid, "exe");
         let target = at(&running, |link| fs::read_link(link))?;
@@ -49,7 +49,7 @@ fn is_same(running: &Path, installed: &Path) -> bool {
 }
 
 /// Which of the supervisor and sbd has a watchdog device open.
-pub(super) fn watchdog(supervisor: u32) -> io::Result<Watchdog> {
+pub(crate) fn watchdog(supervisor: u32) -> io::Result<Watchdog> {
     if let Some(device) = open_watchdog(supervisor)? {
         return Ok(Watchdog::Own(device));
     }

@@ -1,0 +1,343 @@
+//! One drill: its scenarios, the questions that follow from them, and the report.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cib_model::model::CibVersion;
+use cib_model::{DateTime, Document, Element};
+use policy_engine::report::monitor::monitor;
+use policy_engine::report::status::Display;
+use policy_engine::simulate::{Bounds, simulate};
+use policy_engine::survey::{Depth, Survey, Surveyor};
+use policy_engine::transition::{ClusterTask, FenceTask};
+
+use crate::answer::{DeviceAnswer, Host, NoAnswer, ResourceAnswer, Validation};
+use crate::duration::{Cost, Model, Schedule, Times, is_fencing};
+use crate::fence::Fences;
+use crate::hosts::{self, answered, quorum_without};
+use crate::question::{DeviceQuestion, ResourceQuestion, Role};
+use crate::report::{Check, Failure, Finding, Report, Takeover, Verdict, merged, worst};
+use crate::resource::Judge;
+use crate::scenario::{Baseline, Primitives, Scenario, primitives};
+
+/// The answer of each member of the ring about itself.
+pub type Hosts = BTreeMap<String, Result<Host, NoAnswer>>;
+
+/// The answers to the questions of a drill, by node and id.
+#[derive(Default)]
+pub struct Answers {
+    /// To [`Drill::resource_questions`].
+    pub resources: BTreeMap<(String, String), Result<ResourceAnswer, NoAnswer>>,
+    /// To [`Drill::control_questions`].
+    pub controls: BTreeMap<(String, String), Result<ResourceAnswer, NoAnswer>>,
+    /// To [`Drill::device_questions`].
+    pub devices: BTreeMap<(String, String), Result<DeviceAnswer, NoAnswer>>,
+}
+
+/// What a drill starts from.
+pub struct Start<'s> {
+    /// The live CIB, in the current schema.
+    pub cib: &'s Document,
+    /// The time at which rules are evaluated.
+    pub now: DateTime,
+    /// The node on which the drill runs.
+    pub node: &'s str,
+    /// Primitives that are neither checked nor reported.
+    pub skipped: &'s [String],
+}
+
+/// The simulated failure of each node.
+pub struct Drill {
+    /// Without failures and findings.
+    heading: Report,
+    now: DateTime,
+    hosts: Hosts,
+    primitives: Primitives,
+    skipped: Vec<String>,
+    /// The primitives whose parameters depend on rules.
+    varying: BTreeSet<String>,
+    scenarios: Vec<Scenario>,
+    /// What follows from the CIB alone.
+    findings: Vec<Finding>,
+    /// None if fencing is disabled.
+    fences: Option<Fences>,
+    times: Times,
+    action_limit: Option<usize>,
+}
+
+impl Drill {
+    /// Simulates the failure of each node that is online.
+    ///
+    /// # Errors
+    /// If a skipped resource does not exist.
+    pub fn new(start: &Start<'_>, hosts: Hosts) -> Result<Drill, String> {
+        let Start { cib, now, node, skipped } = *start;
+        let seen = monitor(cib, now, &Display::monitor());
+        let (nodes, primitives) = (&seen.snapshot.nodes, primitives(&seen.snapshot.resources));
+        if let Some(unknown) = skipped.iter().find(|id| !primitives.contains_key(*id)) {
+            return Err(format!("--skip {unknown}: no primitive has this id"));
+        }
+        let surveyor =
+            Surveyor::prepare(cib, now, &Survey { nodes: Depth::Single, ..Survey::default() });
+        let baseline = Baseline {
+            stable: simulate(cib, &[], now, &Bounds::default()),
+            now,
+            primitives: &primitives,
+        };
+        let mut scenarios = Vec::new();
+        for mut failure in surveyor.scenarios().iter().cloned() {
+            let name = failure.to_string();
+            // The CIB shows neither weighted votes nor a quorum device.
+            failure.quorum_lost =
+                quorum_without(&hosts, &name).map_or(failure.quorum_lost, |it| it.is_err());
+            scenarios.push(baseline.simulate(&name, false, &failure.events()));
+        }
+        let remotes = || nodes.iter().filter(|node| node.kind == "remote");
+        for remote in remotes().filter(|node| node.online && node.id_as_resource.is_none()) {
+            scenarios.push(baseline.simulate(
+                &remote.name,
+                true,
+                &baseline.remote_events(&remote.name, nodes),
+            ));
+        }
+
+        let mut findings = hosts::judge(&hosts, remotes().next().is_some());
+        for idle in surveyor.idle().iter().filter(|idle| !skipped.contains(&idle.resource)) {
+            let state = if idle.unpromoted { "promoted" } else { "running" };
+            let text = format!("{} is not {state} even now: {}", idle.resource, idle.reason);
+            findings.push(Finding::new(Verdict::AtRisk, Check::Placement, text));
+        }
+        for node in nodes.iter().filter(|node| node.unclean) {
+            let text = "the node is unclean: its resources wait until it is fenced";
+            findings.push(Finding::new(Verdict::AtRisk, Check::Fencing, text).on(&node.name));
+        }
+        let targets: Vec<&str> = scenarios.iter().map(|scenario| scenario.node.as_str()).collect();
+        let off = Some(ClusterTask::Fence(FenceTask::Off));
+        let off = scenarios.iter().flat_map(Scenario::actions).any(|it| it.cluster_task() == off);
+        let fences =
+            seen.facts.fencing_enabled.then(|| Fences::read(cib, now, &hosts, &targets, off));
+        let heading = Report {
+            time: now.epoch(),
+            node: node.to_owned(),
+            cib_version: CibVersion::of(cib.root(), 0).to_string(),
+            verdict: Verdict::Ok,
+            failures: Vec::new(),
+            findings: Vec::new(),
+        };
+        let (times, action_limit, skipped) =
+            (Times::read(cib, &hosts), action_limit(cib), skipped.to_vec());
+        Ok(Drill {
+            heading,
+            now,
+            hosts,
+            primitives,
+            skipped,
+            varying: varying(cib),
+            scenarios,
+            findings,
+            fences,
+            times,
+            action_limit,
+        })
+    }
+
+    /// The questions about resources, for each node that can be asked.
+    pub fn resource_questions(&self) -> BTreeMap<&str, Vec<ResourceQuestion>> {
+        let none = BTreeMap::new();
+        let mut roles = BTreeMap::new();
+        let mut add = |node, id, role, parameters| {
+            let entry = roles.entry((node, id)).or_insert((role, parameters));
+            if role > entry.0 {
+                *entry = (role, parameters);
+            }
+        };
+        for step in self.scenarios.iter().flat_map(|scenario| &scenario.moves) {
+            let (id, primitive) = (&step.resource, &self.primitives[&step.resource]);
+            let role = if primitive.family.is_some() { Role::Peer } else { Role::Standby };
+            add(&step.target, id, role, &step.parameters);
+            step.next.iter().for_each(|(node, parameters)| add(node, id, role, parameters));
+            primitive.nodes.iter().for_each(|node| add(node, id, Role::Active, &step.parameters));
+        }
+        for (id, primitive) in self.primitives.iter().filter(|(_, it)| !it.nodes.is_empty()) {
+            // Any node can start a unit or an init script at boot.
+            let is_concerned = |node: &&String| {
+                primitive.nodes.contains(*node) || !primitive.agent.starts_with("ocf:")
+            };
+            self.hosts
+                .keys()
+                .filter(is_concerned)
+                .for_each(|node| add(node, id, Role::Bystander, &none));
+        }
+        let mut out: BTreeMap<&str, Vec<ResourceQuestion>> = BTreeMap::new();
+        for ((node, id), (role, parameters)) in roles {
+            let primitive = &self.primitives[id];
+            let has_agent = !primitive.is_fence_device() && !primitive.is_connection();
+            if has_agent && self.can_ask(node) && !self.skipped.contains(id) {
+                let (id, agent, parameters) =
+                    (id.clone(), primitive.agent.clone(), parameters.clone());
+                out.entry(node).or_default().push(ResourceQuestion { id, agent, parameters, role });
+            }
+        }
+        out
+    }
+
+    /// The questions that follow from the answers about resources. Some agents fail `validate-all` with a configuration
+    /// that works, which shows on the node where it does.
+    pub fn control_questions(&self, answers: &Answers) -> BTreeMap<&str, Vec<ResourceQuestion>> {
+        let has_failed =
+            |answer: &ResourceAnswer| matches!(answer.validation, Some(Validation::Failed { .. }));
+        let failed =
+            answers.resources.iter().filter(|(_, answer)| answer.as_ref().is_ok_and(has_failed));
+        let failed: BTreeSet<&String> = failed.map(|((_, id), _)| id).collect();
+        let mut all = self.resource_questions();
+        for (node, questions) in &mut all {
+            // With parameters that are meant for another node, an agent might reconfigure the running service.
+            questions.retain(|it| {
+                it.role == Role::Active && failed.contains(&it.id) && !self.varying.contains(&it.id)
+            });
+            for question in questions {
+                question.role = Role::Control;
+                question.parameters.insert("CRM_meta_on_node".to_owned(), (*node).to_owned());
+            }
+        }
+        all
+    }
+
+    /// The questions about fence devices, each with the node to ask.
+    pub fn device_questions(&self) -> Vec<(&str, DeviceQuestion)> {
+        self.fences
+            .iter()
+            .flat_map(Fences::questions)
+            .filter(|(node, _)| self.can_ask(node))
+            .collect()
+    }
+
+    fn can_ask(&self, node: &str) -> bool {
+        self.hosts.get(node).is_some_and(Result::is_ok)
+    }
+
+    /// Makes the report. `later` is the CIB after the answers, so that a resource that has just moved raises no alarm.
+    pub fn judge(&self, answers: &Answers, later: &Document) -> Report {
+        let later = primitives(&monitor(later, self.now, &Display::monitor()).snapshot.resources);
+        let Drill { primitives, hosts, times, .. } = self;
+        let judge = Judge { primitives, later: &later, hosts, answers, times };
+        let failures: Vec<Failure> =
+            self.scenarios.iter().map(|it| self.failure(it, &judge)).collect();
+        let of_resources =
+            primitives.iter().flat_map(|(id, primitive)| judge.everywhere(id, primitive));
+        let findings = merged(self.findings.iter().cloned().chain(of_resources).collect());
+        let verdict =
+            failures.iter().map(|failure| failure.verdict).fold(worst(&findings), Verdict::max);
+        Report { verdict, failures, findings, ..self.heading.clone() }
+    }
+
+    fn failure(&self, scenario: &Scenario, judge: &Judge<'_>) -> Failure {
+        let (mut findings, fencing) = match &self.fences {
+            Some(fences) => fences.judge(&scenario.node, &self.hosts, judge.answers),
+            None => {
+                let text = "fencing is disabled: a node that only seems dead would keep running its resources";
+                (vec![Finding::new(Verdict::AtRisk, Check::Fencing, text)], Vec::new())
+            }
+        };
+        findings.extend(self.obstacles(scenario));
+        let (findings, node) = (merged(findings), scenario.node.clone());
+        let common = worst(&findings);
+
+        let limit_of =
+            |node: &str| self.hosts.get(node)?.as_ref().ok().map(|host| host.action_limit);
+        let action_limit =
+            |node: &str| self.action_limit.or_else(|| limit_of(node)).unwrap_or(usize::MAX);
+        let schedule = self.detection(scenario).map(|detection| {
+            Schedule::of(
+                scenario,
+                &Model { times: &self.times, detection, fencing, action_limit: &action_limit },
+            )
+        });
+        let schedule = |verdict| schedule.as_ref().filter(|_| verdict < Verdict::WouldFail);
+        let moved = scenario
+            .moves
+            .iter()
+            .map(|it| (&it.resource, Some(&it.target), judge.takeover(scenario, it)));
+        let lost = scenario.lost.iter().map(|(resource, reason)| {
+            (resource, None, vec![Finding::new(Verdict::WouldFail, Check::Placement, reason)])
+        });
+        let reported = moved.chain(lost).filter(|(resource, ..)| !self.skipped.contains(resource));
+        let takeovers = reported.map(|(resource, target, findings)| {
+            let verdict = worst(&findings).max(common);
+            let duration =
+                target.and_then(|target| schedule(verdict)?.of_resource(resource, target));
+            Takeover {
+                resource: resource.clone(),
+                target: target.cloned(),
+                verdict,
+                findings: merged(findings),
+                duration,
+            }
+        });
+        let takeovers: Vec<Takeover> = takeovers.collect();
+        let verdict = takeovers.iter().map(|takeover| takeover.verdict).fold(common, Verdict::max);
+        Failure {
+            node,
+            verdict,
+            findings,
+            takeovers,
+            duration: schedule(verdict).map(Schedule::total),
+        }
+    }
+
+    /// What keeps the whole cluster from recovering, apart from fence devices.
+    fn obstacles(&self, scenario: &Scenario) -> Vec<Finding> {
+        let mut out = Vec::new();
+        if scenario.is_remote {
+            let text = "the time to detect the failure of a remote node is not predicted";
+            out.push(Finding::new(Verdict::Unknown, Check::Node, text));
+        } else if let Some(Err(text)) = quorum_without(&self.hosts, &scenario.node) {
+            // With no-quorum-policy=ignore the cluster carries on.
+            let recovers = scenario.lost.is_empty()
+                && (self.fences.is_none() || scenario.actions().any(is_fencing));
+            let verdict = if recovers { Verdict::AtRisk } else { Verdict::WouldFail };
+            out.push(Finding::new(verdict, Check::Quorum, text));
+        }
+        out.extend(
+            scenario.unstable.map(|text| Finding::new(Verdict::WouldFail, Check::Placement, text)),
+        );
+        out
+    }
+
+    /// The ring excludes a node that is silent on all links after the token timeout, without waiting for consensus.
+    fn detection(&self, scenario: &Scenario) -> Option<Vec<Cost>> {
+        let hosts = answered(&self.hosts).map(|(_, host)| host).filter(|_| !scenario.is_remote);
+        let mut costs =
+            vec![Cost::measured("token", hosts.clone().map(|host| host.token_ms).max()?)];
+        if hosts.clone().any(|host| host.votes.as_ref().is_some_and(|votes| votes.device.is_some()))
+        {
+            costs.push(match hosts.filter_map(|host| host.quorum_ms).max() {
+                Some(ms) => Cost::measured("quorum device", ms),
+                None => Cost::guessed("quorum device", 0),
+            });
+        }
+        Some(costs)
+    }
+}
+
+fn varying(cib: &Document) -> BTreeSet<String> {
+    let resources = cib.root().child("configuration").and_then(|it| it.child("resources"));
+    let all = || resources.into_iter().flat_map(|it| it.descendants());
+    let has_rule = |owner: Element<'_>| {
+        owner
+            .children_named("instance_attributes")
+            .any(|set| set.child("rule").is_some() || set.attribute("id-ref").is_some())
+    };
+    let varies = |primitive: &Element<'_>| {
+        let template =
+            primitive.attribute("template").and_then(|id| all().find(|it| it.xml_id() == Some(id)));
+        std::iter::successors(Some(*primitive), |it| it.parent()).chain(template).any(has_rule)
+    };
+    let primitives = all().filter(|it| it.name() == "primitive").filter(varies);
+    primitives.filter_map(|it| it.xml_id().map(str::to_owned)).collect()
+}
+
+fn action_limit(cib: &Document) -> Option<usize> {
+    let mut pairs = cib.root().child("configuration")?.child("crm_config")?.descendants();
+    let pair = pairs.find(|pair| pair.attribute("name") == Some("node-action-limit"))?;
+    pair.attribute("value")?.parse().ok().filter(|limit| *limit > 0)
+}

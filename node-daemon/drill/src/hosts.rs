@@ -1,0 +1,93 @@
+//! Judges the nodes themselves: quorum, and whether they agree.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::Hosts;
+use crate::answer::{Host, NoAnswer, Votes};
+use crate::report::{Check, Finding, Verdict};
+
+pub(crate) fn answered(hosts: &Hosts) -> impl Iterator<Item = (&str, &Host)> + Clone {
+    hosts.iter().filter_map(|(node, host)| Some((node.as_str(), host.as_ref().ok()?)))
+}
+
+pub(crate) fn unanswered(node: &str, cause: &NoAnswer, check: Check) -> Finding {
+    let text = match cause {
+        NoAnswer::OlderRelease => "not checked: the node runs an older release".to_owned(),
+        NoAnswer::Failed(reason) => format!("not checked: {reason}"),
+    };
+    Finding::new(Verdict::Unknown, check, text).on(node)
+}
+
+/// Whether the others keep quorum without `failed`, and if not, why; `None` if no node has reported its votes.
+pub(crate) fn quorum_without(hosts: &Hosts, failed: &str) -> Option<Result<(), String>> {
+    let views = answered(hosts).filter_map(|(node, host)| Some((node, host.votes.as_ref()?)));
+    // A quorum device must vote for the survivors; its vote for the failed node is lost.
+    let (_, votes) = views.min_by_key(|(node, votes)| (*node == failed, votes.device))?;
+    let Votes { members, needed, expected, device, outvoted, .. } = votes;
+    let others = members.iter().filter(|(node, _)| *node != failed).map(|(_, votes)| *votes);
+    let left = others.fold(device.unwrap_or(0), u32::saturating_add);
+    if left >= *needed || left > 0 && left == expected / 2 && outvoted.contains(failed) {
+        return Some(Ok(()));
+    }
+    let cause = if *device == Some(0) { "; the quorum device does not vote" } else { "" };
+    Some(Err(format!("quorum is lost: {left} of the {needed} votes needed would remain{cause}")))
+}
+
+pub(crate) fn judge(hosts: &Hosts, has_remote_nodes: bool) -> Vec<Finding> {
+    let mut out = Vec::new();
+    for (node, host) in hosts {
+        let at_risk = |check, text: &str| Finding::new(Verdict::AtRisk, check, text).on(node);
+        match host {
+            Ok(host) => {
+                out.extend(host.faults.iter().map(|fault| at_risk(Check::Node, fault)));
+                if host.votes.as_ref().is_some_and(|votes| votes.device == Some(0)) {
+                    out.push(at_risk(Check::Quorum, "the quorum device does not vote"));
+                }
+            }
+            Err(NoAnswer::OlderRelease) => {
+                out.push(at_risk(Check::Agreement, "the node runs an older release"));
+            }
+            Err(cause) => out.push(unanswered(node, cause, Check::Node)),
+        }
+    }
+    let hosts = answered(hosts);
+    let names: BTreeSet<&String> = hosts.clone().flat_map(|(_, it)| it.settings.keys()).collect();
+    for name in names {
+        let values = hosts.clone().filter_map(|(node, it)| Some((node, it.settings.get(name)?)));
+        out.extend(disagreement(name, values));
+    }
+    let keys = hosts.clone().map(|(node, host)| (node, &host.remote_key));
+    let keys = keys.filter(|(_, key)| has_remote_nodes || key.is_some());
+    out.extend(disagreement("the key for remote nodes", keys));
+    out.extend(configurations(hosts));
+    out
+}
+
+fn configurations<'h>(hosts: impl Iterator<Item = (&'h str, &'h Host)>) -> Option<Finding> {
+    const NAMED: usize = 4;
+    let files: Vec<_> =
+        hosts.filter_map(|(node, host)| Some((node, host.configuration.as_ref()?))).collect();
+    let mut keys: BTreeSet<&str> =
+        files.iter().flat_map(|(_, it)| it.keys()).map(|key| &**key).collect();
+    keys.retain(|key| files.iter().any(|(_, file)| file.get(*key) != files[0].1.get(*key)));
+    let more = if keys.len() > NAMED { ", ..." } else { "" };
+    let named = Vec::from_iter(keys.into_iter().take(NAMED)).join(", ");
+    disagreement(&format!("corosync.conf ({named}{more})"), files)
+}
+
+/// Names the nodes whose value is not the most common one.
+pub(crate) fn disagreement<'n, T: Ord>(
+    subject: &str,
+    values: impl IntoIterator<Item = (&'n str, T)>,
+) -> Option<Finding> {
+    let mut groups: BTreeMap<T, Vec<&str>> = BTreeMap::new();
+    for (node, value) in values {
+        groups.entry(value).or_default().push(node);
+    }
+    let mut groups: Vec<Vec<&str>> = groups.into_values().collect();
+    groups.sort_by_key(|nodes| (std::cmp::Reverse(nodes.len()), nodes[0]));
+    let (most, others) = groups.split_first().filter(|(_, others)| !others.is_empty())?;
+    let text = format!("{subject} differs from that on {}", most.join(", "));
+    let finding = Finding::new(Verdict::AtRisk, Check::Agreement, text);
+    Some(others.iter().flatten().fold(finding, |finding, node| finding.on(node)))
+}

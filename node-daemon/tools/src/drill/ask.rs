@@ -1,0 +1,177 @@
+//! Asks the nodes, within the limits of calls.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Mutex, PoisonError};
+use std::thread;
+use std::time::Duration;
+
+use cluster_drill::answer::NoAnswer;
+use cluster_drill::question::ResourceQuestion;
+use cluster_drill::{Answers, Drill, Hosts, Report};
+
+use super::inspect::{InspectDevice, InspectHost, InspectResources, Terms};
+use super::store;
+use crate::calls::{self, Call, CallError};
+
+/// Calls in flight. A node serves 8, and other commands need some too.
+const WORKERS: usize = 6;
+/// The bounds of one request, with which its answer fits into a call too.
+const BATCH: usize = 8;
+const BATCH_BYTES: usize = 96 << 10;
+/// The time for a call, apart from its agents.
+const OVERHEAD: Duration = Duration::from_secs(30);
+const LONGEST_CALL: Duration = Duration::from_secs(600);
+const BUSY_PAUSE: Duration = Duration::from_millis(500);
+const BUSY_ATTEMPTS: usize = 20;
+
+pub(super) struct Asker<'a> {
+    state: &'a Path,
+    terms: Terms,
+}
+
+pub(super) fn reason(cause: &NoAnswer) -> String {
+    match cause {
+        NoAnswer::OlderRelease => CallError::OlderRelease.to_string(),
+        NoAnswer::Failed(reason) => reason.clone(),
+    }
+}
+
+impl Asker<'_> {
+    pub fn new(state: &Path, timeout: Duration) -> Asker<'_> {
+        Asker { state, terms: Terms { salt: format!("{:032x}", fastrand::u128(..)), timeout } }
+    }
+
+    /// `runs` is how many agents the call may run.
+    fn ask<C: Call>(&self, node: &str, call: &C, runs: usize) -> Result<C::Answer, NoAnswer> {
+        let agents = self.terms.timeout.saturating_mul(u32::try_from(runs).unwrap_or(u32::MAX));
+        let timeout = OVERHEAD.saturating_add(agents).min(LONGEST_CALL);
+        let mut attempts = 1..BUSY_ATTEMPTS;
+        loop {
+            match calls::ask(self.state, node, call, timeout) {
+                Ok(answer) => return Ok(answer),
+                Err(CallError::Busy) if attempts.next().is_some() => thread::sleep(BUSY_PAUSE),
+                Err(CallError::OlderRelease) => return Err(NoAnswer::OlderRelease),
+                Err(error) => return Err(NoAnswer::Failed(error.to_string())),
+            }
+        }
+    }
+
+    pub fn hosts(&self, members: &[&str]) -> Hosts {
+        let call = InspectHost { terms: self.terms.clone() };
+        in_parallel(members, |node| vec![((*node).to_owned(), self.ask(node, &call, 0))])
+    }
+
+    /// Each node inspects one resource at a time, and each device is queried by one node at a time: many allow only
+    /// one session.
+    pub fn answers(&self, drill: &Drill) -> Answers {
+        let inspect = |questions: BTreeMap<&str, Vec<ResourceQuestion>>| {
+            in_parallel(questions, |(node, questions)| {
+                batches(questions)
+                    .into_iter()
+                    .flat_map(|batch| self.resources(node, batch))
+                    .collect()
+            })
+        };
+        let mut answers =
+            Answers { resources: inspect(drill.resource_questions()), ..Answers::default() };
+        answers.controls = inspect(drill.control_questions(&answers));
+        let mut by_device: BTreeMap<String, Vec<_>> = BTreeMap::new();
+        for (node, question) in drill.device_questions() {
+            by_device.entry(question.id.clone()).or_default().push((node, question));
+        }
+        let devices = in_parallel(by_device, |(id, questions)| {
+            let answers = questions.into_iter().map(|(node, question)| {
+                let runs = InspectDevice::runs(&question);
+                let call = InspectDevice { terms: self.terms.clone(), question };
+                ((node.to_owned(), id.clone()), self.ask(node, &call, runs))
+            });
+            answers.collect()
+        });
+        Answers { devices, ..answers }
+    }
+
+    fn resources(&self, node: &str, questions: Vec<ResourceQuestion>) -> Vec<ResourceEntry> {
+        let call = InspectResources { terms: self.terms.clone(), questions };
+        let mut answers = self.ask(node, &call, call.runs());
+        let entries = call.questions.into_iter().map(|question| {
+            let missing = || NoAnswer::Failed("the answer is incomplete".to_owned());
+            let answers = answers.as_mut().map_err(|cause| cause.clone());
+            let answer = answers.and_then(|all| all.remove(&question.id).ok_or_else(missing));
+            ((node.to_owned(), question.id), answer)
+        });
+        entries.collect()
+    }
+
+    /// Returns the nodes that failed to store the report, with the reasons.
+    pub fn store(
+        &self,
+        members: &[&str],
+        report: &Report,
+        is_private: bool,
+    ) -> Result<Vec<(String, String)>, String> {
+        let json = serde_json::to_string(report).map_err(|error| error.to_string())?;
+        let pieces = store::pieces(&json, is_private);
+        Ok(in_parallel(members, |node| {
+            match pieces.iter().try_for_each(|piece| self.ask(node, piece, 0)) {
+                Ok(()) | Err(NoAnswer::OlderRelease) => Vec::new(),
+                Err(cause) => vec![((*node).to_owned(), reason(&cause))],
+            }
+        }))
+    }
+}
+
+type ResourceEntry = ((String, String), Result<cluster_drill::answer::ResourceAnswer, NoAnswer>);
+
+fn batches(questions: Vec<ResourceQuestion>) -> Vec<Vec<ResourceQuestion>> {
+    let (mut batches, mut bytes) = (Vec::<Vec<_>>::new(), 0);
+    for question in questions {
+        let size = serde_json::to_vec(&question).map_or(0, |json| json.len());
+        bytes += size;
+        match batches.last_mut() {
+            Some(batch) if batch.len() < BATCH && bytes <= BATCH_BYTES => batch.push(question),
+            _ => {
+                bytes = size;
+                batches.push(vec![question]);
+            }
+        }
+    }
+    batches
+}
+
+/// Calls mostly wait, so the number of cores, by which rayon's pool goes, is no measure for them.
+fn in_parallel<J, R: Send, C: FromIterator<R>>(
+    jobs: impl IntoIterator<Item = J, IntoIter: Send>,
+    work: impl Fn(J) -> Vec<R> + Sync,
+) -> C {
+    let jobs = Mutex::new(jobs.into_iter());
+    let next = || jobs.lock().unwrap_or_else(PoisonError::into_inner).next();
+    let worker = || std::iter::from_fn(next).flat_map(&work).collect::<Vec<R>>();
+    thread::scope(|scope| {
+        let workers: Vec<_> = (0..WORKERS).map(|_| scope.spawn(worker)).collect();
+        let results = workers.into_iter().map(|worker| worker.join());
+        results
+            .flat_map(|done| done.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+            .collect()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster_drill::question::Role;
+
+    use super::*;
+
+    #[test]
+    fn batches_are_bounded_by_count_and_size() {
+        let question = |bytes| ResourceQuestion {
+            id: "r".into(),
+            agent: "ocf:p:T".into(),
+            parameters: [("text".to_owned(), "x".repeat(bytes))].into(),
+            role: Role::Standby,
+        };
+        let sizes = [[1; 10].as_slice(), &[60_000, 60_000, 1]].concat();
+        let batches = batches(sizes.into_iter().map(question).collect());
+        assert_eq!(batches.iter().map(Vec::len).collect::<Vec<_>>(), [8, 3, 2]);
+    }
+}
