@@ -61,7 +61,9 @@ fn a_drill_finds_faults_on_other_nodes_and_moves_nothing() {
     let plant = |node, file| fs::write(cluster.node(node).in_run(file), "").unwrap();
     plant("node3", "invalid");
     let (status, text) = drill(&cluster, "node1", &[]);
-    assert!(text.contains("WOULD FAIL   node3: Service validate-all: <hidden>"), "{text}");
+    let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let expected = "if node2 dies d -> node3 WOULD FAIL node3: Service validate-all: <hidden>";
+    assert!(words.contains(expected), "{text}");
     assert_eq!(status, Some(2));
     let (_, skipped) = drill(&cluster, "node1", &["--json", "--skip", "d"]);
     assert_eq!(verdicts(&skipped), json!(["ok", "ok", "ok"]), "{skipped}");
