@@ -115,12 +115,10 @@ impl Baseline<'_> {
     }
 
     pub fn simulate(&self, node: &str, is_remote: bool, events: &[Event]) -> Scenario {
-        let (transitions, end) = self.run(events);
+        let (transitions, end) = self.run(&self.stable.cib, events);
         let mut moves = self.moves(&transitions, &end.after);
-        let starts = moves.iter().filter(|it| !it.is_promotion);
-        let fails: Vec<Event> = starts.map(|it| start_fails(&it.resource, &it.target)).collect();
-        if !fails.is_empty() {
-            let (transitions, end) = self.run(&[events, &fails].concat());
+        if let Some(banned) = self.with_bans(&moves) {
+            let (transitions, end) = self.run(&banned, events);
             for other in self.moves(&transitions, &end.after) {
                 let is_before = |it: &&mut Move| {
                     it.resource == other.resource && it.target != other.target && !it.is_promotion
@@ -140,9 +138,33 @@ impl Baseline<'_> {
         Scenario { node: node.to_owned(), is_remote, transitions, moves, lost, unstable }
     }
 
+    /// Bans each resource from its target, as a failed start would. Simulating the failures takes a transition for each.
+    fn with_bans(&self, moves: &[Move]) -> Option<Document> {
+        let mut single =
+            moves.iter().filter(|it| self.primitives[&it.resource].family.is_none()).peekable();
+        single.peek()?;
+        let mut cib = Document::clone(&self.stable.cib);
+        let constraints = cib.root().child("configuration")?.child("constraints")?.id();
+        for step in single {
+            let (ban, id) = (
+                cib.append_element(constraints, "rsc_location"),
+                format!("drill-ban-{}", step.resource),
+            );
+            for (name, value) in [
+                ("id", &*id),
+                ("rsc", &step.resource),
+                ("node", &step.target),
+                ("score", "-INFINITY"),
+            ] {
+                cib.set_attribute(ban, name, value);
+            }
+        }
+        Some(cib)
+    }
+
     /// A simulation does not keep its transitions, so each is scheduled again from the state before it.
-    fn run(&self, events: &[Event]) -> (Vec<Transition>, Simulation) {
-        let end = simulate(&self.stable.cib, events, self.now, &Bounds::default());
+    fn run(&self, start: &Document, events: &[Event]) -> (Vec<Transition>, Simulation) {
+        let end = simulate(start, events, self.now, &Bounds::default());
         let is_lasting = |event: &&Event| matches!(event, Event::Fails(_));
         let lasting: Vec<Event> = events.iter().filter(is_lasting).cloned().collect();
         let step = |cib: &Document, events, transitions| {
@@ -151,7 +173,7 @@ impl Baseline<'_> {
         let mut state: Option<Arc<Document>> = None;
         let transitions = end.rounds.iter().map(|_| {
             let cib = match &state {
-                None => step(&self.stable.cib, events, 0),
+                None => step(start, events, 0),
                 Some(previous) => step(previous, &lasting, 1),
             };
             plan(state.insert(cib), self.now, &Options::default()).transition
