@@ -80,6 +80,8 @@ enum Command {
     Keygen(keygen::Arguments),
     /// Check whether this node can start, and show how to fix it if not
     Check(check::Arguments),
+    /// Run the quorum-device server for two-node clusters, or join one as its arbiter
+    Arbiter(cluster_tools::arbiter::Arguments),
     /// Run this host as a cluster node
     Run(supervisor::RunCommand),
     /// Run this host as a Pacemaker Remote node
@@ -164,6 +166,7 @@ fn main() -> ExitCode {
             Command::Token(arguments) => setup::token(&arguments),
             Command::Keygen(arguments) => keygen::run(&arguments),
             Command::Check(arguments) => check::run(&arguments),
+            Command::Arbiter(arguments) => cluster_tools::arbiter::run(&arguments),
             Command::Run(command) => supervisor::run_command(&command),
             Command::Remote(arguments) => remote::run(&arguments),
         },

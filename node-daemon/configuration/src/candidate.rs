@@ -179,7 +179,9 @@ impl Loaded {
         let is_reachable =
             addresses.any(|at| TcpStream::connect_timeout(&at, PROBE_TIMEOUT).is_ok());
         (!is_reachable).then(|| {
-            format!("cannot connect to corosync-qnetd at {host}:{port}; its votes are missing until then")
+            format!(
+                "cannot connect to the arbiter at {host}:{port}; its votes are missing until then"
+            )
         })
     }
 

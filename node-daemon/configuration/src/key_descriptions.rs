@@ -71,7 +71,7 @@ pub const SECTIONS: &[(&str, &[Key])] = &[
         ("timeout", "10000", "Time without contact after which its votes no longer count"),
         ("sync_timeout", "30000", "The same while a membership forms"),
         ("master_wins", "0", "The partition that has the device's votes has quorum even without a majority"),
-        ("net.host", "", "Required; the host of `corosync-qnetd`"),
+        ("net.host", "", "Required; the host of the arbiter"),
         ("net.port", "5403", "Its TCP port"),
         ("net.algorithm", "ffsplit", "`ffsplit` or `lms`"),
         ("net.tie_breaker", "lowest", "Between equal partitions, prefer the one with the `lowest` or `highest` node id, or with this id"),

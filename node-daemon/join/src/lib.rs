@@ -21,7 +21,7 @@ mod client;
 pub use client::connect;
 
 mod listener;
-pub use listener::{Listener, MAX_TOKENS, Session};
+pub use listener::{Listener, MAX_TOKENS, Session, bind};
 
 #[cfg(test)]
 mod tests;

@@ -237,7 +237,11 @@ impl State {
     }
 }
 
-fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+/// A non-blocking listening socket. `[::]` stands for all IPv4 and IPv6 addresses.
+///
+/// # Errors
+/// If the address cannot be bound.
+pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = match socket2::Socket::new(Domain::for_address(address), Type::STREAM, None) {
         // The kernel has no IPv6.
         Err(_) if address.is_ipv6() && address.ip().is_unspecified() => {

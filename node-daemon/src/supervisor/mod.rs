@@ -13,10 +13,7 @@ mod watchdog;
 
 pub use arguments::{PlaceArguments, RunArguments, RunCommand, SubsystemArguments};
 
-use std::ffi::{CString, OsStr};
-use std::os::linux::net::SocketAddrExt;
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::ffi::CString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::mpsc::Sender;
@@ -112,20 +109,9 @@ fn boot_mark(node: &NodeSettings) -> BootMark {
 
 /// Tells the service manager, if there is one, how things are.
 fn notify(state: &str) {
-    let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else { return };
-    if let Err(error) = notify_at(&socket, state) {
+    if let Err(error) = cluster_configuration::service_manager::notify(state) {
         log::warn!("supervisor: failed to notify systemd: {error}");
     }
-}
-
-/// A socket's name that begins with `@` is one of Linux's abstract names, which are in no directory.
-fn notify_at(socket: &OsStr, state: &str) -> io::Result<()> {
-    let address = match socket.as_bytes().strip_prefix(b"@") {
-        Some(name) => SocketAddr::from_abstract_name(name)?,
-        None => SocketAddr::from_pathname(socket)?,
-    };
-    UnixDatagram::unbound()?.send_to_addr(state.as_bytes(), &address)?;
-    Ok(())
 }
 
 /// Runs a node until it is shut down.
@@ -293,28 +279,4 @@ fn run_subsystem_logged(room: Room, arguments: &SubsystemArguments, places: &Pla
     };
     family::write_status(&places.state, room, status);
     ExitCode::from(status)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_service_manager_is_told_on_paths_and_on_abstract_names() {
-        let scratch = tempfile::tempdir().unwrap();
-        let path = scratch.path().join("notify");
-        // As unique as the directory.
-        let name = path.as_os_str().as_bytes();
-        let abstract_name = SocketAddr::from_abstract_name(name).unwrap();
-        let listeners = [UnixDatagram::bind(&path), UnixDatagram::bind_addr(&abstract_name)]
-            .map(Result::unwrap);
-        let abstract_socket = [b"@", name].concat();
-        let sockets = [path.as_os_str(), OsStr::from_bytes(&abstract_socket)];
-        for (listener, socket) in listeners.iter().zip(sockets) {
-            notify_at(socket, "READY=1").unwrap();
-            let mut text = [0; 64];
-            let length = listener.recv(&mut text).unwrap();
-            assert_eq!(&text[..length], b"READY=1", "{}", socket.display());
-        }
-    }
 }

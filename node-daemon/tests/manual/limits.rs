@@ -7,6 +7,7 @@ use super::source;
 type Constant = (&'static str, &'static str);
 
 const ADMISSION: &str = "node-daemon/ipc/src/server/admission.rs";
+const ARBITER: &str = "quorum/src/device/net/server/mod.rs";
 const ATTRIBUTES: &str = "cib-model/src/attribute_table/manager.rs";
 const CALLS: &str = "node-daemon/messaging/src/calls/mod.rs";
 const CREDENTIALS: &str = "node-daemon/page/src/credentials.rs";
@@ -30,6 +31,11 @@ const ROWS: &[(&str, &[Constant])] = &[
         ("node-daemon/messaging/src/waiting.rs", "MAX_WAITING_BYTES:"),
     ]),
     ("calls between nodes", &[(CALLS, "MAX_PAYLOAD:"), (CALLS, "MAX_MADE:"), (CALLS, "MAX_SERVED:")]),
+    ("nodes connected to an arbiter", &[(ARBITER, "MAX_NODES:"), (ARBITER, "MAX_CLUSTER_NODES:")]),
+    ("handshakes at an arbiter", &[
+        (ARBITER, "MAX_PENDING:"),
+        ("quorum/src/device/net/server/machine.rs", "HANDSHAKE_TIMEOUT:"),
+    ]),
     ("unread events of a group member", &[("cpg/src/group/inbox.rs", "INBOX_BYTES:")]),
     ("unread messages of a subsystem", &[
         ("node-daemon/transport/src/outgoing.rs", "MAX_WAITING:"),

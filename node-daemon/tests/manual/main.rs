@@ -37,6 +37,7 @@ const EXCERPTED: [&str; 4] = [
 const PARSED_ONLY: &[&str] = &[
     "node-daemon adopt",
     "node-daemon apply --try",
+    "node-daemon arbiter",
     "node-daemon check",
     "node-daemon claims",
     "node-daemon demo",

@@ -1,5 +1,7 @@
 //! `init`, `join` and `token` on loopback addresses, without systemd.
 
+mod arbiter;
+
 use std::fs::{self, File};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt;

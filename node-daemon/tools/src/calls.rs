@@ -72,6 +72,7 @@ fn answer(here: &Here, name: &str, json: &str) -> Reply {
     #[rustfmt::skip]
     const CALLS: &[(&str, Run)] = &[
         entry::<Version>(),
+        entry::<crate::arbiter::Probe>(),
         entry::<crate::ring::change::files::Read>(),
         entry::<crate::ring::change::files::KeyId>(),
         entry::<crate::ring::change::files::Stage>(),

@@ -18,6 +18,8 @@
 #![deny(unsafe_code)]
 
 mod access_view;
+#[doc(hidden)]
+pub mod arbiter;
 mod attrd_updater;
 #[doc(hidden)]
 pub mod calls;

@@ -153,6 +153,7 @@ fn a_longer_token_timeout_drops_a_consensus_that_is_too_short() {
 fn the_votes_follow_the_nodes_and_the_device() {
     let ffsplit = "device {;model: net;votes: 1;net {;host: q;tie_breaker: 3;};}";
     let lms = "device {;model: net;net {;host: q;algorithm: lms;};}";
+    let voteless = "device {;model: net;votes: 0;net {;host: q;algorithm: lms;};}";
     let new = || add("new", "10.0.0.9");
     let non_voter = || Edit::AddNonVoter { name: "new".into(), addresses: vec!["10.0.0.9".into()] };
     for (nodes, quorum, edit, expected) in [
@@ -172,6 +173,9 @@ fn the_votes_follow_the_nodes_and_the_device() {
         (3, ffsplit, remove("n1"), "tie_breaker=3 votes=1"),
         (3, ffsplit, remove("n3"), "votes=1"),
         (2, ffsplit, remove("n2"), ""),
+        (1, "", device(None), "algorithm=lms votes=0"),
+        (1, voteless, non_voter(), "algorithm=lms votes=0"),
+        (1, voteless, new(), "algorithm=ffsplit votes=1"),
         (2, ffsplit, Edit::RemoveDevice, "two_node=1"),
         (2, "", Edit::SetToken(4000), ""),
     ] {
@@ -213,7 +217,6 @@ fn impossible_edits_name_the_cause() {
         (&two, Edit::SetToken(20), "may not be less than"),
         (&with_totem("token_retransmit: 900"), Edit::SetToken(800), "token_retransmit (900 ms)"),
         (&with_totem("config_version: 18446744073709551615"), Edit::Version, "config_version"),
-        (&one, device(None), "at least two nodes"),
         (&cluster(2, "auto_tie_breaker: 1"), device(None), "not compatible with auto_tie"),
         (&two, Edit::RemoveDevice, "no quorum device"),
     ] {

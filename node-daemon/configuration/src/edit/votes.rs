@@ -29,7 +29,7 @@ impl Document {
     pub(super) fn set_device(&mut self, device: &Device) -> Result<(), EditError> {
         let nodes = self.voters();
         if nodes.len() < 2 {
-            return Err(EditError::of("a quorum device needs at least two nodes"));
+            self.set(DEVICE_VOTES, 0)?;
         }
         let is_even = nodes.len().is_multiple_of(2) && nodes.iter().all(|node| node.votes == 1);
         let default = if is_even { Algorithm::FiftyFifty } else { Algorithm::LastManStanding };
@@ -65,8 +65,12 @@ impl Document {
         if nodes.is_empty() {
             return Err(EditError::of("no node would have a vote"));
         }
-        if nodes.len() < 2 && self.has_device() {
-            self.remove_device()?;
+        let is_pair = matches!(&nodes[..], [one, other] if one.votes == 1 && other.votes == 1);
+        // A device that was added to a single node has no vote until there is a second.
+        match (self.has_device(), self.map().number(DEVICE_VOTES) == Some(0)) {
+            (true, true) if is_pair => self.set(ALGORITHM, "ffsplit")?,
+            (true, false) if nodes.len() < 2 => self.remove_device()?,
+            _ => {}
         }
         let section = quorum_section(self.map()).map_err(EditError::of)?;
         let device = match (self.has_device(), self.map().text(ALGORITHM)) {
@@ -81,7 +85,6 @@ impl Document {
             self.set(EXPECTED, total(&nodes) + device)?;
         }
         // Unequal votes and auto_tie_breaker already choose between two nodes.
-        let is_pair = matches!(&nodes[..], [one, other] if one.votes == 1 && other.votes == 1);
         if is_pair && !self.has_device() && !section.auto_tie_breaker {
             self.set(TWO_NODE, 1)?;
         } else if section.two_node {

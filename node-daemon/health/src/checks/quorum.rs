@@ -18,7 +18,7 @@ pub(super) fn check(membership: &Membership, out: &mut Vec<Finding>) {
         let reason = "It is unreachable, its heuristics fail, or it has chosen another partition.";
         let title = "The quorum device does not vote for this partition";
         let finding = Finding::new(Warning, Code::QuorumDevice, "quorum device", title, reason);
-        out.push(finding.fix("Check corosync-qnetd on its host, and read the log", &JOURNAL));
+        out.push(finding.fix("Check the arbiter on its host, and read the log", &JOURNAL));
     }
     let mut numbers: Vec<u8> = membership.links.iter().map(|link| link.number).collect();
     numbers.sort_unstable();

@@ -17,6 +17,8 @@ pub const UNIT: &str = "understudy.service";
 pub const MESSAGING_UNIT: &str = "understudy-messaging.service";
 /// The unit of a remote node.
 pub const REMOTE_UNIT: &str = "understudy-remote.service";
+/// The unit of the quorum-device server.
+pub const ARBITER_UNIT: &str = "understudy-arbiter.service";
 /// The names by which `pcs`, `crmsh`, sbd and other units know a cluster node, and our unit for each.
 pub const CLUSTER_ALIASES: [(&str, &str); 2] =
     [("corosync.service", MESSAGING_UNIT), ("pacemaker.service", UNIT)];
@@ -119,6 +121,7 @@ fn node(is_debian: bool) -> Vec<Item> {
         unit("understudy-health.service", include_bytes!("../../../understudy-health.service")),
         unit("understudy-drill.service", include_bytes!("../../../understudy-drill.service")),
         unit("understudy-drill.timer", include_bytes!("../../../understudy-drill.timer")),
+        unit(ARBITER_UNIT, include_bytes!("../../../understudy-arbiter.service")),
         unit(QDEVICE_DROP_IN, include_bytes!("../../../system/corosync-qdevice.conf")),
         item(
             PROGRAM,

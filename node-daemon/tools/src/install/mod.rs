@@ -15,6 +15,7 @@ use std::{fs, io};
 
 use anstream::println;
 use clap::Args;
+pub(crate) use contents::ARBITER_UNIT;
 pub use contents::Link;
 use contents::{Content, Item, Part};
 pub(crate) use contents::{MESSAGING_UNIT, REMOTE_UNIT, UNIT};
@@ -96,14 +97,19 @@ fn is_debian(root: &Path) -> bool {
     system.join("etc/debian_version").exists()
 }
 
-/// Refuses while resources may run. Messaging alone runs none, and is stopped if `stop_messaging`.
-fn prepare_removal(stop_messaging: bool) -> io::Result<()> {
+/// Refuses while resources may run or the arbiter does. Messaging alone runs none, and is stopped if `removes_units`.
+fn prepare_removal(removes_units: bool) -> io::Result<()> {
     if let Some(unit) = [UNIT, REMOTE_UNIT].into_iter().find(|unit| systemd::runs(unit)) {
         return Err(io::Error::other(format!(
             "{unit} is running; stop it first, which moves its resources to other nodes: systemctl disable --now {unit}"
         )));
     }
-    if stop_messaging && systemd::runs(MESSAGING_UNIT) {
+    if removes_units && systemd::runs(ARBITER_UNIT) {
+        return Err(io::Error::other(format!(
+            "{ARBITER_UNIT} is running; stop it first, which takes its vote from every cluster: systemctl disable --now {ARBITER_UNIT}"
+        )));
+    }
+    if removes_units && systemd::runs(MESSAGING_UNIT) {
         systemd::run(&["stop", MESSAGING_UNIT])?;
     }
     Ok(())

@@ -62,6 +62,16 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
             ("Follow a failover", "status --watch"),
             ("Assess a saved CIB, for a script", "status cib.xml --json"),
         ]),
+        "arbiter" => (USUAL, &[
+            ("/var/lib/understudy-arbiter/", "The certificate authority, the server's key, and the enrolled clusters."),
+            ("/etc/default/understudy-arbiter", "ARBITER_OPTIONS, for understudy-arbiter.service."),
+        ], &[
+            ("Become the arbiter of the cluster of node anna", "arbiter --join anna TOKEN"),
+            ("Show which nodes have the vote", "arbiter status"),
+            ("Stop serving a cluster", "arbiter forget shop"),
+            ("Begin to serve a corosync cluster", "arbiter authority >ca.crt"),
+            ("Certify a corosync cluster", "arbiter sign qdevice-net-node.crq >cluster.crt"),
+        ]),
         "why" => (USUAL, &[STATE], &[("Show the last incident of a node or resource", "why node2")]),
         "report" => (PACEMAKER, &[CONF, INPUTS], &[("Collect everything since a date", "report --from 2030-01-31 incident")]),
         "simulate" => (&[SUCCESS, USAGE, ("other", "As for crm_simulate; crm_error -X STATUS explains it.")],

@@ -47,7 +47,7 @@ fn source(destination: IpAddr) -> std::io::Result<IpAddr> {
     Ok(socket.local_addr()?.ip())
 }
 
-fn interfaces() -> Vec<(String, IpAddr)> {
+pub(crate) fn interfaces() -> Vec<(String, IpAddr)> {
     let all = nix::ifaddrs::getifaddrs().into_iter().flatten();
     let running = all.filter(|interface| interface.flags.contains(InterfaceFlags::IFF_RUNNING));
     let with_ip = running.filter_map(|interface| {

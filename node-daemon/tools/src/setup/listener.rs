@@ -152,7 +152,7 @@ fn serve_join(session: &mut Session<'_>, here: &Here) -> Result<(), String> {
     let peer = session.channel.peer_address();
     let result = match session.kind {
         Kind::Node => admit::admit(session, here),
-        Kind::Arbiter => Err("this release cannot add an arbiter".to_owned()),
+        Kind::Arbiter => crate::arbiter::admit(session, here),
     };
     match &result {
         Ok(outcome) => eprintln!("join from {peer}: {outcome}"),
@@ -169,7 +169,7 @@ fn locate(state: &Path) -> Result<Here, String> {
 }
 
 /// The member's configuration as its file has it now.
-pub(super) fn settings(here: &Here) -> Result<NodeSettings, String> {
+pub(crate) fn settings(here: &Here) -> Result<NodeSettings, String> {
     let places = |name| Places {
         config: here.configuration.clone(),
         name,

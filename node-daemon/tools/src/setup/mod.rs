@@ -4,9 +4,9 @@
 //! without a vote (`admit`). Once the node is in the ring, it gives itself its vote and starts the resource manager
 //! (`join`).
 
-mod addresses;
+pub(crate) mod addresses;
 mod admit;
-mod files;
+pub(crate) mod files;
 mod host;
 mod init;
 mod join;
@@ -21,20 +21,20 @@ use std::time::{Duration, Instant};
 
 pub use init::{InitArguments, init};
 pub use join::{JoinArguments, join};
-pub(crate) use listener::Locate;
+pub(crate) use listener::{Locate, settings};
 pub(crate) use token::read_token;
 pub use token::{TokenArguments, token};
 
 /// The interval of all polling.
 const POLL: Duration = Duration::from_millis(50);
 
-fn exit(command: &str, result: Result<(), String>) -> ExitCode {
+pub(crate) fn exit(command: &str, result: Result<(), String>) -> ExitCode {
     let report = |error: &String| eprintln!("{command}: {error}");
     result.inspect_err(report).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
 }
 
 /// The first `Some` of `attempt`, or `None` after `timeout`.
-fn wait_for<T>(timeout: Duration, mut attempt: impl FnMut() -> Option<T>) -> Option<T> {
+pub(crate) fn wait_for<T>(timeout: Duration, mut attempt: impl FnMut() -> Option<T>) -> Option<T> {
     let deadline = Instant::now() + timeout;
     loop {
         match attempt() {
@@ -44,6 +44,6 @@ fn wait_for<T>(timeout: Duration, mut attempt: impl FnMut() -> Option<T>) -> Opt
     }
 }
 
-fn warn(warnings: &[String]) {
+pub(crate) fn warn(warnings: &[String]) {
     warnings.iter().for_each(|warning| eprintln!("Warning: {warning}"));
 }
