@@ -88,8 +88,6 @@ echo "== beside a running Pacemaker, which is then purged"
 configure n2
 on n2 'systemctl enable --quiet --now corosync pacemaker'
 start_resources n2
-# The probe of ocf:pacemaker:attribute can precede the restoration of its attribute, which stalls adopt.
-on n2 'crm resource stop flag; crm_resource --wait'
 before=$(state n2)
 on n2 'apt-mark auto corosync >/dev/null; apt-get install -qq -y /tmp/understudy_*.deb >install.log
     if apt-get -s autoremove | grep -E "^Remv (corosync|pacemaker)"; then exit 1; fi
@@ -99,8 +97,6 @@ for step in 'understudy adopt' 'understudy release' 'understudy adopt'; do
     on n2 "$step"
     diff <(echo "$before") <(state n2)
 done
-on n2 'crm resource start flag; until [ -e /run/opa-flag.state ]; do sleep 1; done'
-before=$(state n2)
 on n2 "$purge; sleep 4; crm configure verify"
 diff <(echo "$before") <(state n2)
 echo passed

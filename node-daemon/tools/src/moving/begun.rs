@@ -159,7 +159,21 @@ impl Move {
         if let Some(status) = &self.status {
             here.run_with_input("cibadmin --modify --scope status --xml-pipe", status)?;
         }
+        self.probe_missing(here);
         self.start_built_in(here)
+    }
+
+    /// Repeats the probes that missed a resource. They may have run before the attributes were restored, and some
+    /// agents depend on those. What stays missing is reported at the end.
+    fn probe_missing(&self, here: &Machine) {
+        let _ = here.run("timeout 60 crm_resource --wait");
+        let Ok(now) = look(here) else { return };
+        let missing = self.before.running.difference(&now.running);
+        for (id, _, node) in missing.filter(|(_, _, node)| now.online.contains(node)) {
+            let [id, node] = [id, node].map(|name| quoted(name));
+            let _ =
+                here.run(&format!("crm_resource --refresh --force --resource={id} --node={node}"));
+        }
     }
 
     /// Restores the attributes of some nodes.
