@@ -1,7 +1,7 @@
 //! `roll`: drains one node after the other, runs a command on it, and waits until it is back.
 //!
-//! The command line only plans, stores the [`record`] and shows progress. A [`driver`] process on another node than the
-//! current one takes the steps that the [`machine`] decides, and the current node runs the command as a [`job`].
+//! The command line only plans, stores the `record` and shows progress. A `driver` process on another node than the
+//! current one takes the steps that the `machine` decides, and the current node runs the command as a `job`.
 
 pub(crate) mod calls;
 mod driver;
