@@ -299,6 +299,14 @@ fn programs_drive_a_cluster_nodes_executor() {
         .unwrap();
     let address = ([127, 0, 0, 1], port).into();
     let node = Daemon { process, directory, address };
+    // Connections are closed until the executor has started, which it has before the node joins.
+    let (cluster, end) = (cluster_client::Cluster::at(node.place()), Instant::now() + PATIENCE);
+    let has_joined =
+        |status: cluster_client::Status| status.nodes().iter().any(|it| it.is_online());
+    while !cluster.status().is_ok_and(has_joined) {
+        assert!(Instant::now() < end, "the node did not join");
+        std::thread::sleep(Duration::from_millis(20));
+    }
     drive_executor(&node.place(), node.directory.path());
 }
 
