@@ -89,6 +89,7 @@ pub enum Code {
     UnfenceableNode,
     Watchdog,
     FenceDevice,
+    DrillAlarm,
     RollUnfinished,
     Maintenance,
     NodeStandby,

@@ -44,6 +44,8 @@ pub struct Facts {
     pub replaced_binary: Probe<Option<String>>,
     /// How `corosync.conf` differs from the settings in effect.
     pub drift: Probe<Drift>,
+    /// The time of the last drill in seconds since 1970, if it found a fault.
+    pub drill_alarm: Option<i64>,
 }
 
 impl Facts {
@@ -58,6 +60,7 @@ impl Facts {
             watchdog: Probe::Skipped,
             replaced_binary: Probe::Skipped,
             drift: Probe::Skipped,
+            drill_alarm: None,
         }
     }
 }

@@ -370,6 +370,7 @@ fn resources_and_settings() {
         ("expired ban", |c| c.constraints = r#"<rsc_location id="cli-ban-web-on-bert" rsc="web"><rule id="r" score="-INFINITY">
             <date_expression id="d" operation="lt" end="2020-01-01"/></rule></rsc_location>"#.into(), &[], &["has expired"]),
         ("invalid setting", |c| c.meta("web", "requires", "luck"), &[(Warning, ConfigurationError)], &["luck"]),
+        ("drilled", |c| c.facts.drill_alarm = Some(1_789_990_000), &[(Warning, DrillAlarm)], &[]),
         ("upgraded", |c| c.facts.replaced_binary = Probe::Known(Some("/usr/sbin/node-daemon".into())), &[(Warning, RestartDue)], &[]),
         ("edited", |c| c.facts.drift = Probe::Known(Drift { reload: vec!["totem.token".into()], restart: vec!["totem.transport".into()] }),
             &[(Warning, RestartDue), (Warning, ReloadDue)], &["totem.token. $ understudy ring reload"]),

@@ -26,6 +26,7 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
         let finding = Finding::new(Warning, Code::RollUnfinished, "cluster", title, reason);
         out.push(finding.fix("Show it", &[cluster.facts.program, "roll", "--status"]));
     }
+    out.extend(cluster.facts.drill_alarm.map(|time| drill_alarm(cluster, time)));
     let constraints = location::select(cluster.cib, None, None);
     out.extend(constraints.iter().map(|constraint| leftover(cluster, constraint)));
     out.extend(errors(cluster));
@@ -62,4 +63,14 @@ fn errors(cluster: &Cluster<'_>) -> Option<Finding> {
     let title = format!("The scheduler reports {}", counted(1 + errors.count(), "error"));
     let finding = Finding::new(Warning, Code::ConfigurationError, "cluster", title, &first.text);
     Some(finding.fix("Show all", &["crm_verify", "--live-check", "--verbose"]))
+}
+
+fn drill_alarm(cluster: &Cluster<'_>, time: i64) -> Finding {
+    let age = match usize::try_from(cluster.facts.now.epoch().saturating_sub(time) / 3600) {
+        Ok(hours @ 1..) => counted(hours, "hour"),
+        _ => "less than an hour".to_owned(),
+    };
+    let reason = format!("The last drill, {age} ago, found a fault.");
+    Finding::new(Warning, Code::DrillAlarm, "cluster", "Failover may not work", reason)
+        .fix("Show the fault, or confirm that it is fixed", &[cluster.facts.program, "drill"])
 }

@@ -36,7 +36,7 @@ fn every_view_passes_axe_and_fits() {
     check(&mut page, "a failing cluster");
 
     page.board.show(at_rest(STORE), now());
-    page.shows("#health", "Healthy");
+    page.shows("#attention", "Failover may not work");
     for (fragment, selector) in [
         ("id=shop", ".graph"),
         ("view=incidents", ".timeline"),

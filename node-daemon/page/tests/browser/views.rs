@@ -15,7 +15,9 @@ pub fn with_history(directory: &Path, lost: &str, resource: &str, reason: &str) 
     let file = directory.join("drill.json");
     fs::write(&file, live::drill(lost, reason).to_string()).expect("a writable directory");
     let records = live::records(lost, resource);
-    live::board().with_drill(file).with_records(move || Ok(records.clone()))
+    live::board_after_drill(Some(now().epoch()))
+        .with_drill(file)
+        .with_records(move || Ok(records.clone()))
 }
 
 #[test]

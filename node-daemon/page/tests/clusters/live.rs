@@ -9,7 +9,13 @@ use serde_json::{Value, json};
 
 /// A board whose node has all votes that the CIB's online nodes have.
 pub fn board() -> Board {
-    let facts = |cib: Option<Document>| Facts {
+    board_after_drill(None)
+}
+
+/// The same, with the time of a drill that found a fault.
+pub fn board_after_drill(drill_alarm: Option<i64>) -> Board {
+    let facts = move |cib: Option<Document>| Facts {
+        drill_alarm,
         membership: cib.as_ref().map_or(Probe::NotRunning, |cib| Probe::Known(membership(cib))),
         fencing: Probe::Known(Vec::new()),
         watchdog: Probe::Known(Watchdog::Unused),

@@ -65,6 +65,10 @@ fn a_drill_finds_faults_on_other_nodes_and_moves_nothing() {
     let expected = "if node2 dies d -> node3 WOULD FAIL node3: Service validate-all: <hidden>";
     assert!(words.contains(expected), "{text}");
     assert_eq!(status, Some(2));
+    let other = cluster.node("node2");
+    let mut health = other.command("node-daemon");
+    let health = health.args(["status", "--json", "--state"]).arg(other.state()).output().unwrap();
+    assert!(String::from_utf8_lossy(&health.stdout).contains("drill-alarm"));
     let (_, skipped) = drill(&cluster, "node1", &["--json", "--skip", "d"]);
     assert_eq!(verdicts(&skipped), json!(["ok", "ok", "ok"]), "{skipped}");
 

@@ -71,6 +71,9 @@ fn of_node(arguments: &Arguments, cib: Option<Document>) -> Facts {
     facts.membership = membership(&report)
         .map_or_else(|| Probe::Failed("Messaging reports no votes.".to_owned()), Probe::Known);
     facts.drift = drift(&arguments.config, &report);
+    // With ACLs, only the owner may read the result.
+    let drill = cluster_drill::load(&crate::drill::last_result(&arguments.state)).ok().flatten();
+    facts.drill_alarm = drill.filter(|drill| drill.verdict.is_alarm()).map(|drill| drill.time);
     let supervisor = facts.cib.known().map(|_| processes::supervisor(&arguments.state));
     let running = supervisor.iter().flatten().copied().chain([pid]);
     facts.replaced_binary = probe(processes::replaced_binary(running));
