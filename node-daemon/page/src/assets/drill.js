@@ -44,11 +44,15 @@ export function drillOfNode({ failures }, node) {
   const failure = failures.find((one) => one.node === node);
   if (!failure) return h("span.faint", {}, "Not covered");
   const { verdict, findings, takeovers, duration: time } = failure;
-  const texts = [
-    ...findings.map(({ text }) => text),
+  const all = [
+    ...findings,
     ...takeovers.flatMap(({ resource, target, findings }) =>
-      findings.map(({ text }) => `${resource}${target ? ` on ${target}` : ""}: ${text}`),
+      findings.map(({ verdict, text }) => ({ verdict, text: `${resource}${target ? ` on ${target}` : ""}: ${text}` })),
     ),
+  ];
+  const texts = [
+    ...all.filter((one) => one.verdict !== "unknown").map(({ text }) => text),
+    ...all.filter((one) => one.verdict === "unknown").map(({ text }) => `Not checked: ${text}`),
   ];
   const [shown, more] = folded(`drill ${node}`, texts, 2, "findings");
   const bound = time?.parts.every((part) => part.measured) ? "about" : "at least";

@@ -169,7 +169,7 @@ function singles({ nodes, failures, idle }, model, changes) {
   return card(
     "singles",
     changes.length ? "If one more node fails" : "If one node fails",
-    tally(own, nodes.length, "failure"),
+    tally(own, nodes.length, "failure") + (own.some(isAlarm) ? " in theory; the last drill found a fault" : ""),
     table(["Node", "Prediction", ...(drill ? ["Last drill"] : [])], rows),
     more,
     idle.count > 0 &&
