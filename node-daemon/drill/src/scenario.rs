@@ -229,7 +229,7 @@ impl Baseline<'_> {
             self.primitives.iter().filter(|(id, it)| *id != node && !it.is_fence_device());
         let lost: Vec<(&String, &str)> = watched
             .filter_map(|(id, primitive)| match () {
-                () if is_lost(id, primitive, None) => Some((id, "no node can run it")),
+                () if is_lost(id, primitive, None) => Some((id, "it would not be recovered")),
                 () if is_lost(id, primitive, Some(PROMOTED)) => {
                     Some((id, "no instance is promoted"))
                 }

@@ -208,7 +208,7 @@ fn faults_in_the_cib_are_found() {
     #[rustfmt::skip]
     let cases = [
         ("<!--constraint-->", ban("bert"), Verdict::Ok, ""),
-        ("<!--constraint-->", ban("bert") + &ban("cleo"), Verdict::WouldFail, "no node can run it"),
+        ("<!--constraint-->", ban("bert") + &ban("cleo"), Verdict::WouldFail, "it would not be recovered"),
         (r#"name="master-db" value="#, r#"name="other" value="#.into(), Verdict::AtRisk, "db is not promoted even now"),
         ("<!--option-->", option("fencing-enabled", "false"), Verdict::AtRisk, "fencing is disabled"),
         (";cleo:3", String::new(), Verdict::CannotFence, "no other node has a fence device"),

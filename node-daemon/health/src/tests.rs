@@ -296,7 +296,7 @@ fn nodes_votes_and_links() {
         ("silent device", |c| { let r = c.pair(); (r.expected, r.device) = (3, Some(crate::QuorumDevice { votes: 1, casts: false })) },
             &[(Warning, Code::QuorumDevice), (Warning, QuorumAtRisk)], &[]),
         ("one heavy node", |c| { let r = c.ring(); (r.nodes[1].votes, r.votes, r.expected, r.needed) = (Some(3), 5, 5, 3) },
-            &[(Warning, QuorumAtRisk)], &["each of: bert."]),
+            &[(Warning, QuorumAtRisk)], &["the votes of bert."]),
         ("link", |c| c.ring().links[1].connected = false, &[(Warning, LinkDown)], &["Link 1 to bert is down"]),
         ("peer runs messaging only", |c| { c.states[2] = DOWN; c.history.retain(|one| one.0 != "cleo") },
             &[(Warning, NodeOffline)], &["its resource manager does not"]),

@@ -204,7 +204,8 @@ impl Document {
     pub(super) fn remove_link(&mut self, link: u8) -> Result<(), EditError> {
         let links = self.links();
         if !links.contains(&link) {
-            return Err(EditError(format!("there is no link {link}; the links are {links:?}")));
+            let links = links.iter().map(u8::to_string).collect::<Vec<_>>().join(", ");
+            return Err(EditError(format!("there is no link {link}; the links are: {links}")));
         }
         if links.len() == 1 {
             return Err(EditError(format!("link {link} is the only link; add another first")));

@@ -31,7 +31,7 @@ fn not_running(facts: &Facts) -> Option<Finding> {
     Some(match (&facts.cib, &facts.membership) {
         (Probe::NotRunning | Probe::Skipped, Probe::NotRunning) => stopped(
             "Understudy is not running on this node",
-            "Nothing is known here about the other nodes, which may be running.",
+            "Nothing is known here about the other nodes, which may be running. On an arbiter, use `understudy arbiter status`.",
         ),
         (Probe::NotRunning, _) => stopped(
             "The resource manager is not running on this node",

@@ -82,7 +82,8 @@ fn at_risk(membership: &Membership) -> Option<Finding> {
             false => (Warning, "loses", ""),
         };
     let title = format!("The next failure {verb} quorum");
-    let reason = format!("Quorum needs the votes of each of: {names}{exception}.");
+    let each = if voters.len() > 1 { "each of: " } else { "" };
+    let reason = format!("Quorum needs the votes of {each}{names}{exception}.");
     let advice = match is_complete && membership.device.is_none() {
         true => "Add a node or a quorum device; two nodes can use two_node. Show the votes",
         false => "Restore the missing votes before any maintenance. Show the votes",

@@ -98,8 +98,9 @@ fn about(duration: &Estimate) -> String {
 fn parts(duration: &Estimate) -> String {
     let parts =
         || duration.parts.iter().map(|part| (part, part.name.replace("promote", "promotion")));
+    let known = parts().filter(|(part, _)| part.measured || part.seconds > 0.0);
     let sum: Vec<String> =
-        parts().map(|(part, name)| format!("{name} {}", seconds(part.seconds))).collect();
+        known.map(|(part, name)| format!("{name} {}", seconds(part.seconds))).collect();
     let guessed: Vec<String> =
         parts().filter(|(part, _)| !part.measured).map(|(_, name)| name).collect();
     match guessed.is_empty() {

@@ -110,10 +110,13 @@ pub fn advice(record: &Record) -> String {
     let mut ways = vec![("--resume", "go on")];
     match record.current().map(|step| step.phase) {
         _ if matches!(record.state, State::Running(_)) => {}
-        Some(Phase::Running | Phase::Returning) => ways.extend([
-            ("--resume --retry", "run the command on that node again"),
-            ("--resume --skip", "accept that node as it is, and go on"),
-        ]),
+        Some(Phase::Running | Phase::Returning) => {
+            ways = vec![
+                ("--resume", "check that node again, without running the command"),
+                ("--resume --retry", "run the command on that node again"),
+                ("--resume --skip", "accept that node as it is, and go on"),
+            ];
+        }
         Some(Phase::Recovering) => {
             ways.push(("--resume --skip", "accept the resources as they are"))
         }

@@ -157,7 +157,9 @@ fn finish(host: &Host, journal: Journal, session: Option<Channel>) -> Result<(),
     describe_votes(host);
     if status.resources().iter().any(|resource| resource.agent.starts_with("stonith:")) {
         let program = program::name();
-        println!("\nAdd a fence device for {name}; `{program} status` reports a node without one.");
+        println!(
+            "\nCheck that a fence device covers {name}; `{program} status` warns if none does."
+        );
     } else {
         println!("\n{}", init::fencing_advice());
     }
