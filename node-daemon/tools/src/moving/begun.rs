@@ -163,12 +163,14 @@ impl Move {
         self.start_built_in(here)
     }
 
-    /// Repeats the probes that missed a resource. They may have run before the attributes were restored, and some
+    /// Repeats the probes that failed or missed a resource. They may have run before the attributes were restored, and some
     /// agents depend on those. What stays missing is reported at the end.
     fn probe_missing(&self, here: &Machine) {
         let _ = here.run("timeout 60 crm_resource --wait");
         let Ok(now) = look(here) else { return };
-        let missing = self.before.running.difference(&now.running);
+        let has_failed = |id| now.failed.contains(id) && !self.before.failed.contains(id);
+        let before = self.before.running.iter();
+        let missing = before.filter(|it| !now.running.contains(it) || has_failed(&it.0));
         for (id, _, node) in missing.filter(|(_, _, node)| now.online.contains(node)) {
             let [id, node] = [id, node].map(|name| quoted(name));
             let _ =
