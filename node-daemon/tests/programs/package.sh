@@ -67,7 +67,8 @@ for file in $kept; do [ "$(cat "$file")" = "$file" ] || fail "$file is lost"; do
 [ -d /var/log/corosync ] || fail "the log directory is lost"
 
 rm /run/active
-dpkg --purge understudy
+# This system may have packages, such as crmsh, that depend on what ours provides.
+dpkg --purge --force-depends understudy
 for file in /usr/sbin/crm_mon /usr/sbin/pacemaker-remoted $aliases/corosync.service; do
     if [ -e "$file" ] || [ -L "$file" ]; then fail "$file is left"; fi
 done
