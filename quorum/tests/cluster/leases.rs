@@ -351,3 +351,29 @@ fn whoever_reaches_the_arbiter_two_partitions_never_have_quorum() {
         }
     }
 }
+
+/// The node that has the vote gets its last answers late, and then nothing, not even the end of its connection.
+pub fn run_with_late_answers(seed: u64) -> Result<(), String> {
+    let mut world = World::new(seed, 2, Algorithm::FiftyFifty, 1);
+    let delay = Duration::from_secs(7);
+    world.pass(Duration::from_secs(20))?;
+    world.cluster.reform(&[vec![1], vec![2]], |rest| rest);
+    world.pass(Duration::from_secs(10))?;
+    assert_eq!(world.quorate(), [1]);
+    world.remotes[0].down.slowness = delay;
+    let time = Duration::from_secs(4 + world.below(8) as u64);
+    world.pass(time)?;
+    world.remotes[0].up.cut = true;
+    world.pass(delay)?;
+    world.remotes[0].down.cut = true;
+    world.pass(Duration::from_secs(30))?;
+    assert_eq!(world.quorate(), [2]);
+    Ok(())
+}
+
+#[test]
+fn a_late_answer_does_not_extend_the_vote() {
+    for seed in 0..50 {
+        assert_eq!(run_with_late_answers(seed), Ok(()), "seed {seed}");
+    }
+}

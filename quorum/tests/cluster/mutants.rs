@@ -11,7 +11,7 @@ fn found(mutation: Mutation) -> Option<(u64, String)> {
     let run = |seed| match mutation {
         Mutation::WinWithHalf | Mutation::NewerVersionWinsToo => elections::run(seed),
         Mutation::GrantUnconfirmed => devices::run(seed, 4, Algorithm::FiftyFifty, 1),
-        Mutation::LateAnswerExtendsLease => leases::run(seed, 4, Algorithm::FiftyFifty, 1),
+        Mutation::LateAnswerExtendsLease => leases::run_with_late_answers(seed),
         _ => random::run(seed, 400),
     };
     let problem = (0..6000).find_map(|seed| run(seed).err().map(|problem| (seed, problem)));
