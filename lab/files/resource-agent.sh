@@ -1,0 +1,134 @@
+#!/bin/bash
+# The mock resource agents. src/agents.rs describes them, and src/journal.rs the records that they write.
+shopt -s nullglob
+lab='@LAB@' node=${LAB_MACHINE:-$HOSTNAME} agent=${0##*/} action=$1
+
+if [ "$action" = meta-data ]; then
+    text='<longdesc lang="en">Mock</longdesc><shortdesc lang="en">Mock</shortdesc>'
+    echo "<resource-agent name='$agent' version='1.0'><version>1.1</version>$text<parameters>"
+    printf "<parameter %s>$text<content type='string'/></parameter>\n" \
+        'name="service"' 'name="port"' 'name="level" reloadable="1"'
+    echo '</parameters><actions><action name="monitor" timeout="20s" interval="10s"/>'
+    printf '<action name="%s" timeout="20s"/>\n' \
+        start stop promote demote notify migrate_to migrate_from reload-agent validate-all meta-data
+    echo '</actions></resource-agent>'
+    exit 0
+fi
+
+resource=${OCF_RESOURCE_INSTANCE:-none} anonymous=
+if [ "${OCF_RESKEY_CRM_meta_globally_unique:-}" != true ]; then
+    resource=${resource%:*} anonymous=${OCF_RESKEY_CRM_meta_clone_max:-}
+fi
+service=${OCF_RESKEY_service:-$resource}
+state=$lab/active/$agent@$service@$node role='' pid=0
+
+# Each record is one write, so that those of concurrent calls do not mix.
+call="${EPOCHREALTIME/[.,]/}000 $node $$" variables=
+for name in "${!OCF_RESKEY_@}"; do variables+=$'\t'"${name#OCF_RESKEY_}=${!name//[$'\t\n']/ }"; done
+echo "$call call $agent $resource $action$variables" >>"$lab/calls"
+finish() {
+    echo "$call exit $1" >>"$lab/calls"
+    exit "$1"
+}
+event() { echo "${EPOCHREALTIME/[.,]/}000 ${2:-$node} $service $1 $pid" >>"$lab/events"; }
+
+# Whether a fault of this kind applies; sets `value`.
+fault() {
+    local file=$lab/faults/$1.$resource.$action
+    { read -r value <"$file@$node" || read -r value <"$file"; } 2>/dev/null
+}
+pause_while() {
+    while fault "$1"; do
+        : >"$lab/delayed/$resource.$action"
+        sleep 0.1
+    done
+}
+# Overwrites in place with a fixed length, so that a reader never sees an empty file.
+set_role() {
+    role=$1
+    printf '%-10s %10s\n' "$role" "$pid" 1<>"$state"
+}
+runs() {
+    [ -n "$role" ] || return 1
+    [ "$agent" != Service ] || { read -r -d '' program <"/proc/$pid/cmdline" && [ "$program" = sleep ]; } 2>/dev/null
+}
+score() {
+    [[ $agent != Service || -z ${OCF_RESKEY_CRM_meta_promoted_max:-} ]] || crm_attribute --promotion "$@" >/dev/null
+}
+update_score() { if [ "$role" = promoted ]; then score -v 10; else score -v 5; fi; }
+# Called after the own state is written: of two concurrent calls, at least one sees the other.
+check_overlap() {
+    local copies=("$lab"/active/*@"$service"@*)
+    [ -z "$anonymous" ] || copies=("$lab"/active/*@"$service@$node")
+    [ ${#copies[@]} -le 1 ] || event overlap "$@"
+}
+
+pause_while hold
+if fault slow; then
+    : >"$lab/delayed/$resource.$action"
+    sleep "$value"
+fi
+if fault exit; then
+    event "failed-$action"
+    finish "$value"
+fi
+{ read -r role pid <"$state"; } 2>/dev/null
+
+case $action in
+start)
+    if ! runs; then
+        if [ "$agent" = Service ]; then
+            setsid sleep 100000 </dev/null &>/dev/null &
+            pid=$!
+        fi
+        set_role started
+        until runs; do sleep 0.01; done
+        event start
+        check_overlap "$node"
+    fi
+    update_score
+    ;;
+stop)
+    if [ -n "$role" ]; then
+        while [ "$agent" = Service ] && runs; do
+            kill -KILL "$pid"
+            sleep 0.01
+        done
+        rm -f "$state"
+        event stop
+    fi
+    score --delete
+    ;;
+promote)
+    runs || finish 7
+    set_role promoted
+    event promote
+    promoted=$(cat "$lab"/active/*@"$service"@* </dev/null | grep -c promoted)
+    [ "$promoted" -le "${OCF_RESKEY_CRM_meta_promoted_max:-1}" ] || event overlap
+    update_score
+    ;;
+demote)
+    if [ -n "$role" ]; then
+        set_role started
+        event demote
+        update_score
+    fi
+    ;;
+migrate_to)
+    target=${OCF_RESKEY_CRM_meta_migrate_target:-}
+    if [[ $agent = Service || ! -e $lab/$target/powered ]] || ! mv "$state" "${state%@*}@$target"; then finish 1; fi
+    event stop
+    event start "$target"
+    check_overlap "$target"
+    ;;
+migrate_from) runs || finish 1 ;;
+monitor)
+    runs || finish 7
+    update_score
+    [ "$role" != promoted ] || finish 8
+    ;;
+notify | reload-agent | validate-all) ;;
+*) finish 3 ;;
+esac
+pause_while linger
+finish 0

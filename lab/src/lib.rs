@@ -1,0 +1,48 @@
+//! Machines and clusters for tests and benchmarks. Internal: nothing here is supported API.
+//!
+//! A [`Lab`] has [`Machine`]s, a [`Switch`], a [`FenceDevice`] and mock [`Agents`]. A [`Cluster`] runs a [`Stack`] on
+//! one. Labs share nothing, so several can run at once. Functions panic when the lab itself fails.
+//!
+//! With `LAB_KEEP=1`, a lab's folder with the logs is not deleted.
+
+#![doc(hidden)]
+
+mod process;
+mod wait;
+
+mod lab;
+mod launcher;
+mod machine;
+mod power;
+mod switch;
+
+mod agents;
+mod journal;
+
+pub mod cib;
+mod cluster;
+mod corosync_conf;
+mod stack;
+mod status;
+
+pub use agents::{Agents, Fault, Instance};
+pub use cluster::{Cluster, Setup, node_name};
+pub use corosync_conf::CorosyncConf;
+pub use journal::{Call, Event, now};
+pub use lab::Lab;
+pub use machine::{Kind, Machine};
+pub use power::{FenceDevice, FenceMode, Fencing};
+pub use process::{Daemon, Outcome, Process};
+pub use rustix::process::Signal;
+pub use stack::Stack;
+pub use status::Status;
+pub use switch::Switch;
+pub use wait::{TIMEOUT, poll, wait_for, wait_until};
+
+/// Where `install.sh` unpacks the Debian programs whose packages cannot be installed beside Pacemaker.
+pub const UNPACKED: &str = "/usr/local/lib/understudy-tests";
+
+/// Ignores poisoning: a failed test must still power off its machines.
+fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}

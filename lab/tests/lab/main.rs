@@ -1,0 +1,4 @@
+//! Tests of the lab itself: a check that cannot fail would hide faults of the product.
+
+mod agents;
+mod machines;
