@@ -50,6 +50,7 @@ struct State {
 
 #[derive(Debug)]
 pub struct FenceDevice {
+    requests: PathBuf,
     state: Arc<Mutex<State>>,
     thread: Option<(mpsc::Sender<()>, JoinHandle<()>)>,
 }
@@ -67,7 +68,7 @@ impl FenceDevice {
                 lock(&shared).serve(&requests, &machines);
             }
         });
-        FenceDevice { state, thread: Some((stop, thread)) }
+        FenceDevice { requests: lab.join("power"), state, thread: Some((stop, thread)) }
     }
 
     pub(crate) fn stop(&mut self) {
@@ -86,6 +87,11 @@ impl FenceDevice {
         lock(&self.state).boot_delay = delay;
     }
 
+    /// Whether an agent waits for an answer.
+    pub fn has_pending(&self) -> bool {
+        !pending(&self.requests).is_empty()
+    }
+
     pub fn history(&self) -> Vec<Fencing> {
         lock(&self.state).history.clone()
     }
@@ -95,6 +101,14 @@ impl FenceDevice {
         let history = self.history().into_iter();
         history.filter(|fencing| fencing.action != "on").map(|fencing| fencing.target).collect()
     }
+}
+
+fn pending(requests: &Path) -> Vec<PathBuf> {
+    let entries = requests.read_dir().unwrap().flatten();
+    let mut files: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
+    files.retain(|path| path.extension().is_some_and(|extension| extension == "request"));
+    files.sort();
+    files
 }
 
 impl State {
@@ -109,11 +123,7 @@ impl State {
             }
         }
         if self.mode != FenceMode::Waits {
-            let entries = requests.read_dir().unwrap().flatten();
-            let mut files: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
-            files.retain(|path| path.extension().is_some_and(|extension| extension == "request"));
-            files.sort();
-            files.iter().for_each(|request| self.answer(request, machines));
+            pending(requests).iter().for_each(|request| self.answer(request, machines));
         }
     }
 
