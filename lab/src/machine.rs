@@ -181,6 +181,12 @@ impl Machine {
             .unwrap();
     }
 
+    /// Where the host sees the files that the machine has written to its disk.
+    pub fn disk_changes(&self) -> PathBuf {
+        let (switch, lab) = (self.switch().pid(), self.shared.folder.display());
+        format!("/proc/{switch}/root{lab}/.disks/{}/changes", self.name).into()
+    }
+
     /// Makes writes that need more space fail, or succeed again.
     pub fn set_disk_full(&self, full: bool) {
         // The size cannot go below what is in use, which may grow in between.
@@ -224,6 +230,15 @@ impl Machine {
         }
         command.env("PATH", format!("{}/bin:{PATH}", folder.display()));
         command.env("LAB_MACHINE", &self.name).env("LAB_HOME", folder);
+        command
+    }
+
+    /// A command in its network, with the host's files and processes. The program is the caller's own child, and
+    /// survives a power loss.
+    pub fn network_command(&self, program: impl AsRef<OsStr>) -> Command {
+        let target = format!("--target={}", self.pid().expect("the machine is off"));
+        let mut command = clean_command("nsenter");
+        command.args([&target, "--net"]).arg(program);
         command
     }
 
