@@ -3,20 +3,18 @@
 use std::fs;
 use std::path::Path;
 
+use cluster_lab::Status;
+
+use super::hosts;
 use super::image::Image;
-use super::{patient_bed, shell};
-use crate::bed::status::Status;
 use crate::bed::{Bed, Cluster};
 
-/// Each node has its own storage, key and logs. These settings work without systemd and overlay mounts.
-const PODMAN: &str = r#"mkdir -p "$BED_HOME/lib" /run/containers.etc
-mount --bind "$BED_HOME/lib" /var/lib
-cp /etc/containers/policy.json /run/containers.etc
-mount --bind /run/containers.etc /etc/containers
-for place in /etc/pacemaker /var/log; do mount -t tmpfs tmpfs $place; done
-cp -p "$PCMK_authkey_location" /etc/pacemaker/authkey
+/// These settings work without systemd, overlay mounts and cgroup controllers.
+const PODMAN: &str = r#"mount -t cgroup2 cgroup2 /sys/fs/cgroup
+rm -rf /var/lib/containers
 cat >/etc/containers/containers.conf <<END
 [containers]
+pids_limit = 0
 default_ulimits = ["nofile=1024:1024", "nproc=1024:1024"]
 [engine]
 runtime = "runc"
@@ -29,7 +27,7 @@ driver = "vfs"
 runroot = "/run/containers/storage"
 graphroot = "/var/lib/containers/storage"
 END
-podman import --quiet "$BED_HOME/../image.tar" localhost/service:1"#;
+podman import --quiet /share/image.tar localhost/service:1"#;
 
 /// The parent of the containers' control groups, which a node that is killed leaves behind.
 struct ControlGroup(String);
@@ -44,18 +42,21 @@ impl Drop for ControlGroup {
                 .for_each(|below| remove(&below.path()));
             let _ = fs::remove_dir(group);
         }
-        let top = Path::new("/sys/fs/cgroup");
-        let hierarchies = fs::read_dir(top).into_iter().flatten().flatten().map(|one| one.path());
-        hierarchies.chain([top.into()]).for_each(|hierarchy| remove(&hierarchy.join(&self.0)));
+        // The root of a node's hierarchy is the group of this process.
+        let groups = fs::read_to_string("/proc/self/cgroup").unwrap();
+        let own = groups.lines().find_map(|line| line.strip_prefix("0::/")).unwrap_or_default();
+        for top in ["/sys/fs/cgroup", "/sys/fs/cgroup/unified"] {
+            remove(&Path::new(top).join(own).join(&self.0));
+        }
     }
 }
 
 /// The id of the running container of a replica, once its service has been started in it.
 fn container(cluster: &Cluster, node: &str, replica: usize) -> Option<String> {
-    let node = cluster.node(node);
+    let node = cluster.machine(node);
     let files =
-        node.run(&format!("podman exec box-podman-{replica} ls /run/resource-agents")).ok()?;
-    let id = node.run(&format!("podman ps --quiet --filter name=box-podman-{replica}")).ok();
+        node.sh(&format!("podman exec box-podman-{replica} ls /run/resource-agents")).ok()?;
+    let id = node.sh(&format!("podman ps --quiet --filter name=box-podman-{replica}")).ok();
     id.filter(|_| files.contains("Dummy"))
 }
 
@@ -69,20 +70,19 @@ fn a_replica_comes_back_when_its_container_dies_and_when_its_node_does() {
         group.0,
         Bed::service("r", "", 1)
     );
-    let resources = Some((bundle, String::new()));
-    let cluster = Bed { resources, ocf_root: Some("/usr/lib/ocf".into()), ..patient_bed() }.dark();
+    let cluster = hosts(bundle);
     Image::new(&cluster).run("tar -cf ../image.tar .");
     for node in cluster.nodes() {
-        shell(&node, PODMAN);
+        node.run(PODMAN);
     }
-    cluster.nodes().iter().for_each(|node| node.launch().unwrap());
+    cluster.start_all();
     let both_serve = |status: &Status| status.places("r") == ["box-0", "box-1"];
     let status = cluster.settled_with("both replicas serve", both_serve);
     let [host, other] = ["box-podman-0", "box-podman-1"].map(|id| status.places(id)[0]);
     let first = container(&cluster, host, 0).unwrap();
     let untouched = container(&cluster, other, 1).unwrap();
 
-    cluster.node(host).run("podman kill box-podman-0").unwrap();
+    cluster.machine(host).run("podman kill box-podman-0");
     cluster.wait("a new container serves", || {
         container(&cluster, host, 0).is_some_and(|id| id != first)
     });
@@ -98,7 +98,7 @@ fn a_replica_comes_back_when_its_container_dies_and_when_its_node_does() {
 
     cluster.run("crm_resource -r box --meta -p target-role -v Stopped");
     cluster.wait("no container is left", || {
-        cluster.nodes().iter().all(|node| shell(node, "podman ps --quiet").is_empty())
+        cluster.nodes().iter().all(|node| node.run("podman ps --quiet").is_empty())
     });
     cluster.finish();
 }

@@ -2,14 +2,15 @@
 
 use std::fs;
 
-use super::image::{Image, KERNEL, KERNEL_OPTIONS};
-use super::{bridge, name_hosts, patient_bed, shell};
-use crate::bed::{Bed, Cluster, pairs};
+use cluster_lab::cib::pairs;
 
-/// A libvirtd for one node. It listens without authentication, on the bed's own network.
-const LIBVIRT: &str = r#"for place in /etc/libvirt /var/lib /var/log /var/cache; do mount -t tmpfs tmpfs $place; done
-mount -t sysfs sys /sys
-ip addr add "10.78.0.${BED_NODE#node}/24" dev br0
+use super::image::{Image, KERNEL, KERNEL_OPTIONS};
+use super::{bridge, hosts};
+use crate::bed::{Bed, Cluster};
+
+/// A libvirtd for one node. It listens without authentication, on the lab's own network.
+const LIBVIRT: &str = r#"rm -rf /etc/libvirt /var/lib/libvirt; mkdir /etc/libvirt
+ip addr add "10.78.0.${LAB_MACHINE#node}/24" dev br0
 cat >/etc/libvirt/libvirtd.conf <<END
 listen_tls = 0
 listen_tcp = 1
@@ -17,7 +18,7 @@ auth_tcp = "none"
 auth_unix_rw = "none"
 auth_unix_ro = "none"
 host_uuid = "$(cat /proc/sys/kernel/random/uuid)"
-log_outputs = "3:file:$BED_HOME/libvirt.log"
+log_outputs = "3:file:$LAB_HOME/libvirt.log"
 END
 cat >/etc/libvirt/qemu.conf <<END
 user = "root"
@@ -34,7 +35,7 @@ virsh --connect qemu:///system capabilities"#;
 
 fn define(cluster: &Cluster) -> String {
     let image = Image::new(cluster);
-    image.run("cp -p ../authkey etc/pacemaker/");
+    cluster.run("install -m 600 /etc/pacemaker/authkey /share/image/etc/pacemaker");
     let initrd = image.bootable("10.78.0.9", "pacemaker-remoted");
     let (initrd, folder) = (initrd.display(), cluster.folder().display());
     let domain = format!(
@@ -81,14 +82,12 @@ fn define(cluster: &Cluster) -> String {
 #[test]
 #[ignore = "run by .ci/machines: needs root, and minutes of real time"]
 fn a_guest_is_started_migrated_live_and_recovered() {
-    let resources = Some(Default::default());
-    let cluster = Bed { resources, ocf_root: Some("/usr/lib/ocf".into()), ..patient_bed() }.dark();
+    let cluster = hosts(String::new());
     for node in cluster.nodes() {
-        name_hosts(&node);
         bridge(&node);
-        shell(&node, LIBVIRT);
+        node.run(LIBVIRT);
     }
-    cluster.nodes().iter().for_each(|node| node.launch().unwrap());
+    cluster.start_all();
     cluster.settle();
     cluster.create("resources", &define(&cluster));
     cluster.until("the guest is connected", |status| status.online.contains("guest"));
@@ -108,12 +107,12 @@ fn a_guest_is_started_migrated_live_and_recovered() {
     cluster.until("it has moved", |status| status.places("vm") == [&target]);
     let status = cluster.settled_with("it serves there", |status| status.places("r") == ["guest"]);
     assert_eq!(
-        shell(&cluster.node(&target), "virsh domstate --reason vm").trim(),
+        cluster.machine(&target).run("virsh domstate --reason vm").trim(),
         "running (migrated)"
     );
     assert_eq!((starts(), status.failures), (1, Default::default()));
 
-    shell(&cluster.node(&target), "kill -KILL $(cat /run/libvirt/qemu/vm.pid)");
+    cluster.machine(&target).run("kill -KILL $(cat /run/libvirt/qemu/vm.pid)");
     cluster.wait("its service is started anew", || starts() == 2);
     assert_eq!(cluster.fenced(), [] as [&str; 0]);
     cluster.finish();

@@ -6,22 +6,23 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use cluster_lab::Outcome;
+
 use crate::bed::Cluster;
-use crate::bed::namespaces::output;
 
 /// Where `install.sh` puts Debian's kernel and the modules for the emulated devices.
 pub const KERNEL: &str = "/usr/local/lib/understudy-tests/kernel";
 /// Emulation on a busy host fails the kernel's check of the timer.
 pub const KERNEL_OPTIONS: &str = "console=ttyS0 quiet no_timer_check";
 
-const FILES: &str = r#"mkdir -p bin dev etc/pacemaker proc run sys tmp usr/sbin var/lib var/log usr/lib/ocf/resource.d/bed
+const FILES: &str = r#"mkdir -p bin dev etc/pacemaker proc run sys tmp usr/sbin var/lib var/log usr/lib/ocf/resource.d/lab
 cp /bin/busybox bin/
 for tool in $(bin/busybox --list); do [ -e "bin/$tool" ] || ln -s busybox "bin/$tool"; done
 strip -o usr/sbin/node-daemon "$DAEMON"
 ln -s node-daemon usr/sbin/pacemaker-remoted
 gnutls=/lib/x86_64-linux-gnu/libgnutls.so.30
 cp --parents $gnutls $(ldd "$DAEMON" $gnutls | grep -o '/[^ ]* (' | tr -d '(' | sort -u) .
-cp "$AGENT" usr/lib/ocf/resource.d/bed/Service
+cp "$AGENT" usr/lib/ocf/resource.d/lab/Service
 echo root:x:0:0::/:/bin/sh >etc/passwd"#;
 
 const BOOT: &str = "#!/bin/sh
@@ -37,7 +38,7 @@ ip link set eth0 up";
 pub struct Image(PathBuf);
 
 impl Image {
-    /// In it `ocf:bed:Service` is the agent `Dummy`.
+    /// In it `ocf:lab:Service` is the agent `Dummy`.
     pub fn new(cluster: &Cluster) -> Image {
         assert!(Path::new(KERNEL).exists(), "needs node-daemon/tests/live/machines/install.sh");
         let image = Image(cluster.folder().join("image"));
@@ -56,7 +57,7 @@ impl Image {
             ("DAEMON", daemon.as_deref().unwrap_or(env!("CARGO_BIN_EXE_node-daemon"))),
             ("AGENT", agent),
         ]);
-        output(shell.args(["-ec", script]).current_dir(&self.0)).unwrap();
+        Outcome::of(shell.args(["-ec", script]).current_dir(&self.0)).unwrap();
     }
 
     /// An initial RAM disk that takes this address, starts `daemon`, and has a shell on its console.

@@ -7,13 +7,12 @@ use std::os::unix::net::UnixStream;
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
+use cluster_lab::cib::fence_device;
+use cluster_lab::{TIMEOUT, now, wait_for};
 use serde_json::Value;
 
 use super::image::{Image, KERNEL, KERNEL_OPTIONS};
-use super::{bridge, patient_bed, shell};
-use crate::bed::cluster::LIMIT;
-use crate::bed::namespaces::soon;
-use crate::bed::power::wall;
+use super::{bridge, patient_bed};
 use crate::bed::{Bed, Cluster};
 
 /// The shortest `fencing-watchdog-timeout` for a watchdog of 10 s.
@@ -28,14 +27,17 @@ struct Machine {
 impl Machine {
     fn boot(cluster: &Cluster) -> Machine {
         let image = Image::new(cluster);
-        image.run("cp -r ../etc etc/corosync; cp -a ../node3/state var/lib/understudy");
+        cluster.run(
+            "cd /share/image; cp -r /etc/corosync etc
+            install -D -m 600 -t var/lib/understudy/cib /var/lib/pacemaker/cib/cib.xml",
+        );
         let initrd = image.bootable(
             "10.78.0.3",
             "node-daemon run --name node3 --watchdog /dev/watchdog --watchdog-timeout 10",
         );
-        let (node, socket) = (cluster.node("node3"), cluster.folder().join("qmp"));
+        let (node, socket) = (cluster.machine("node3"), cluster.folder().join("qmp"));
         bridge(&node);
-        shell(&node, "ip tuntap add tap0 mode tap; ip link set tap0 master br0 up");
+        node.run("ip tuntap add tap0 mode tap; ip link set tap0 master br0 up");
         let qemu = node
             .command("qemu-system-x86_64")
             .args("-accel tcg -m 768 -nodefaults -display none -serial stdio -no-reboot".split(' '))
@@ -47,11 +49,11 @@ impl Machine {
             .args(["-kernel", &format!("{KERNEL}/vmlinuz"), "-append", KERNEL_OPTIONS, "-initrd"])
             .arg(initrd)
             .stdin(Stdio::piped())
-            .stdout(File::create(node.log()).unwrap())
+            .stdout(File::create(cluster.daemon("node3").log_file()).unwrap())
             .spawn()
             .unwrap();
-        let mut monitor = soon("qemu", || UnixStream::connect(&socket).ok()).unwrap();
-        monitor.set_read_timeout(Some(LIMIT)).unwrap();
+        let mut monitor = wait_for("qemu", || UnixStream::connect(&socket).ok());
+        monitor.set_read_timeout(Some(TIMEOUT)).unwrap();
         monitor.write_all(br#"{"execute": "qmp_capabilities"}"#).unwrap();
         Machine { qemu, monitor }
     }
@@ -76,20 +78,20 @@ fn resets_in_time(fault: impl FnOnce(&Cluster, &Machine)) {
     let mut bed = patient_bed();
     bed.options.extend([("stonith-watchdog-timeout", "20s"), ("startup-fencing", "false")]);
     bed.devices =
-        Some(Bed::device("watchdog", "node3", &[]).replace("fence_power", "fence_watchdog"));
+        Some(fence_device("watchdog", "node3", &[]).replace("fence_lab", "fence_watchdog"));
     let there = "<rsc_location id='there' rsc='d' node='node3' score='100'/>";
     bed.resources = Some((Bed::service("d", "", 5), there.to_owned()));
     let mut cluster = bed.dark();
     let machine = Machine::boot(&cluster);
     for name in ["node1", "node2"] {
-        cluster.node(name).launch().unwrap();
+        cluster.start(name);
     }
     cluster.until("the virtual machine serves", |status| status.places("d") == ["node3"]);
     cluster.mark();
     // Long enough for a watchdog that is not fed to fire.
     std::thread::sleep(OTHERS_WAIT / 2);
 
-    let began = wall();
+    let began = now();
     fault(&cluster, &machine);
     let since = |at: u128| {
         Duration::from_nanos(at.checked_sub(began).expect("it came before the fault") as u64)

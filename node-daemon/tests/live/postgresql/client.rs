@@ -8,11 +8,11 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use cluster_lab::{Kind, Machine};
+
 use super::background::Background;
 use super::service::{ADDRESS, Row, Service};
 use crate::bed::Cluster;
-use crate::bed::namespaces::Namespaces;
-use crate::bed::node::Node;
 
 /// How long an answer may take before the client connects anew.
 const PATIENCE: Duration = Duration::from_millis(1000);
@@ -114,21 +114,18 @@ impl Drop for Session {
 impl Client {
     /// Starts to write, from a host that is no node.
     pub fn start(cluster: &Cluster, service: &Service) -> Client {
-        let host = Namespaces::host().unwrap();
-        host.plug_into(cluster.switch(), "client", "10.78.0.100").unwrap();
-        Client::from(move |psql| host.inside(&["-n"], psql), service, 0)
+        Client::on(cluster.add("client", Kind::Light), service, 0)
     }
 
     /// Starts to write on a node, numbers above `first`.
-    pub fn on(node: Arc<Node>, service: &Service, first: u64) -> Client {
-        Client::from(move |psql| node.namespaces().inside(&["-n"], psql), service, first)
-    }
-
-    fn from(
-        inside: impl Fn(&str) -> Command + Send + 'static,
-        service: &Service,
-        first: u64,
-    ) -> Client {
+    pub fn on(node: Machine, service: &Service, first: u64) -> Client {
+        // Only in its network: for a PID namespace `nsenter` forks, and `psql` would outlive its session.
+        let target = format!("--target={}", node.pid().unwrap());
+        let inside = move |psql: &str| {
+            let mut command = Command::new("nsenter");
+            command.args([&target, "--net", psql]);
+            command
+        };
         let written = Arc::new(Mutex::new(Written::default()));
         let notes = written.clone();
         let psql = service.psql().display().to_string();

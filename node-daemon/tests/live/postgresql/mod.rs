@@ -9,11 +9,13 @@ mod witness;
 
 use std::time::{Duration, Instant};
 
+use cluster_lab::FenceMode;
+
 use client::Client;
 use service::Service;
 use witness::Witness;
 
-use crate::bed::{Bed, Cluster, FenceMode};
+use crate::bed::{Bed, Cluster};
 
 /// Waits until the client has new rows; how long it had none before.
 fn writes_again(cluster: &Cluster, client: &Client, what: &str) {
@@ -34,17 +36,16 @@ fn place(cluster: &Cluster) -> String {
 
 /// A cluster with these options that serves and looks after the service this often, and who watches it.
 fn serving(options: &[(&'static str, &'static str)], monitor: &str) -> (Service, Cluster, Witness) {
-    let service = Service::find();
     let mut bed = Bed::three();
     bed.options.extend(options);
-    bed.ocf_root = Some("/usr/lib/ocf".into());
-    bed.resources = Some(service.resources(monitor));
+    bed.resources = Some(Default::default());
     let cluster = bed.dark();
+    let service = Service::find(&cluster);
     service.create(&cluster);
     let witness = Witness::watch(service.data());
-    for node in cluster.nodes() {
-        node.launch().unwrap();
-    }
+    cluster.start_all();
+    cluster.settle();
+    cluster.create("resources", &service.resources(monitor));
     cluster.settle();
     (service, cluster, witness)
 }
@@ -53,14 +54,14 @@ fn serving(options: &[(&'static str, &'static str)], monitor: &str) -> (Service,
 #[ignore = "needs root and PostgreSQL"]
 fn no_acknowledged_row_is_lost_and_never_two_servers_run() {
     let begun = Instant::now();
-    let (service, mut cluster, witness) = serving(&[], "5s");
+    let (service, cluster, witness) = serving(&[], "5s");
     let first = place(&cluster);
     let client = Client::start(&cluster, &service);
     writes_again(&cluster, &client, "rows are written");
 
     cluster.kill(&first);
     writes_again(&cluster, &client, "rows are written after the active node died");
-    cluster.bring_back(&first);
+    cluster.start(&first);
     cluster.until("it is back", |status| status.online.contains(&first));
     cluster.settle();
 
@@ -69,7 +70,7 @@ fn no_acknowledged_row_is_lost_and_never_two_servers_run() {
     cluster.until("the one cut off is gone", |status| !status.online.contains(&second));
     cluster.wait("it is fenced", || cluster.fenced().contains(&second));
     writes_again(&cluster, &client, "rows are written after the active node was cut off");
-    cluster.bring_back(&second);
+    cluster.start(&second);
     cluster.until("it is back", |status| status.online.contains(&second));
     cluster.settle();
 
@@ -80,7 +81,7 @@ fn no_acknowledged_row_is_lost_and_never_two_servers_run() {
     writes_again(&cluster, &client, "rows are written after the move");
 
     let written = client.stop();
-    let rows = service.rows(&cluster.node(&target));
+    let rows = service.rows(&cluster.machine(&target));
     assert_eq!(written.faults(&rows), [] as [String; 0]);
     let servers = witness.stop();
     assert_eq!(servers.most_at_once, 1, "{servers:?}");
@@ -111,7 +112,7 @@ fn a_switch_that_only_claims_to_fence_is_found_out_by_two_servers_and_lost_rows(
     let client = Client::start(&cluster, &service);
     writes_again(&cluster, &client, "rows are written");
     // What the node that is cut off acknowledges goes to nobody else.
-    let stranded = Client::on(cluster.node(&first), &service, 1_000_000_000);
+    let stranded = Client::on(cluster.machine(&first), &service, 1_000_000_000);
     writes_again(&cluster, &stranded, "rows are written on the node");
     cluster.fencing(FenceMode::Lies);
     cluster.cable(&first, false);
@@ -122,7 +123,7 @@ fn a_switch_that_only_claims_to_fence_is_found_out_by_two_servers_and_lost_rows(
     writes_again(&cluster, &client, "rows are written to the second server");
     writes_again(&cluster, &stranded, "rows are written to the first server");
     let astray = stranded.stop();
-    let rows = service.rows(&cluster.node(&cluster.other_than(&[&first])));
+    let rows = service.rows(&cluster.machine(&cluster.other_than(&[&first])));
     assert!(astray.lost(&rows) > 0, "nothing is lost: {} rows", rows.len());
     drop(client);
     assert!(witness.stop().most_at_once > 1);

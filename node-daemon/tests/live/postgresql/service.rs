@@ -5,16 +5,18 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use cluster_lab::Machine;
+use cluster_lab::cib::pairs;
+
 use super::witness::Servers;
-use crate::bed::node::Node;
-use crate::bed::{Cluster, pairs};
+use crate::bed::Cluster;
 
 /// Where clients find the server.
 pub const ADDRESS: &str = "10.78.0.50";
 
 pub struct Service {
     programs: PathBuf,
-    shared: tempfile::TempDir,
+    shared: PathBuf,
 }
 
 /// A row as the server has it.
@@ -32,7 +34,7 @@ fn must(output: Output) -> String {
 
 impl Service {
     /// The server's programs and agents.
-    pub fn find() -> Service {
+    pub fn find(cluster: &Cluster) -> Service {
         let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
         let programs = versions.map(|entry| entry.path().join("bin"));
         let programs = programs.filter(|path| path.join("pg_ctl").exists()).max();
@@ -42,28 +44,27 @@ impl Service {
             .all(|agent| Path::new("/usr/lib/ocf/resource.d/heartbeat").join(agent).exists());
         let programs = programs.filter(|_| agents);
         let programs = programs.expect("needs Debian's postgresql and resource-agents");
-        let shared = tempfile::Builder::new().prefix("understudy-storage-").tempdir();
-        Service { programs, shared: shared.unwrap() }
+        Service { programs, shared: cluster.folder().join("storage") }
     }
 
     /// Where its data is.
     pub fn data(&self) -> PathBuf {
-        self.shared.path().join("data")
+        self.shared.join("data")
     }
 
     fn starts(&self) -> PathBuf {
-        self.shared.path().join("starts")
+        self.shared.join("starts")
     }
 
     fn wrapper(&self) -> PathBuf {
-        self.shared.path().join("pg_ctl")
+        self.shared.join("pg_ctl")
     }
 
     /// A group of server and address.
-    pub fn resources(&self, monitor: &str) -> (String, String) {
+    pub fn resources(&self, monitor: &str) -> String {
         let text = |path: PathBuf| path.display().to_string();
         let (control, client) = (text(self.wrapper()), text(self.programs.join("psql")));
-        let (data, log) = (text(self.data()), text(self.shared.path().join("log")));
+        let (data, log) = (text(self.data()), text(self.shared.join("log")));
         let server = [
             ("pgctl", control.as_str()),
             ("psql", client.as_str()),
@@ -82,17 +83,17 @@ impl Service {
                 pairs(id, parameters)
             )
         };
-        let group = format!(
+        format!(
             "<group id=\"shop\">{}{}</group>",
             primitive("pgsql", "pgsql", &server),
             primitive("address", "IPaddr2", &address)
-        );
-        (group, String::new())
+        )
     }
 
     /// Makes the data and the record of starts.
     pub fn create(&self, cluster: &Cluster) {
-        let shared = self.shared.path();
+        let shared = &self.shared;
+        fs::create_dir(shared).unwrap();
         fs::set_permissions(shared, fs::Permissions::from_mode(0o777)).unwrap();
         fs::write(
             self.wrapper(),
@@ -126,7 +127,7 @@ impl Service {
     }
 
     /// The table of rows, made by a server that is alone.
-    fn create_table(&self, node: &Node) {
+    fn create_table(&self, node: &Machine) {
         let sql = "create table rows (place bigserial, number bigint primary key, server timestamptz \
                    default pg_postmaster_start_time());";
         let line = format!(
@@ -143,7 +144,7 @@ impl Service {
     }
 
     /// All rows in the order in which the server took them.
-    pub fn rows(&self, node: &Node) -> Vec<Row> {
+    pub fn rows(&self, node: &Machine) -> Vec<Row> {
         let mut command = node.command(self.psql().to_str().unwrap());
         command.args(["-XqAt", "-U", "postgres", "-h", ADDRESS, "postgres", "-F", " "]);
         let sql = "select number, extract(epoch from server) from rows order by place";

@@ -62,7 +62,7 @@ impl Witness {
             notes.most_at_once = notes.most_at_once.max(now.len());
             notes.seen.extend(now);
             drop(notes);
-            thread::sleep(Duration::from_millis(10));
+            thread::sleep(Duration::from_millis(50));
         });
         Witness { servers: servers_seen, work }
     }

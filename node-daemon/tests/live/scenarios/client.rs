@@ -10,14 +10,13 @@ use cluster_client::{
     Change, Cleanup, Cluster as Client, Constraint, ErrorKind, Event, Fence, Lifetime, NodeState,
     Place, Role, Status, Watch,
 };
+use cluster_lab::{Fault, FenceMode, Signal, TIMEOUT};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::process::Signal;
 
-use crate::bed::cluster::LIMIT;
-use crate::bed::{Bed, Cluster, FenceMode};
+use crate::bed::{Bed, Cluster};
 
 fn client(cluster: &Cluster, node: &str) -> Client {
-    Client::at(Place::Directory(cluster.folder().join(node).join("state")))
+    Client::at(Place::Directory(cluster.machine(node).state_folder()))
 }
 
 /// Reads a watch through its descriptor, and checks that each update starts where the last one ended.
@@ -33,7 +32,7 @@ impl Reader {
     }
 
     fn next(&mut self) -> Event {
-        let limit = Timespec::try_from(LIMIT).unwrap();
+        let limit = Timespec::try_from(TIMEOUT).unwrap();
         let ready = poll(&mut [PollFd::new(&self.watch, PollFlags::IN)], Some(&limit)).unwrap();
         assert_eq!(ready, 1, "no event after {:?}", self.last);
         let event = self.watch.try_next().expect("readable without an event");
@@ -46,7 +45,7 @@ impl Reader {
     }
 
     fn until(&mut self, holds: impl Fn(&Status) -> bool) {
-        let end = Instant::now() + LIMIT;
+        let end = Instant::now() + TIMEOUT;
         while !self.last.as_ref().is_some_and(&holds) {
             assert!(Instant::now() < end, "{:?}", self.last);
             self.next();
@@ -66,7 +65,7 @@ impl Reader {
 fn resources_are_stopped_moved_and_drained() {
     let cluster = Bed::three().on_loopback().settled();
     let client = client(&cluster, "node1");
-    let idle = || client.wait_idle(LIMIT).unwrap();
+    let idle = || client.wait_idle(TIMEOUT).unwrap();
     client.move_to("d", "node3").unwrap();
     let status = idle();
     assert_eq!((status.active_on("d"), status.has_quorum()), (vec!["node3"], true));
@@ -78,7 +77,7 @@ fn resources_are_stopped_moved_and_drained() {
     assert!(idle().is_stopped("d"));
     reader.until(|status| status.is_stopped("d"));
     client.start("d").unwrap();
-    client.wait_until(LIMIT, |status| status.is_running("d")).unwrap();
+    client.wait_until(TIMEOUT, |status| status.is_running("d")).unwrap();
     reader.until(|status| status.is_running("d"));
     let roles = reader.roles("d", "node3");
     let completed = roles.iter().filter(|role| !matches!(role, Role::Starting | Role::Stopping));
@@ -110,26 +109,26 @@ fn attributes_are_set_and_nodes_are_fenced() {
     let load = |lifetime| other.attribute("node3", "load", lifetime).unwrap();
     assert_eq!((load(Lifetime::Transient), load(Lifetime::Permanent)), (Some("7".into()), None));
     let has_load = |status: &Status| status.node("node3").unwrap().attributes.contains_key("load");
-    other.wait_until(LIMIT, has_load).unwrap();
+    other.wait_until(TIMEOUT, has_load).unwrap();
     client.delete_attribute("node3", "load", Lifetime::Transient).unwrap();
     assert_eq!(load(Lifetime::Transient), None);
 
     client.set_attribute("node3", "standby", "on", Lifetime::Transient).unwrap();
-    client.wait_until(LIMIT, |status| status.node("node3").unwrap().standby).unwrap();
+    client.wait_until(TIMEOUT, |status| status.node("node3").unwrap().standby).unwrap();
     client.set_standby("node3", false).unwrap();
     assert!(!client.status().unwrap().node("node3").unwrap().standby);
-    client.wait_idle(LIMIT).unwrap();
+    client.wait_idle(TIMEOUT).unwrap();
 
     let error = client.fence(Fence::off("node9")).unwrap_err();
     assert_eq!(error.kind(), ErrorKind::NotFound, "{error}");
     cluster.fencing(FenceMode::Fails);
-    let error = client.fence(Fence::off("node3").timeout(LIMIT / 24)).unwrap_err();
+    let error = client.fence(Fence::off("node3").timeout(TIMEOUT / 24)).unwrap_err();
     assert!(error.to_string().starts_with("fencing (off) of node3 failed: "), "{error}");
     cluster.fencing(FenceMode::Works);
     client.fence(Fence::off("node3")).unwrap();
     assert!(cluster.orders().iter().any(|order| order.target == "node3" && order.worked));
     let is_off = |status: &Status| status.node("node3").unwrap().state == NodeState::Offline;
-    client.wait_until(LIMIT, is_off).unwrap();
+    client.wait_until(TIMEOUT, is_off).unwrap();
     cluster.finish();
 }
 
@@ -140,12 +139,12 @@ fn a_cleanup_returns_only_when_the_cib_shows_it() {
     let has_failed =
         |status: &Status| status.fail_count("d", "node2") > 0 && status.is_running("d");
     client.move_to("d", "node2").unwrap();
-    client.wait_idle(LIMIT).unwrap();
+    client.wait_idle(TIMEOUT).unwrap();
     for round in 0..4 {
         cluster.run("crm_resource --fail -r d -N node2");
-        let failed = client.wait_until(LIMIT, has_failed).unwrap();
+        let failed = client.wait_until(TIMEOUT, has_failed).unwrap();
         assert_eq!((&*failed.failures()[0].resource, &*failed.failures()[0].node), ("d", "node2"));
-        client.wait_idle(LIMIT).unwrap();
+        client.wait_idle(TIMEOUT).unwrap();
         match round {
             0 => drop(client.cleanup(Cleanup::resource("d").on("node2")).unwrap()),
             1 => drop(client.cleanup(Cleanup::all()).unwrap()),
@@ -154,15 +153,15 @@ fn a_cleanup_returns_only_when_the_cib_shows_it() {
         }
         let status = client.status().unwrap();
         assert_eq!((status.failures(), status.fail_count("d", "node2")), (&[][..], 0), "{round}");
-        client.wait_idle(LIMIT).unwrap();
+        client.wait_idle(TIMEOUT).unwrap();
     }
 
     // A resource that is still broken fails again at once, with the same fail count.
-    cluster.knob("fail/d.start.node3", Some(""));
+    cluster.agents().inject("d.start@node3", Fault::Exit(1));
     client.move_to("d", "node3").unwrap();
     for _ in 0..3 {
-        client.wait_until(LIMIT, |status| status.fail_count("d", "node3") == 1_000_000).unwrap();
-        let before = client.wait_idle(LIMIT).unwrap();
+        client.wait_until(TIMEOUT, |status| status.fail_count("d", "node3") == 1_000_000).unwrap();
+        let before = client.wait_idle(TIMEOUT).unwrap();
         assert_eq!(before.failures().len(), 1, "a counted failure is listed");
         client.cleanup(Cleanup::resource("d")).unwrap();
         assert!(!client.status().unwrap().failures().contains(&before.failures()[0]));
@@ -183,7 +182,7 @@ fn a_watch_survives_restarts_of_the_node_and_of_its_cib_manager() {
     assert_eq!(cluster.leave("node1"), Some(0));
     while !matches!(reader.next(), Event::Disconnected(_)) {}
     other.set_attribute("node2", "rack", "1", Lifetime::Permanent).unwrap();
-    cluster.node("node1").launch().unwrap();
+    cluster.start("node1");
     assert!(matches!(reader.next(), Event::Resynced(_)));
     let has_rack = |rack: &'static str| {
         move |status: &Status| {
@@ -196,7 +195,7 @@ fn a_watch_survives_restarts_of_the_node_and_of_its_cib_manager() {
     assert!(reader.changes.iter().any(is_rack), "{:?}", reader.changes);
 
     cluster.settle();
-    cluster.node("node1").signal(Some("cib"), Signal::KILL);
+    cluster.signal("node1", "cib", Signal::KILL);
     other.set_attribute("node2", "rack", "2", Lifetime::Permanent).unwrap();
     reader.until(has_rack("2"));
     cluster.finish();

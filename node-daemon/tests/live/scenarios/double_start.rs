@@ -2,7 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use crate::bed::{Bed, Cluster, events, pairs};
+use cluster_lab::Fault;
+use cluster_lab::cib::pairs;
+
+use crate::bed::{Bed, Cluster};
 
 const DC_DEADTIME: (&str, Duration) = ("3s", Duration::from_secs(3));
 
@@ -18,7 +21,7 @@ fn prepared() -> (Cluster, Roles) {
     let meta = pairs("d", &[("allow-migrate", "true"), ("resource-stickiness", "100")]);
     let operation = |name| format!("<op id='d-{name}' name='{name}' interval='0' timeout='300s'/>");
     let vm = format!(
-        "<primitive id='d' class='ocf' provider='bed' type='Vm'><meta_attributes id='d-meta'>{meta}\
+        "<primitive id='d' class='ocf' provider='lab' type='Vm'><meta_attributes id='d-meta'>{meta}\
          </meta_attributes><operations><op id='d-monitor' name='monitor' interval='1s' timeout='20s'/>{}\
          </operations></primitive>",
         ["start", "migrate_to"].map(operation).concat()
@@ -52,10 +55,10 @@ fn prepared() -> (Cluster, Roles) {
 }
 
 /// Boots the joiner, and returns when the cluster has acted on its join with `has_acted`, or has had the time to.
-fn join(cluster: &mut Cluster, roles: &Roles, has_acted: impl Fn(&Cluster) -> bool) {
-    cluster.bring_back(&roles.joiner);
+fn join(cluster: &Cluster, roles: &Roles, has_acted: impl Fn(&Cluster) -> bool) {
+    cluster.start(&roles.joiner);
     cluster.wait("the joiner is a member", || {
-        let members = cluster.node(&roles.joiner).run("crm_node -p").unwrap_or_default();
+        let members = cluster.machine(&roles.joiner).sh("crm_node -p").stdout;
         members.split_whitespace().count() == 3
     });
     // A correct cluster may do nothing until the operation completes, so there is no event to wait for.
@@ -65,38 +68,37 @@ fn join(cluster: &mut Cluster, roles: &Roles, has_acted: impl Fn(&Cluster) -> bo
 
 /// Releases the held operation, which puts `d` on `node`, and expects that `d` never ran twice.
 fn finish(cluster: Cluster, hold: &str, node: &str) {
-    cluster.knob(hold, None);
+    cluster.agents().clear(hold);
     cluster.started(|at| at == node);
     cluster.settled_with("d runs", |status| !status.places("d").is_empty());
-    assert_eq!(events::violations(&cluster.events(), &["d"]), [] as [String; 0]);
-    assert_eq!(std::fs::read_dir(cluster.folder().join("vms")).unwrap().count(), 1);
+    assert_eq!(cluster.agents().places("d").len(), 1);
     assert_eq!(cluster.fenced(), [] as [&str; 0]);
-    cluster.finish();
+    crate::directed::verify(cluster);
 }
 
 #[test]
 #[ignore = "needs root, for namespaces"]
 fn a_node_joins_while_another_is_evacuated() {
-    let (mut cluster, roles) = prepared();
-    let hold = format!("hold/d.migrate_to.{}", roles.host);
-    cluster.knob(&hold, Some(""));
+    let (cluster, roles) = prepared();
+    let hold = format!("d.migrate_to@{}", roles.host);
+    cluster.agents().inject(&hold, Fault::Hold);
     cluster.run(&format!("crm_attribute -N {} -l forever -n standby -v on", roles.host));
-    cluster.wait("the migration is in flight", || cluster.is_held_up("d.migrate_to"));
-    join(&mut cluster, &roles, |cluster| !cluster.did("d", "stop").is_empty());
+    cluster.wait("the migration is in flight", || cluster.agents().is_delayed("d.migrate_to"));
+    join(&cluster, &roles, |cluster| !cluster.did("d", "stop").is_empty());
     finish(cluster, &hold, &roles.dc);
 }
 
 #[test]
 #[ignore = "needs root, for namespaces"]
 fn a_node_joins_after_a_cleanup_during_a_recovery() {
-    let (mut cluster, roles) = prepared();
-    let hold = format!("hold/d.start.{}", roles.host);
-    cluster.knob(&hold, Some(""));
-    cluster.knob(&format!("vms/d.{}", roles.host), None);
-    cluster.wait("the restart is in flight", || cluster.is_held_up("d.start"));
+    let (cluster, roles) = prepared();
+    let hold = format!("d.start@{}", roles.host);
+    cluster.agents().inject(&hold, Fault::Hold);
+    cluster.kill_service("d", &roles.host);
+    cluster.wait("the restart is in flight", || cluster.agents().is_delayed("d.start"));
     cluster.until("the failure is recorded", |status| !status.failures.is_empty());
     cluster.run("crm_resource --cleanup");
     cluster.until("the failure is cleared", |status| status.failures.is_empty());
-    join(&mut cluster, &roles, |cluster| !cluster.did("d", "start").is_empty());
+    join(&cluster, &roles, |cluster| !cluster.did("d", "start").is_empty());
     finish(cluster, &hold, &roles.host);
 }

@@ -1,26 +1,24 @@
 //! `drill` on a healthy cluster, and with faults on single nodes.
 
-use std::fs;
-
+use cluster_lab::cib::pairs;
 use serde_json::{Value, json};
 
-use crate::bed::{Bed, Cluster, pairs};
+use crate::bed::{Bed, Cluster};
 
 const PASSWORD: &str = "xyzzy-plugh";
 
 /// A first line for each agent, with which a file on a node makes it fail there.
 const FAULTS: [(&str, &str); 2] = [
     (
-        "ocf/resource.d/bed/Service",
-        r#"[ "$1" != validate-all ] || { ! cat "$BED_RUN/invalid" || { echo "$OCF_RESKEY_password" >&2; exit 5; }; exit 0; }"#,
+        "/usr/lib/ocf/resource.d/lab/Service",
+        r#"[ "$1" != validate-all ] || { ! cat "/run/invalid" || { echo "$OCF_RESKEY_password" >&2; exit 5; }; exit 0; }"#,
     ),
-    ("fence/fence_power", r#"[ ! -e "$BED_RUN/locked" ] || { echo "login refused" >&2; exit 1; }"#),
+    ("/usr/sbin/fence_lab", r#"[ ! -e "/run/locked" ] || { echo "login refused" >&2; exit 1; }"#),
 ];
 
 fn drill(cluster: &Cluster, on: &str, options: &[&str]) -> (Option<i32>, String) {
-    let state = cluster.folder().join(on).join("state");
-    let mut command = cluster.node(on).command("node-daemon");
-    let done = command.arg("drill").args(options).arg("--state").arg(state).output().unwrap();
+    let mut command = cluster.machine(on).command("node-daemon");
+    let done = command.arg("drill").args(options).output().unwrap();
     assert_eq!(String::from_utf8_lossy(&done.stderr), "");
     (done.status.code(), String::from_utf8(done.stdout).unwrap())
 }
@@ -34,15 +32,12 @@ fn a_drill_finds_faults_on_other_nodes_and_moves_nothing() {
     );
     let locations = "<rsc_location id='l2' rsc='d' node='node2' score='20'/>\
         <rsc_location id='l3' rsc='d' node='node3' score='10'/>";
-    let mut bed = Bed::three();
+    let mut bed = Bed::three().token(3000);
     bed.resources = Some((Bed::service("d", &parameters, 60), locations.to_owned()));
-    bed.totem[0] = ("token", "3000".to_owned());
-    bed.link.clear();
     let cluster = bed.dark();
     for (file, line) in FAULTS {
-        let file = cluster.folder().join(file);
-        let text = fs::read_to_string(&file).unwrap().replacen('\n', &format!("\n{line}\n"), 1);
-        fs::write(file, text).unwrap();
+        let text = cluster.run(&format!("cat {file}")).replacen('\n', &format!("\n{line}\n"), 1);
+        cluster.nodes().iter().for_each(|node| node.write(file, &text));
     }
     let mut cluster = cluster.started_up();
     cluster.settled_with("d runs on node2", |status| status.places("d") == ["node2"]);
@@ -58,17 +53,16 @@ fn a_drill_finds_faults_on_other_nodes_and_moves_nothing() {
     assert_eq!(verdicts(&healthy), json!(["ok", "ok", "ok"]), "{healthy}");
     assert_eq!(drill(&cluster, "node3", &["--last", "--json"]).1, healthy);
 
-    let plant = |node, file| fs::write(cluster.node(node).in_run(file), "").unwrap();
+    let plant = |node, file| cluster.machine(node).write(format!("/run/{file}"), "");
     plant("node3", "invalid");
     let (status, text) = drill(&cluster, "node1", &[]);
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let expected = "if node2 dies d -> node3 WOULD FAIL node3: Service validate-all: <hidden>";
     assert!(words.contains(expected), "{text}");
     assert_eq!(status, Some(2));
-    let other = cluster.node("node2");
-    let mut health = other.command("node-daemon");
-    let health = health.args(["status", "--json", "--state"]).arg(other.state()).output().unwrap();
-    assert!(String::from_utf8_lossy(&health.stdout).contains("drill-alarm"));
+    assert!(
+        cluster.machine("node2").sh("node-daemon status --json").stdout.contains("drill-alarm")
+    );
     let (_, skipped) = drill(&cluster, "node1", &["--json", "--skip", "d"]);
     assert_eq!(verdicts(&skipped), json!(["ok", "ok", "ok"]), "{skipped}");
 

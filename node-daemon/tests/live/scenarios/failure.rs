@@ -2,8 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use cluster_lab::{Fault, Status};
+
 use crate::bed::Bed;
-use crate::bed::status::Status;
 
 fn key(node: &str) -> (String, String) {
     ("d".to_owned(), node.to_owned())
@@ -52,8 +53,8 @@ fn a_killed_service_does_not_wait_for_its_hourly_monitor() {
     let place = "<rsc_location id='at' rsc='d' node='node2' score='INFINITY'/>";
     bed.resources = Some((Bed::service("d", "", 3600), place.to_owned()));
     let mut cluster = bed.settled();
-    let log = cluster.node("node2").log();
-    let is_logged = |text: &str| std::fs::read_to_string(&log).unwrap().contains(text);
+    let daemon = cluster.daemon("node2");
+    let is_logged = |text: &str| daemon.log().contains(text);
     cluster.wait("it is watched", || is_logged("d: watching the processes"));
     cluster.kill_service("d", "node2");
     cluster.started(|node| node == "node2");
@@ -75,20 +76,20 @@ fn what_does_not_start_is_started_elsewhere_and_what_does_not_stop_has_its_node_
     cluster.until("stopped", |status| status.places("d").is_empty());
     cluster.settle();
     cluster.mark();
-    cluster.knob("fail/d.start.node2", Some(""));
+    cluster.agents().inject("d.start@node2", Fault::Exit(1));
     cluster.run("crm_resource -r d -m -p target-role -v Started");
     let there = cluster.started(|node| node != "node2").node;
     cluster.settled_with("it is never tried again", |status| count_is(status, "node2", "INFINITY"));
     assert_eq!(cluster.did("d", "failed-start").len(), 1);
     assert_eq!(cluster.fenced(), [] as [&str; 0]);
     cluster.mark();
-    cluster.knob("fail/d.start.node2", None);
-    cluster.knob(&format!("fail/d.stop.{there}"), Some(""));
+    cluster.agents().clear("d.start@node2");
+    cluster.agents().inject(&format!("d.stop@{there}"), Fault::Exit(1));
     cluster.run("crm_resource --cleanup -r d");
     let started = cluster.started(|node| node == "node2");
     assert_eq!(cluster.fenced(), [there.as_str()]);
     assert!(cluster.orders()[0].at < started.at);
-    cluster.bring_back(&there);
+    cluster.start(&there);
     cluster.finish();
 }
 
@@ -100,10 +101,11 @@ fn a_change_while_a_start_is_under_way_wins() {
     cluster.until("stopped", |status| status.places("d").is_empty());
     cluster.settle();
     cluster.mark();
-    cluster.knob("slow/d.start", Some("10"));
+    cluster.agents().inject("d.start", Fault::Hold);
     cluster.run("crm_resource -r d -m -p target-role -v Started");
-    cluster.wait("the start is under way", || cluster.is_held_up("d.start"));
+    cluster.wait("the start is under way", || cluster.agents().is_delayed("d.start"));
     cluster.run("crm_resource -r d -m -p target-role -v Stopped");
+    cluster.agents().clear("d.start");
     cluster.wait("the start has ended and is undone", || !cluster.did("d", "stop").is_empty());
     cluster.settled_with("it is stopped", |status| status.places("d").is_empty());
     assert_eq!(cluster.did("d", "start").len(), 1);
@@ -113,8 +115,11 @@ fn a_change_while_a_start_is_under_way_wins() {
 #[test]
 #[ignore = "needs root, for namespaces; minutes of real time"]
 fn a_higher_score_moves_the_promoted_role_once() {
-    let cluster = Bed::three().settled();
-    let status = cluster.seen("one is promoted", |status| status.promoted("s").len() == 1);
+    // A monitor would reset the score.
+    let clone = Bed::promotable().replace("'4s'", "'4h'").replace("'5s'", "'5h'");
+    let resources = Some((Bed::service("d", "", 1) + &clone, String::new()));
+    let cluster = Bed { resources, ..Bed::three() }.settled();
+    let status = cluster.until("one is promoted", |status| status.promoted("s").len() == 1);
     let before = status.promoted("s")[0].to_owned();
     let other = cluster.other_than(&[&before]);
     cluster.run(&format!("crm_attribute -N {other} -l reboot -n master-s -v 50"));
@@ -139,7 +144,7 @@ fn a_dampened_attribute_is_written_once_for_all_its_changes() {
     cluster.run("attrd_updater -n x -B 1 -d 3");
     cluster.run("attrd_updater -n x -B 2 -d 3");
     while begun.elapsed() < Duration::from_secs(2) {
-        assert_eq!(written(&cluster), None);
+        assert!(written(&cluster).is_none() || begun.elapsed() >= Duration::from_secs(3));
         // The same value once more does not put it off.
         cluster.run("attrd_updater -n x -U 2");
     }

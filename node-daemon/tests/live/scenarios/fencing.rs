@@ -1,10 +1,10 @@
 //! Nodes die and are fenced, or cannot be.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use crate::bed::cluster::LIMIT;
-use crate::bed::{Bed, Cluster, FenceMode, Node};
+use cluster_lab::{FenceMode, TIMEOUT};
+
+use crate::bed::{Bed, Cluster};
 
 /// Kills a node that runs `d`; it is fenced once, and only then is `d` taken over.
 fn survive(cluster: &mut Cluster, victim: &str) {
@@ -33,7 +33,7 @@ fn survive(cluster: &mut Cluster, victim: &str) {
         history.contains(victim) && history.contains("reboot")
     });
     cluster.run("crm_resource --clear -r d");
-    cluster.bring_back(victim);
+    cluster.start(victim);
     cluster.until("it is back", |status| status.online.contains(victim));
     cluster.settled_with("all is where it was", |status| {
         status.places("d") == ["node2"] && status.places("s").len() == 3
@@ -90,7 +90,7 @@ fn without_fencing_nothing_is_taken_over_until_somebody_confirms() {
     assert_ne!(cluster.started(|_| true).node, "node2");
     cluster.settled_with("nobody is unclean", |status| status.unclean.is_empty());
     cluster.fencing(FenceMode::Works);
-    cluster.bring_back("node2");
+    cluster.start("node2");
     cluster.finish();
 }
 
@@ -99,12 +99,11 @@ fn without_fencing_nothing_is_taken_over_until_somebody_confirms() {
 fn fencing_that_fails_too_often_is_given_up_until_something_changes() {
     let mut bed = Bed::three();
     bed.options.push(("fencing-max-attempts", "2"));
-    let mut cluster = bed.settled();
+    let cluster = bed.settled();
     cluster.fencing(FenceMode::Fails);
     cluster.kill("node2");
     cluster.wait("it is given up", || {
-        let told = |node: &Arc<Node>| std::fs::read_to_string(node.log()).unwrap_or_default();
-        cluster.nodes().iter().any(|node| told(node).contains("giving up"))
+        cluster.nodes().iter().any(|node| cluster.daemon(node.name()).log().contains("giving up"))
     });
     cluster.settle();
     let tried = cluster.orders().len();
@@ -114,23 +113,22 @@ fn fencing_that_fails_too_often_is_given_up_until_something_changes() {
     cluster.fencing(FenceMode::Works);
     cluster.run("crm_attribute -n written -v again");
     cluster.started(|node| node != "node2");
-    cluster.bring_back("node2");
+    cluster.start("node2");
     cluster.until("it is back", |status| status.places("d") == ["node2"]);
     cluster.finish();
 }
 
 /// Has a node that runs be fenced in name; its daemon must end with this status.
 fn fenced_in_name(bed: Bed, status: i32) {
-    let mut cluster = bed.settled();
+    let cluster = bed.settled();
     let dc = cluster.settle();
     let victim = cluster.other_than(&[&dc]);
     cluster.fencing(FenceMode::Lies);
-    let node = cluster.node(&victim);
-    cluster.node(&dc).run(&format!("stonith_admin --reboot {victim} --timeout 60")).unwrap();
-    assert_eq!(node.ended(LIMIT), Some(status));
+    cluster.machine(&dc).run(&format!("stonith_admin --reboot {victim} --timeout 60"));
+    assert_eq!(cluster.daemon(&victim).wait(TIMEOUT), Some(status));
     cluster.fencing(FenceMode::Works);
     cluster.kill(&victim);
-    cluster.bring_back(&victim);
+    cluster.start(&victim);
     cluster.until("it is back", |status| status.online.contains(&victim));
     // What ran there may have run twice: no cluster can help that with such a device.
     cluster.settle();
@@ -153,7 +151,7 @@ fn a_node_that_was_fenced_in_name_only_may_have_to_take_its_machine_down() {
 #[test]
 #[ignore = "needs root, for namespaces; minutes of real time"]
 fn two_of_five_die_the_dc_among_them() {
-    let mut cluster = Bed::of(5).settled();
+    let cluster = Bed::of(5).settled();
     let dc = cluster.settle();
     let with = if dc == "node2" { "node1" } else { "node2" }.to_owned();
     cluster.kill(&dc);
@@ -168,7 +166,7 @@ fn two_of_five_die_the_dc_among_them() {
     let node2 = cluster.orders().into_iter().find(|order| order.target == "node2").unwrap();
     assert!(node2.at < started.at);
     for node in both {
-        cluster.bring_back(&node);
+        cluster.start(&node);
     }
     cluster.until("all are back", |status| status.places("d") == ["node2"]);
     cluster.finish();

@@ -3,9 +3,9 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use rustix::process::{Pid, Signal};
+use cluster_lab::{Process, Signal};
 
-use crate::bed::{Bed, Cluster, Node};
+use crate::bed::{Bed, Cluster};
 
 /// Most that a hanging subsystem may go unnoticed, on a machine that has much else to do.
 const SECONDS: Duration = Duration::from_secs(20);
@@ -14,12 +14,12 @@ const SECONDS: Duration = Duration::from_secs(20);
 const NEEDED: [&str; 6] = ["controller", "cib", "fencer", "executor", "scheduler", "attributes"];
 
 /// Stops a subsystem, as a fault may that is no crash; how long it takes until another one runs.
-fn hang(cluster: &Cluster, node: &Node, subsystem: &str) -> Duration {
-    let before = node.subsystem(subsystem);
-    node.signal(Some(subsystem), Signal::STOP);
+fn hang(cluster: &Cluster, node: &str, subsystem: &str) -> Duration {
+    let before = cluster.subsystem(node, subsystem);
+    cluster.signal(node, subsystem, Signal::STOP);
     let begun = Instant::now();
     cluster.wait("another one runs", || {
-        let now = node.subsystem(subsystem);
+        let now = cluster.subsystem(node, subsystem);
         !now.is_empty() && now.iter().all(|pid| !before.contains(pid))
     });
     begun.elapsed()
@@ -32,7 +32,7 @@ fn a_subsystem_that_hangs_is_started_again_within_seconds() {
     let cluster = (Bed { options, ..Bed::three() }).settled();
     for subsystem in NEEDED {
         let dc = cluster.settle();
-        let took = hang(&cluster, &cluster.node(&dc), subsystem);
+        let took = hang(&cluster, &dc, subsystem);
         assert!(took < SECONDS, "{subsystem} hung for {took:?}");
     }
     cluster.until("all runs", |status| status.places("d") == ["node2"]);
@@ -43,13 +43,12 @@ fn a_subsystem_that_hangs_is_started_again_within_seconds() {
 #[test]
 #[ignore = "needs root, for namespaces; minutes of real time"]
 fn a_dc_that_hangs_but_for_messaging_is_replaced_and_fenced() {
-    let mut cluster = Bed::three().settled();
+    let cluster = Bed::three().settled();
     let dc = cluster.settle();
-    let node = cluster.node(&dc);
-    // It would start the others again. Stopped, it would take `nsenter` with it, which has to end with its node.
-    node.signal(None, Signal::KILL);
+    // It would start the others again.
+    cluster.daemon(&dc).signal(Signal::KILL);
     for subsystem in NEEDED {
-        node.signal(Some(subsystem), Signal::STOP);
+        cluster.signal(&dc, subsystem, Signal::STOP);
     }
     let begun = Instant::now();
     let other = cluster.other_than(&[&dc]);
@@ -60,33 +59,32 @@ fn a_dc_that_hangs_but_for_messaging_is_replaced_and_fenced() {
     let took = begun.elapsed();
     assert!(took < SECONDS, "{dc} led for {took:?}");
     cluster.wait("it is fenced", || cluster.fenced() == [dc.as_str()]);
-    drop(node);
     // Back before the result is told, it would hear that it was fenced, and stop.
     cluster.wait("the others know it", || {
         let status = cluster.status_at(&other);
         status.is_some_and(|status| !status.online.contains(&dc) && status.unclean.is_empty())
     });
-    cluster.bring_back(&dc);
+    cluster.start(&dc);
     cluster.until("all runs", |status| status.places("d") == ["node2"]);
     cluster.finish();
 }
 
 /// A number of kB in a file of `/proc`.
-fn kib(pid: Pid, file: &str, name: &str) -> u64 {
+fn kib(pid: i32, file: &str, name: &str) -> u64 {
     let text = fs::read_to_string(format!("/proc/{pid}/{file}")).unwrap();
     let line = text.lines().find_map(|line| line.strip_prefix(name)).unwrap();
     line.split_whitespace().next().unwrap().parse().unwrap()
 }
 
 /// Nice value and scheduling policy of a process.
-fn scheduling(pid: Pid) -> (i32, i32) {
+fn scheduling(pid: i32) -> (i32, i32) {
     let line = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
     let fields: Vec<&str> = line.rsplit_once(") ").unwrap().1.split(' ').collect();
     (fields[16].parse().unwrap(), fields[38].parse().unwrap())
 }
 
 /// How much of the program and of its libraries is not in a process's memory, in kB.
-fn absent_text(pid: Pid) -> u64 {
+fn absent_text(pid: i32) -> u64 {
     let text = fs::read_to_string(format!("/proc/{pid}/smaps")).unwrap();
     let (mut absent, mut is_text, mut size) = (0, false, 0);
     for line in text.lines() {
@@ -106,9 +104,9 @@ fn absent_text(pid: Pid) -> u64 {
 fn what_a_failover_takes_is_in_memory_and_goes_first_and_services_inherit_nothing_of_it() {
     const OTHER: i32 = 0;
     let cluster = Bed::three().settled();
-    let node = cluster.node("node2");
+    let node = "node2";
     for subsystem in NEEDED.into_iter().chain(["messaging"]) {
-        let pid = node.subsystem(subsystem)[0];
+        let pid = cluster.subsystem(node, subsystem)[0].pid;
         let (resident, locked) = (kib(pid, "status", "VmRSS:"), kib(pid, "status", "VmLck:"));
         assert!(locked >= resident, "{subsystem}: {locked} kB of {resident} are locked");
         let (nice, policy) = scheduling(pid);
@@ -120,18 +118,21 @@ fn what_a_failover_takes_is_in_memory_and_goes_first_and_services_inherit_nothin
             _ => assert!(nice < 0 || policy != OTHER, "{subsystem} may starve"),
         }
     }
-    assert_eq!(absent_text(node.subsystem("messaging")[0]), 0, "kB would come from a disk");
+    assert_eq!(
+        absent_text(cluster.subsystem(node, "messaging")[0].pid),
+        0,
+        "kB would come from a disk"
+    );
     let limit = |pid: &str| {
         let limits = fs::read_to_string(format!("/proc/{pid}/limits")).unwrap();
         limits.lines().find(|line| line.starts_with("Max locked memory")).unwrap().to_owned()
     };
-    let services = node.services();
+    let services = cluster.services(node);
     assert!(!services.is_empty());
-    for pid in services {
+    for Process { pid, .. } in services {
         assert_eq!(kib(pid, "status", "VmLck:"), 0);
         assert_eq!(scheduling(pid), (0, OTHER));
         assert_eq!(limit(&pid.to_string()), limit("self"));
     }
-    drop(node);
     cluster.finish();
 }

@@ -2,11 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use rustix::process::Signal;
+use cluster_lab::{Event, Fault, Signal, TIMEOUT};
 
 use crate::bed::Bed;
-use crate::bed::cluster::LIMIT;
-use crate::bed::events::Event;
 
 fn in_turn(bed: Bed) {
     let cluster = bed.settled();
@@ -40,7 +38,7 @@ fn in_turn(bed: Bed) {
             led = cluster.status_at(&rest).and_then(|status| status.dc);
             led.is_some()
         });
-        cluster.node(&name).launch().unwrap();
+        cluster.start(&name);
         cluster.until("it is back", |status| status.online.contains(&name));
         assert_eq!(Some(cluster.settle()), led, "who comes back does not take the lead");
         cluster.until("all runs", |status| status.places("s").len() == 3);
@@ -95,14 +93,12 @@ fn in_maintenance_all_daemons_restart_under_running_services() {
     cluster.until("unmanaged", |status| status.unmanaged.contains("d"));
     cluster.settle();
     for node in cluster.nodes() {
-        node.signal(None, Signal::TERM);
+        cluster.daemon(node.name()).signal(Signal::TERM);
     }
     for node in cluster.nodes() {
-        assert_eq!(node.ended(LIMIT), Some(0), "{}", node.name);
+        assert_eq!(cluster.daemon(node.name()).wait(TIMEOUT), Some(0), "{}", node.name());
     }
-    for node in cluster.nodes() {
-        node.launch().unwrap();
-    }
+    cluster.start_all();
     cluster.until("found again", |status| {
         status.online.len() == 3 && status.places("s").len() == 3 && status.places("d").len() == 1
     });
@@ -121,14 +117,14 @@ fn in_maintenance_all_daemons_restart_under_running_services() {
 #[test]
 #[ignore = "needs root, for namespaces; minutes of real time"]
 fn a_node_whose_service_does_not_stop_is_fenced() {
-    let mut cluster = Bed::three().settled();
-    cluster.knob("slow/d.stop", Some("1000"));
-    cluster.node("node2").signal(None, Signal::TERM);
+    let cluster = Bed::three().settled();
+    cluster.agents().inject("d.stop", Fault::Hold);
+    cluster.daemon("node2").signal(Signal::TERM);
     let started = cluster.started(|node| node != "node2");
     assert_eq!(cluster.fenced(), ["node2"]);
     assert!(cluster.orders()[0].at < started.at);
-    cluster.knob("slow/d.stop", None);
-    cluster.bring_back("node2");
+    cluster.agents().clear("d.stop");
+    cluster.start("node2");
     cluster.until("it is back", |status| status.places("d") == ["node2"]);
     cluster.finish();
 }
@@ -136,23 +132,20 @@ fn a_node_whose_service_does_not_stop_is_fenced() {
 #[test]
 #[ignore = "needs root, for namespaces; minutes of real time"]
 fn a_second_request_makes_a_node_leave_at_once_and_it_is_fenced_for_what_it_left() {
-    let mut cluster = Bed::three().settled();
-    // Longer than a stop may take.
-    cluster.knob("slow/d.stop", Some("1000"));
-    let node = cluster.node("node2");
-    node.signal(None, Signal::TERM);
-    cluster.wait("the stop is under way", || cluster.is_held_up("d.stop"));
-    node.signal(None, Signal::TERM);
-    let log = node.log();
-    drop(node);
+    let cluster = Bed::three().settled();
+    cluster.agents().inject("d.stop", Fault::Hold);
+    let daemon = cluster.daemon("node2");
+    daemon.signal(Signal::TERM);
+    cluster.wait("the stop is under way", || cluster.agents().is_delayed("d.stop"));
+    daemon.signal(Signal::TERM);
     let started = cluster.started(|node| node != "node2");
     assert_eq!(cluster.fenced(), ["node2"]);
     assert!(cluster.orders()[0].at < started.at);
     // It did not wait for the others to find out that the stop has failed.
-    let log = std::fs::read_to_string(log).unwrap();
+    let log = daemon.log();
     assert!(log.contains("S_STOPPING -> S_TERMINATE"), "{log}");
-    cluster.knob("slow/d.stop", None);
-    cluster.bring_back("node2");
+    cluster.agents().clear("d.stop");
+    cluster.start("node2");
     cluster.until("it is back", |status| status.places("d") == ["node2"]);
     cluster.finish();
 }
@@ -167,9 +160,9 @@ fn the_last_node_stops_all_and_leaves() {
     for resource in ["d", "s"] {
         let count = |action| {
             let of = |event: &&Event| event.resource == resource && event.action == action;
-            cluster.events().iter().filter(of).count()
+            cluster.agents().events().iter().filter(of).count()
         };
-        assert_eq!(count("start"), count("stop"), "{resource}: {:#?}", cluster.events());
+        assert_eq!(count("start"), count("stop"), "{resource}: {:#?}", cluster.agents().events());
     }
     assert_eq!(cluster.fenced(), [] as [&str; 0]);
 }
@@ -190,7 +183,7 @@ fn with_a_shutdown_lock_a_resource_waits_for_its_node() {
     });
     std::thread::sleep(Duration::from_secs(1));
     assert_eq!(cluster.did("d", "start"), []);
-    cluster.node("node2").launch().unwrap();
+    cluster.start("node2");
     assert_eq!(cluster.started(|_| true).node, "node2");
     assert_eq!(cluster.fenced(), [] as [&str; 0]);
     cluster.finish();
@@ -202,14 +195,15 @@ fn all_nodes_lose_their_power_at_once_and_come_back() {
     let mut cluster = Bed::three().settled();
     cluster.run("crm_attribute -n written -v before");
     cluster.wait("the disks have it", || {
-        cluster.nodes().iter().all(|node| node.has_on_disk("options-written"))
+        let search = "grep -rq options-written /var/lib/pacemaker/cib";
+        cluster.nodes().iter().all(|node| node.sh(search).succeeded())
     });
     for number in 1..=3 {
         cluster.kill(&format!("node{number}"));
     }
     cluster.mark();
     for number in 1..=3 {
-        cluster.bring_back(&format!("node{number}"));
+        cluster.start(&format!("node{number}"));
     }
     assert_eq!(cluster.started(|_| true).node, "node2");
     cluster.until("all runs", |status| status.promoted("s").len() == 1);

@@ -1,13 +1,8 @@
 //! `/health/RESOURCE` behind HAProxy.
 
-use std::fs;
-use std::process::{Child, Stdio};
+use cluster_lab::{FenceMode, Machine, Signal, UNPACKED};
 
-use rustix::process::Signal;
-
-use crate::bed::{Bed, Cluster, Node, power::FenceMode};
-
-const HAPROXY: &str = "/usr/local/lib/understudy-tests/haproxy";
+use crate::bed::{Bed, Cluster};
 
 /// Each node answers with its name on port 8000. Port 9000 leads to the primary of `s`.
 const CONFIGURATION: &str = r#"
@@ -18,7 +13,7 @@ defaults
     timeout server 10s
 frontend name
     bind :8000
-    http-request return status 200 content-type text/plain string "$BED_NODE"
+    http-request return status 200 content-type text/plain string "$LAB_MACHINE"
 listen primary
     bind :9000
     option httpchk /health/s?role=promoted
@@ -29,18 +24,15 @@ listen primary
     server node3 10.78.0.3:8000
 "#;
 
-pub fn serve_health(node: &Node) -> Child {
-    let mut command = node.command(env!("CARGO_BIN_EXE_node-daemon"));
-    command.args(["page", "--health-only", "--listen", "0.0.0.0:7681", "--state"]);
-    command.arg(node.state()).stdout(Stdio::null()).spawn().unwrap()
+pub fn serve_health(node: &Machine) {
+    node.spawn("page", "node-daemon page --health-only --listen 0.0.0.0:7681");
 }
 
-fn get(node: &Node, address: &str) -> String {
-    node.run(&format!("curl --silent --max-time 20 --noproxy * http://{address}"))
-        .unwrap_or_default()
+fn get(node: &Machine, address: &str) -> String {
+    node.sh(&format!("curl --silent --max-time 20 --noproxy '*' http://{address}")).stdout
 }
 
-pub fn is(node: &Node, resource: &str, answer: &str) -> bool {
+pub fn is(node: &Machine, resource: &str, answer: &str) -> bool {
     get(node, &format!("127.0.0.1:7681/health/{resource}")).trim() == answer
 }
 
@@ -53,22 +45,19 @@ fn primary(cluster: &Cluster) -> String {
 #[ignore = "needs root, curl and HAProxy"]
 fn haproxy_follows_the_primary_and_a_node_without_contact_is_down() {
     let cluster = Bed::three().settled();
-    let file = cluster.folder().join("haproxy.cfg");
-    fs::write(&file, CONFIGURATION).unwrap();
-    let mut children = Vec::new();
     for node in cluster.nodes() {
-        let mut haproxy = node.command(HAPROXY);
-        haproxy.arg("-db").arg("-f").arg(&file).stdout(Stdio::null()).stderr(Stdio::null());
-        children.extend([haproxy.spawn().unwrap(), serve_health(&node)]);
+        node.write("/etc/haproxy.cfg", CONFIGURATION);
+        node.spawn("haproxy", &format!("{UNPACKED}/haproxy -db -f /etc/haproxy.cfg"));
+        serve_health(&node);
     }
     let first = primary(&cluster);
-    let (old, client) = (cluster.node(&first), cluster.node(&cluster.other_than(&[&first])));
+    let (old, client) = (cluster.machine(&first), cluster.machine(&cluster.other_than(&[&first])));
     let leads_to = |name: &str| (0..3).all(|_| get(&client, "127.0.0.1:9000") == name);
     cluster.wait("clients reach the primary", || leads_to(&first));
     cluster.wait("each node reports its own resources", || {
         cluster.nodes().iter().all(|node| {
             is(node, "s-clone", "up")
-                && is(node, "d", if node.name == "node2" { "up" } else { "down" })
+                && is(node, "d", if node.name() == "node2" { "up" } else { "down" })
         })
     });
 
@@ -78,7 +67,7 @@ fn haproxy_follows_the_primary_and_a_node_without_contact_is_down() {
     cluster.fencing(FenceMode::Waits);
     cluster.cable(&first, false);
     cluster.wait("the node without quorum is down", || is(&old, "s", "down"));
-    assert!(!old.services().is_empty());
+    assert!(!cluster.services(&first).is_empty());
     cluster.wait("HAProxy has no server", || get(&client, "127.0.0.1:9000").contains("503"));
     cluster.fencing(FenceMode::Works);
     cluster.wait("it is fenced", || cluster.fenced().contains(&first));
@@ -87,11 +76,7 @@ fn haproxy_follows_the_primary_and_a_node_without_contact_is_down() {
     cluster.wait("clients reach the new primary", || leads_to(&second));
 
     // The CIB of a node whose messaging hangs still shows its resources.
-    let hung = cluster.node(&second);
-    hung.signal(Some("messaging"), Signal::STOP);
+    let hung = cluster.machine(&second);
+    cluster.signal(&second, "messaging", Signal::STOP);
     cluster.wait("the node that hangs is down", || is(&hung, "s", "down"));
-    drop((old, client, hung, cluster));
-    for mut child in children {
-        child.wait().unwrap();
-    }
 }

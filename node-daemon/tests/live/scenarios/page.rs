@@ -2,10 +2,9 @@
 
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{fs, thread};
 
-use nix::unistd::Group;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::bed::Bed;
@@ -16,20 +15,16 @@ fn the_clusters_group_reads_advice_until_access_control_is_on() {
     let hasty = "<primitive id='hasty' class='ocf' provider='heartbeat' type='Dummy'><operations>
         <op id='hasty-start' name='start' interval='0' timeout='7s'/></operations></primitive>";
     let resources = Some((hasty.to_owned(), String::new()));
-    let cluster = Bed { resources, ocf_root: Some("/usr/lib/ocf".into()), ..Bed::three() }.dark();
-    cluster.nodes().iter().for_each(|node| node.launch().unwrap());
+    let cluster = Bed { resources, ..Bed::three() }.dark();
+    cluster.start_all();
     cluster.settle();
 
-    let node = cluster.node("node1");
-    let group = Group::from_name("haclient").unwrap().unwrap().gid;
-    let users = fs::read_to_string("/etc/passwd").unwrap()
-        + &format!("member:x:4711:{group}::/:/bin/sh\nstranger:x:4712:4712::/:/bin/sh\n");
-    fs::write(node.in_run("passwd"), users).unwrap();
-    node.run("mount --bind /run/passwd /etc/passwd").unwrap();
-    let mut page = node.command(env!("CARGO_BIN_EXE_node-daemon")).arg("page").spawn().unwrap();
+    let node = cluster.machine("node1");
+    node.run("useradd --gid haclient member; useradd stranger");
+    node.spawn("page", "node-daemon page");
     let advice = |user: &str| {
         let ask = "curl --silent --noproxy 127.0.0.1 http://127.0.0.1:7680/api/advice";
-        node.run(&format!("setpriv --reuid {user} {ask}")).unwrap_or_default()
+        node.sh(&format!("setpriv --reuid {user} {ask}")).stdout
     };
 
     cluster.wait("the member is told of the time-out", || advice("member").contains("hasty"));
@@ -38,7 +33,6 @@ fn the_clusters_group_reads_advice_until_access_control_is_on() {
     cluster.wait("the member is refused", || advice("member").contains("token"));
     assert!(advice("hacluster").contains("hasty"));
     cluster.finish();
-    page.wait().unwrap();
 }
 
 #[test]

@@ -2,12 +2,15 @@
 
 use std::time::Duration;
 
-use crate::bed::{Bed, FenceMode, network};
+use cluster_lab::cib::fence_device;
+use cluster_lab::{FenceMode, Status};
+
+use crate::bed::Bed;
 
 #[test]
 #[ignore = "needs root, for namespaces; minutes of real time"]
 fn who_is_cut_off_stops_all_by_itself_and_is_fenced_by_the_others_alone() {
-    let mut cluster = Bed::three().settled();
+    let cluster = Bed::three().settled();
     cluster.fencing(FenceMode::Fails);
     cluster.cable("node2", false);
     cluster.wait("it stops all", || {
@@ -21,7 +24,7 @@ fn who_is_cut_off_stops_all_by_itself_and_is_fenced_by_the_others_alone() {
     assert_eq!(cluster.did("d", "start"), []);
     cluster.fencing(FenceMode::Works);
     // Somebody asks for it, should the cluster have given up.
-    let _ = cluster.node("node1").run("stonith_admin --reboot node2 --timeout 20");
+    cluster.machine("node1").sh("stonith_admin --reboot node2 --timeout 20");
     let started = cluster.started(|_| true);
     let orders = cluster.orders();
     assert!(
@@ -30,7 +33,7 @@ fn who_is_cut_off_stops_all_by_itself_and_is_fenced_by_the_others_alone() {
     );
     let struck = orders.iter().find(|order| order.worked).expect("an order that worked");
     assert!(struck.at < started.at, "{orders:?} {started:?}");
-    cluster.bring_back("node2");
+    cluster.start("node2");
     cluster.until("it is back", |status| status.online.contains("node2"));
     cluster.settled_with("d is back", |status| status.places("d") == ["node2"]);
     cluster.finish();
@@ -66,13 +69,13 @@ fn healed_before_anybody_is_fenced_two_dcs_become_one() {
 #[test]
 #[ignore = "needs root, for namespaces; minutes of real time"]
 fn a_node_that_hears_nobody_but_is_heard_does_not_hold_up_the_others() {
-    let mut cluster = Bed::three().settled();
-    network::deafen(&cluster.node("node2"));
+    let cluster = Bed::three().settled();
+    cluster.machine("node2").filter("iifname eth0 drop");
     let started = cluster.started(|node| node != "node2");
     assert_eq!(cluster.fenced(), ["node2"]);
     assert!(cluster.orders()[0].at < started.at);
     cluster.settle();
-    cluster.bring_back("node2");
+    cluster.start("node2");
     cluster.until("it is back", |status| status.online.contains("node2"));
     cluster.finish();
 }
@@ -80,16 +83,14 @@ fn a_node_that_hears_nobody_but_is_heard_does_not_hold_up_the_others() {
 #[test]
 #[ignore = "needs root, for namespaces; minutes of real time"]
 fn with_a_third_of_all_packets_lost_the_cluster_works_on() {
-    let mut bed = Bed::three();
-    bed.totem = vec![
-        ("token", "3000".into()),
-        ("token_coefficient", "0".into()),
-        ("token_retransmits_before_loss_const", "12".into()),
-    ];
-    bed.link = vec![("knet_ping_interval", 200), ("knet_ping_timeout", 4000)];
+    let bed = Bed::three()
+        .corosync("totem.token", 3000)
+        .corosync("totem.token_retransmits_before_loss_const", 12)
+        .corosync("totem.interface.knet_ping_interval", 200)
+        .corosync("totem.interface.knet_ping_timeout", 4000);
     let cluster = bed.settled();
     for node in cluster.nodes() {
-        network::lossy(&node, 30);
+        node.filter("iifname eth0 numgen random mod 100 < 30 drop");
     }
     for target in ["node1", "node3", "node2"] {
         cluster.run(&format!("crm_resource --move -r d -N {target}"));
@@ -101,7 +102,7 @@ fn with_a_third_of_all_packets_lost_the_cluster_works_on() {
     cluster.until_read("written", "19");
     cluster.settle();
     for node in cluster.nodes() {
-        network::healthy(&node);
+        node.filter("");
     }
     assert_eq!(cluster.fenced(), [] as [&str; 0]);
     cluster.finish();
@@ -110,10 +111,10 @@ fn with_a_third_of_all_packets_lost_the_cluster_works_on() {
 #[test]
 #[ignore = "needs root, for namespaces; minutes of real time"]
 fn of_two_that_lose_sight_the_favoured_one_survives() {
-    let mut bed = Bed::of(2);
-    bed.quorum = vec![("two_node", "1")];
+    let mut bed = Bed::of(2).corosync("quorum.two_node", 1);
     bed.devices = Some(
-        Bed::device("F", "node1", &[("pcmk_delay_base", "3s")]) + &Bed::device("F2", "node2", &[]),
+        fence_device("F", "node1", &[("pcmk_delay_base", "15s")])
+            + &fence_device("F2", "node2", &[]),
     );
     let mut cluster = bed.settled();
     cluster.cable("node1", false);
@@ -123,7 +124,7 @@ fn of_two_that_lose_sight_the_favoured_one_survives() {
         cluster.status_at("node1").is_some_and(|status| status.promoted("s") == ["node1"])
     });
     cluster.mark();
-    cluster.bring_back("node2");
+    cluster.start("node2");
     std::thread::sleep(Duration::from_secs(2));
     // Back again, but alone: it waits for the other.
     assert!(cluster.status_at("node2").is_none_or(|status| !status.quorum));
@@ -140,21 +141,21 @@ fn of_two_that_lose_sight_the_favoured_one_survives() {
 fn frozen_a_minority_keeps_what_it_has() {
     let mut bed = Bed::three();
     bed.options.push(("no-quorum-policy", "freeze"));
-    let mut cluster = bed.settled();
+    let cluster = bed.settled();
     cluster.fencing(FenceMode::Fails);
     cluster.cable("node2", false);
-    let alone = |status: &crate::bed::status::Status| !status.quorum && status.dc.is_some();
+    let alone = |status: &Status| !status.quorum && status.dc.is_some();
     cluster.wait("it is alone", || cluster.status_at("node2").is_some_and(|status| alone(&status)));
     // What it has it may recover.
     cluster.kill_service("d", "node2");
     assert_eq!(cluster.started(|_| true).node, "node2");
     cluster.fencing(FenceMode::Works);
-    let _ = cluster.node("node1").run("stonith_admin --reboot node2 --timeout 20");
+    cluster.machine("node1").sh("stonith_admin --reboot node2 --timeout 20");
     let started = cluster.started(|node| node != "node2");
     let orders = cluster.orders();
     let struck = orders.iter().find(|order| order.worked).expect("an order that worked");
     assert!(struck.at < started.at, "{orders:?} {started:?}");
-    cluster.bring_back("node2");
+    cluster.start("node2");
     cluster.until("it is back", |status| status.places("d") == ["node2"]);
     cluster.finish();
 }
@@ -165,7 +166,7 @@ fn a_minority_may_only_have_to_demote() {
     let mut bed = Bed::three();
     bed.options.push(("no-quorum-policy", "demote"));
     let cluster = bed.settled();
-    let status = cluster.seen("one is promoted", |status| status.promoted("s").len() == 1);
+    let status = cluster.until("one is promoted", |status| status.promoted("s").len() == 1);
     let node = status.promoted("s")[0].to_owned();
     cluster.fencing(FenceMode::Fails);
     cluster.cable(&node, false);
@@ -191,28 +192,23 @@ fn without_interest_in_quorum_all_goes_on() {
     cluster.wait("it is alone", || {
         cluster.status_at("node3").is_some_and(|status| !status.quorum && status.online.len() == 1)
     });
-    // Nobody but the lock of the service itself keeps it from taking over what the others have.
-    cluster.wait("d is started there, too", || !cluster.did("d", "double").is_empty());
-    let mut stops = cluster.did("d", "stop");
-    // The start that failed is cleared away.
-    stops.retain(|stop| stop.node != "node3");
-    assert_eq!((stops, cluster.did("s", "stop")), (vec![], vec![]));
+    cluster.wait("d is started there, too", || !cluster.did("d", "overlap").is_empty());
+    assert_eq!((cluster.did("d", "stop"), cluster.did("s", "stop")), (vec![], vec![]));
 }
 
 #[test]
 #[ignore = "needs root, for namespaces; minutes of real time"]
 fn waiting_for_all_two_of_three_start_nothing() {
-    let mut bed = Bed::three();
-    bed.quorum = vec![("wait_for_all", "1")];
+    let bed = Bed::three().corosync("quorum.wait_for_all", 1);
     let cluster = bed.dark();
     for name in ["node1", "node2"] {
-        cluster.node(name).launch().unwrap();
+        cluster.start(name);
     }
     cluster.until("two have joined", |status| status.online.len() == 2 && status.dc.is_some());
     std::thread::sleep(Duration::from_secs(2));
     cluster.until("they have no quorum", |status| !status.quorum);
     assert_eq!((cluster.changes(), cluster.fenced()), (vec![], vec![]));
-    cluster.node("node3").launch().unwrap();
+    cluster.start("node3");
     cluster.until("d is there", |status| status.places("d") == ["node2"]);
     assert_eq!(cluster.fenced(), [] as [&str; 0]);
     cluster.finish();
@@ -221,8 +217,7 @@ fn waiting_for_all_two_of_three_start_nothing() {
 #[test]
 #[ignore = "needs root, for namespaces; minutes of real time"]
 fn a_clean_leaver_may_be_cut_off_without_being_fenced() {
-    let mut bed = Bed::of(2);
-    bed.quorum = vec![("two_node", "1")];
+    let bed = Bed::of(2).corosync("quorum.two_node", 1);
     let cluster = bed.settled();
     assert_eq!(cluster.leave("node2"), Some(0));
     cluster.cable("node2", false);
@@ -231,10 +226,10 @@ fn a_clean_leaver_may_be_cut_off_without_being_fenced() {
             status.quorum && status.places("d") == ["node1"] && status.promoted("s") == ["node1"]
         })
     });
-    std::thread::sleep(Duration::from_secs(2));
+    std::thread::sleep(Duration::from_secs(4));
     assert_eq!(cluster.fenced(), [] as [&str; 0]);
     cluster.cable("node2", true);
-    cluster.node("node2").launch().unwrap();
+    cluster.start("node2");
     cluster.until("it is back", |status| status.places("d") == ["node2"]);
     assert_eq!(cluster.fenced(), [] as [&str; 0]);
     cluster.finish();

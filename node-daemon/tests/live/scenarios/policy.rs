@@ -4,15 +4,17 @@ use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
 
+use cluster_lab::Fault;
+
 use crate::bed::{Bed, Cluster};
 
-const NEW_SERVICE: &str = "\n[resource.e]\nagent = 'ocf:bed:Service'\nmonitor = '2s'\n";
+const NEW_SERVICE: &str = "\n[resource.e]\nagent = 'ocf:lab:Service'\nmonitor = '2s'\n";
 
 /// `apply` on a node, with this text as the file.
 fn apply(cluster: &Cluster, node: &str, policy: &str, options: &[&str]) -> Command {
     let file = cluster.folder().join("policy.toml");
     fs::write(&file, policy).unwrap();
-    let mut command = cluster.node(node).command(env!("CARGO_BIN_EXE_node-daemon"));
+    let mut command = cluster.machine(node).command(env!("CARGO_BIN_EXE_node-daemon"));
     command.arg("apply").arg(file).args(options);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
@@ -45,7 +47,7 @@ fn changed(policy: &str) -> String {
 }
 
 fn break_new_service(cluster: &Cluster) {
-    (1..=3).for_each(|number| cluster.knob(&format!("fail/e.start.node{number}"), Some("")));
+    cluster.agents().inject("e.start", Fault::Exit(1));
 }
 
 #[test]
@@ -111,7 +113,7 @@ fn a_trial_is_reverted_after_its_client_and_the_dc_have_died() {
     let (original, dc) = (export(&cluster), cluster.settle());
     break_new_service(&cluster);
 
-    let command = apply(&cluster, &dc, &changed(&original), &["--yes", "--try", "15s"]);
+    let command = apply(&cluster, &dc, &changed(&original), &["--yes", "--try", "30s"]);
     let client = started(command, "Applied on trial");
     cluster.kill(&dc);
     assert!(!result(client).0, "the client dies with its node");

@@ -1,20 +1,18 @@
 //! A machine that runs services for the cluster and is no member of it.
 
-use std::path::Path;
-
-use rustix::process::Signal;
+use cluster_lab::cib::{fence_device, pairs};
+use cluster_lab::{Stack, UNPACKED};
 
 use super::load_balancer;
-use crate::bed::cluster::LIMIT;
-use crate::bed::{Bed, Cluster, pairs};
+use crate::bed::{Bed, Cluster};
 
 /// The machine; the first number after those of the cluster's nodes.
 const MACHINE: &str = "node4";
 
 /// The resource that is the connection with the machine. Each node tries for as long as a start may take, before
 /// what ran there is started elsewhere.
-fn connect(cluster: &mut Cluster) {
-    cluster.bring_back(MACHINE);
+fn connect(cluster: &Cluster, stack: &Stack) {
+    stack.start_remote(&cluster.add_node(), "");
     let connection = format!(
         "<primitive id=\"{MACHINE}\" class=\"ocf\" provider=\"pacemaker\" type=\"remote\"><instance_attributes \
          id=\"c-i\"><nvpair id=\"c-s\" name=\"server\" value=\"10.78.0.4\"/></instance_attributes><operations>\
@@ -34,9 +32,9 @@ fn prefer(cluster: &Cluster) {
 /// Three nodes, and the machine with `r`.
 fn with_machine() -> Cluster {
     let mut bed = Bed::three();
-    bed.devices = Some(Bed::device("F", "node1 node2 node3 node4", &[]));
-    let mut cluster = bed.settled();
-    connect(&mut cluster);
+    bed.devices = Some(fence_device("F", "node1 node2 node3 node4", &[]));
+    let cluster = bed.settled();
+    connect(&cluster, cluster.stack());
     cluster.create("resources", &Bed::service("r", "", 1));
     prefer(&cluster);
     cluster.settled_with("its services run", |status| {
@@ -49,22 +47,21 @@ fn with_machine() -> Cluster {
 #[ignore = "needs root, for namespaces; minutes of real time"]
 fn what_runs_on_a_remote_node_outlives_the_node_that_is_connected_with_it() {
     let mut cluster = with_machine();
-    let machine = cluster.node(MACHINE);
+    let machine = cluster.machine(MACHINE);
     // Its programs speak with the cluster.
-    assert_eq!(machine.run("crm_node -n").unwrap().trim(), MACHINE);
-    machine.run("attrd_updater -n colour -U blue").unwrap();
+    assert_eq!(machine.run("crm_node -n").trim(), MACHINE);
+    machine.run("attrd_updater -n colour -U blue");
     cluster.wait("the attribute is everywhere", || {
         let read = format!("attrd_updater -n colour -Q -N {MACHINE}");
-        cluster.nodes().iter().all(|node| node.run(&read).is_ok_and(|read| read.contains("blue")))
+        cluster.nodes().iter().all(|node| node.sh(&read).stdout.contains("blue"))
     });
-    assert!(machine.run("cibadmin -Q -o resources").unwrap().contains("r-monitor"));
-    let mut health = load_balancer::serve_health(&machine);
+    assert!(machine.run("cibadmin -Q -o resources").contains("r-monitor"));
+    load_balancer::serve_health(&machine);
     cluster.wait("load balancers find it", || load_balancer::is(&machine, "r", "up"));
     assert!(load_balancer::is(&machine, "d", "down"));
-    drop(machine);
 
     cluster.mark();
-    let host = cluster.seen("a host", |status| status.places(MACHINE).len() == 1);
+    let host = cluster.until("a host", |status| status.places(MACHINE).len() == 1);
     let host = host.places(MACHINE)[0].to_owned();
     cluster.kill(&host);
     cluster.settled_with("another node is connected", |status| {
@@ -76,11 +73,10 @@ fn what_runs_on_a_remote_node_outlives_the_node_that_is_connected_with_it() {
     cluster.kill_service("r", MACHINE);
     cluster.wait("it is started again", || !cluster.did("r", "start").is_empty());
     assert_eq!(cluster.did("r", "start")[0].node, MACHINE);
-    cluster.bring_back(&host);
+    cluster.start(&host);
     cluster.until("it is back", |status| status.online.contains(&host));
-    cluster.wait("it is found again", || load_balancer::is(&cluster.node(MACHINE), "r", "up"));
+    cluster.wait("it is found again", || load_balancer::is(&cluster.machine(MACHINE), "r", "up"));
     cluster.finish();
-    health.wait().unwrap();
 }
 
 #[test]
@@ -92,15 +88,12 @@ fn a_remote_node_is_fenced_when_it_dies_and_emptied_when_it_leaves() {
     cluster.wait("its service is started elsewhere", || !cluster.did("r", "start").is_empty());
     assert_eq!(cluster.fenced(), [MACHINE]);
     assert!(cluster.orders()[0].at < cluster.did("r", "start")[0].at);
-    cluster.bring_back(MACHINE);
+    cluster.start(MACHINE);
     cluster.run("crm_resource --cleanup");
     cluster.until("it is back", |status| status.places("r") == [MACHINE]);
     cluster.settle();
     cluster.mark();
-    let machine = cluster.node(MACHINE);
-    machine.signal(None, Signal::TERM);
-    assert_eq!(machine.ended(LIMIT), Some(0));
-    drop(machine);
+    assert_eq!(cluster.leave(MACHINE), Some(0));
     assert!(cluster.did("r", "stop").iter().any(|stop| stop.node == MACHINE));
     cluster.until("its service runs elsewhere", |status| {
         status.places("r").len() == 1 && status.places("r") != [MACHINE]
@@ -114,7 +107,7 @@ fn a_remote_node_is_fenced_when_it_dies_and_emptied_when_it_leaves() {
 #[ignore = "needs root, for namespaces; minutes of real time"]
 fn a_guest_that_dies_comes_back_with_what_it_runs_in() {
     let mut cluster = Bed::three().settled();
-    cluster.bring_back(MACHINE);
+    cluster.start(cluster.add_node().name());
     let guest = [("remote-node", MACHINE), ("remote-addr", "10.78.0.4")];
     let meta = format!("<meta_attributes id=\"vm-m\">{}</meta_attributes>", pairs("vm", &guest));
     cluster.create("resources", &Bed::service("vm", &meta, 2));
@@ -125,7 +118,7 @@ fn a_guest_that_dies_comes_back_with_what_it_runs_in() {
     cluster.mark();
     cluster.kill(MACHINE);
     cluster.wait("what it runs in is stopped", || !cluster.did("vm", "stop").is_empty());
-    cluster.bring_back(MACHINE);
+    cluster.start(MACHINE);
     cluster.settled_with("its service runs again", |status| {
         status.places("r") == [MACHINE] && status.places("vm").len() == 1
     });
@@ -142,13 +135,11 @@ fn a_guest_that_dies_comes_back_with_what_it_runs_in() {
     cluster.finish();
 }
 
-/// Where `tests/install.sh` puts the daemon that Debian has for remote nodes.
-const CLASSIC: &str = "/usr/local/lib/understudy-tests/pacemaker-remoted";
-
 #[test]
 #[ignore = "needs root, for namespaces; minutes of real time"]
 fn a_classic_remote_node_runs_services_for_the_cluster() {
-    assert!(Path::new(CLASSIC).exists(), "needs {CLASSIC}; see node-daemon/tests/install.sh");
+    let classic = std::path::Path::new(UNPACKED).join("pacemaker-remoted");
+    assert!(classic.exists(), "needs {classic:?}; see install.sh");
     let dummy = |id: &str| {
         format!(
             "<primitive id=\"{id}\" class=\"ocf\" provider=\"pacemaker\" type=\"Dummy\"><operations>\
@@ -156,20 +147,18 @@ fn a_classic_remote_node_runs_services_for_the_cluster() {
         )
     };
     let mut bed = Bed::three();
-    bed.devices = Some(Bed::device("F", "node1 node2 node3 node4", &[]));
+    bed.devices = Some(fence_device("F", "node1 node2 node3 node4", &[]));
     bed.resources = Some((dummy("d"), String::new()));
-    bed.ocf_root = Some("/usr/lib/ocf".into());
-    bed.remote_daemon = Some(CLASSIC.into());
-    let mut cluster = bed.settled();
-    connect(&mut cluster);
+    let cluster = bed.settled();
+    connect(&cluster, &Stack::Pacemaker);
     cluster.create("resources", &dummy("r"));
     prefer(&cluster);
     cluster.settled_with("its service runs", |status| status.places("r") == [MACHINE]);
-    let machine = cluster.node(MACHINE);
-    let state = machine.in_run("Dummy-r.state");
+    let machine = cluster.machine(MACHINE);
+    let state = machine.host_path("/run/Dummy-r.state");
     assert!(state.exists());
     // Debian's tools there speak with our daemons.
-    let classic = |line: &str| machine.run(&format!("/usr/sbin/{line}")).unwrap();
+    let classic = |line: &str| machine.run(&format!("/usr/sbin/{line}"));
     assert_eq!(classic("crm_node -n").trim(), MACHINE);
     classic("attrd_updater -n colour -U blue");
     assert!(classic("attrd_updater -n colour -Q").contains("blue"));
@@ -182,7 +171,6 @@ fn a_classic_remote_node_runs_services_for_the_cluster() {
     });
     cluster.settled_with("it runs again", |status| status.places("r") == [MACHINE]);
     assert!(state.exists());
-    drop(machine);
     assert_eq!(cluster.fenced(), [] as [&str; 0]);
     cluster.finish();
 }

@@ -11,11 +11,8 @@ const SCRIPT: &str = r#"cd "$0"; echo "$UNDERSTUDY_NODE" >>ran; echo "secret out
 while [ "$UNDERSTUDY_NODE" = node3 ] && [ ! -e go ]; do sleep 0.1; done"#;
 
 fn roll(cluster: &Cluster, node: &str, arguments: &[&str]) -> Command {
-    let mut command = cluster.node(node).command("node-daemon");
-    command
-        .args(["roll", "--state"])
-        .arg(cluster.folder().join(node).join("state"))
-        .args(arguments);
+    let mut command = cluster.machine(node).command("node-daemon");
+    command.arg("roll").args(arguments);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }
@@ -33,10 +30,7 @@ fn expect(mut command: Command, status: i32, text: &str) {
 #[test]
 #[ignore = "needs root, for namespaces; runs a real cluster"]
 fn a_roll_stops_at_a_failure_and_is_resumed_from_another_node() {
-    let mut bed = Bed::three();
-    bed.totem[0] = ("token", "3000".into());
-    bed.link = vec![("knet_ping_interval", 250), ("knet_ping_timeout", 2500)];
-    let cluster = bed.settled();
+    let cluster = Bed::three().token(3000).settled();
     let folder = cluster.folder().to_str().unwrap();
     let ran = || fs::read_to_string(cluster.folder().join("ran")).unwrap_or_default();
     let start = ["--node", "node2,node3", "--", "sh", "-c", SCRIPT, folder];
@@ -53,8 +47,7 @@ fn a_roll_stops_at_a_failure_and_is_resumed_from_another_node() {
     expect(roll(&cluster, "node1", &["--status"]), 1, &format!("{first}| secret output"));
     assert_eq!(ran().lines().count(), 1);
     cluster.wait("node2 has the same record", || {
-        let record =
-            |node: &str| cluster.node(node).run("crm_attribute -q -n understudy-roll").unwrap();
+        let record = |node: &str| cluster.machine(node).run("crm_attribute -q -n understudy-roll");
         record("node2") == record("node1")
     });
 
@@ -62,13 +55,13 @@ fn a_roll_stops_at_a_failure_and_is_resumed_from_another_node() {
     cluster.wait("the command runs on node3", || ran().lines().skip(1).any(|node| node == "node3"));
     assert_eq!(cluster.leave("node3"), Some(0));
     fs::write(cluster.folder().join("go"), "").unwrap();
-    cluster.node("node3").launch().unwrap();
+    cluster.start("node3");
     let output = resumed.wait_with_output().unwrap();
     assert!(output.status.success(), "{output:?}");
 
     let second = if first == "node2" { "node3" } else { "node2" };
     assert_eq!(ran(), format!("{first}\n{first}\n{second}\n"));
-    let cib = cluster.node("node2").run("cibadmin -Q -o configuration").unwrap();
+    let cib = cluster.machine("node2").run("cibadmin -Q -o configuration");
     assert!(!cib.contains("understudy-roll") && !cib.contains(r#"value="on""#), "{cib}");
     assert!(cib.contains(r#"name="standby" value="off""#), "{cib}");
     expect(roll(&cluster, "node2", &["--status"]), 0, "Roll finished after 2 of 2 nodes");

@@ -21,8 +21,8 @@ fn three_nodes_start_and_agree() {
     });
     for node in cluster.nodes() {
         cluster.wait("each knows the DC and three members", || {
-            let dc = cluster.status_at(&node.name).and_then(|seen| seen.dc);
-            let members = node.run("crm_node -p").unwrap_or_default();
+            let dc = cluster.status_at(node.name()).and_then(|seen| seen.dc);
+            let members = node.sh("crm_node -p").stdout;
             dc == status.dc && members.split_whitespace().count() == 3
         });
     }
@@ -36,12 +36,12 @@ fn one_node_alone_starts_nothing_and_with_a_second_the_third_is_fenced_first() {
     let mut bed = Bed::three();
     bed.options.push(("dc-deadtime", "2s"));
     let cluster = bed.dark();
-    cluster.node("node1").launch().unwrap();
+    cluster.start("node1");
     cluster.until("one leads", |status| status.dc.is_some() && status.online.len() == 1);
     std::thread::sleep(Duration::from_secs(1));
     cluster.until("it is alone", |status| !status.quorum);
     assert_eq!((cluster.changes(), cluster.fenced()), (vec![], vec![]));
-    cluster.node("node2").launch().unwrap();
+    cluster.start("node2");
     let started = cluster.started(|_| true);
     assert_eq!(cluster.fenced(), ["node3"]);
     assert!(cluster.orders()[0].at < started.at);

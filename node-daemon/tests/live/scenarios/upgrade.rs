@@ -1,56 +1,59 @@
-//! A rolling upgrade from the last release, and back.
+//! A rolling upgrade from earlier releases, and back.
 
 use std::path::{Path, PathBuf};
+
+use cluster_lab::Stack;
 
 use crate::bed::{Bed, Cluster};
 
 const CURRENT: &str = env!("CARGO_BIN_EXE_node-daemon");
 const NODES: [&str; 3] = ["node1", "node2", "node3"];
 
-fn previous() -> PathBuf {
-    let binary =
-        Path::new(env!("CARGO_TARGET_TMPDIR")).join("../previous-release/debug/node-daemon");
-    binary.canonicalize().expect("needs the last release: run .ci/previous-release")
+// Folders in the target directory.
+const PREVIOUS: &str = "previous-release";
+/// Release 0.1.0 has no start gate and no record of events.
+const WITHOUT_GATE: &str = "releases/3341f3f";
+
+fn binary_of(release: &str) -> PathBuf {
+    let binary = format!("{}/../{release}/debug/node-daemon", env!("CARGO_TARGET_TMPDIR"));
+    Path::new(&binary).canonicalize().expect("needs earlier releases: run .ci/previous-release")
 }
 
 fn cluster_of(binary: &Path) -> Cluster {
-    let cluster = Bed::three().dark();
-    for name in NODES {
-        cluster.install(name, binary);
-    }
-    cluster.started_up()
+    let mut bed = Bed::three();
+    bed.setup.stack = Stack::Understudy(binary.into());
+    bed.settled()
 }
 
 /// Restarts a node's daemon with another binary. `meanwhile` runs while the node is out of the cluster.
 fn replace(cluster: &Cluster, name: &str, binary: &Path, meanwhile: impl FnOnce()) {
-    let node = cluster.node(name);
-    let before = node.run("node-daemon --version").unwrap();
+    let node = cluster.machine(name);
+    // Two builds may have the same version.
+    let running =
+        || node.run(&format!("readlink /proc/{}/exe", cluster.daemon(name).pid().unwrap()));
+    let before = running();
     assert_eq!(cluster.leave(name), Some(0), "{name}");
     meanwhile();
-    cluster.install(name, binary);
-    assert_ne!(node.run("node-daemon --version").unwrap(), before);
-    node.launch().unwrap();
+    Stack::Understudy(binary.into()).install(&node);
+    cluster.start(name);
     cluster.settled_with("all nodes and resources are back", |status| {
         status.online.len() == 3
             && status.places("d") == ["node2"]
             && status.places("s").len() == 3
             && status.promoted("s").len() == 1
     });
+    assert_ne!(running(), before);
 }
 
 fn expect_gate(cluster: &Cluster, name: &str, state: &str) {
-    let directory = cluster.folder().join(name).join("state");
     cluster.wait(&format!("the start gate is {state}"), || {
-        let listing =
-            cluster.node(name).run(&format!("node-daemon claims --state {}", directory.display()));
-        listing.is_ok_and(|text| text.starts_with(&format!("Start gate: {state}")))
+        let listing = cluster.machine(name).sh("node-daemon claims").ok();
+        listing.is_some_and(|text| text.starts_with(&format!("Start gate: {state}")))
     });
 }
 
-#[test]
-#[ignore = "needs root, for namespaces, and .ci/previous-release; minutes of real time"]
-fn resources_move_and_changes_replicate_during_an_upgrade_and_a_downgrade() {
-    let old = previous();
+fn rolling(release: &str) {
+    let old = binary_of(release);
     let cluster = cluster_of(&old);
     let mut written = Vec::new();
     for (direction, binary) in [("up", Path::new(CURRENT)), ("down", &old)] {
@@ -66,10 +69,20 @@ fn resources_move_and_changes_replicate_during_an_upgrade_and_a_downgrade() {
                 });
             });
             let option = format!("{direction}-{name}");
-            cluster.node(name).run(&format!("crm_attribute -n {option} -v written")).unwrap();
+            cluster.machine(name).run(&format!("crm_attribute -n {option} -v written"));
             written.push(option);
             for option in &written {
                 cluster.until_read(option, "written");
+            }
+            if release != WITHOUT_GATE {
+                for node in NODES {
+                    expect_gate(&cluster, node, "on");
+                    assert!(
+                        !cluster.daemon(node).log().contains("the start gate is off"),
+                        "{node}"
+                    );
+                }
+                continue;
             }
             if (direction, name) == ("up", "node1") {
                 cluster.wait("why names the nodes that keep no record", || {
@@ -89,10 +102,8 @@ fn resources_move_and_changes_replicate_during_an_upgrade_and_a_downgrade() {
     cluster.finish();
 }
 
-#[test]
-#[ignore = "needs root, for namespaces, and .ci/previous-release; minutes of real time"]
-fn in_maintenance_mode_an_upgrade_and_a_downgrade_restart_no_resource() {
-    let old = previous();
+fn in_maintenance_mode(release: &str) {
+    let old = binary_of(release);
     let mut cluster = cluster_of(&old);
     cluster.settled_with("d is where it prefers to be", |status| status.places("d") == ["node2"]);
     cluster.mark();
@@ -109,4 +120,28 @@ fn in_maintenance_mode_an_upgrade_and_a_downgrade_restart_no_resource() {
     changes.retain(|event| event.resource == "d");
     assert_eq!((changes, cluster.fenced()), (vec![], vec![]));
     cluster.finish();
+}
+
+#[test]
+#[ignore = "needs root and .ci/previous-release"]
+fn resources_move_and_changes_replicate_during_an_upgrade_and_a_downgrade() {
+    rolling(PREVIOUS);
+}
+
+#[test]
+#[ignore = "needs root and .ci/previous-release"]
+fn the_start_gate_is_off_while_a_node_runs_release_0_1_0() {
+    rolling(WITHOUT_GATE);
+}
+
+#[test]
+#[ignore = "needs root and .ci/previous-release"]
+fn in_maintenance_mode_an_upgrade_and_a_downgrade_restart_no_resource() {
+    in_maintenance_mode(PREVIOUS);
+}
+
+#[test]
+#[ignore = "needs root and .ci/previous-release"]
+fn in_maintenance_mode_no_resource_restarts_from_or_to_release_0_1_0() {
+    in_maintenance_mode(WITHOUT_GATE);
 }

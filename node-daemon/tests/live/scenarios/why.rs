@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 
-use rustix::process::Signal;
+use cluster_lab::cib::pairs;
+use cluster_lab::{Fault, FenceMode};
 use serde_json::{Value, json};
 
-use crate::bed::namespaces::SECOND_LINK;
-use crate::bed::{Bed, Cluster, FenceMode, network, pairs};
+use crate::bed::{Bed, Cluster};
 
 const NODES: [&str; 3] = ["node1", "node2", "node3"];
 const SECRET: &str = "xyzzy-plugh";
@@ -21,11 +21,7 @@ struct Drill {
 
 /// The output of `why` on a node.
 pub fn why(cluster: &Cluster, on: &str, arguments: &str) -> String {
-    let state = cluster.folder().join(on).join("state");
-    cluster
-        .node(on)
-        .run(&format!("node-daemon why {arguments} --state {}", state.display()))
-        .unwrap()
+    cluster.machine(on).run(&format!("node-daemon why {arguments}"))
 }
 
 fn parsed(text: &str) -> Value {
@@ -48,18 +44,17 @@ impl Drill {
     fn new() -> Drill {
         let meta = pairs("d", &[("resource-stickiness", "100")]);
         let meta = format!("<meta_attributes id=\"d-m\">{meta}</meta_attributes>");
-        let mut bed = Bed::three();
+        let mut bed = Bed::three().token(3000);
         bed.resources = Some((Bed::service("d", &meta, 1), String::new()));
-        bed.totem[0] = ("token", "3000".to_owned());
-        bed.link.clear();
-        let cluster = bed.dark();
-        let path = cluster.folder().join("etc/corosync.conf");
-        let mut text = fs::read_to_string(&path).unwrap();
-        for number in 1..=3 {
-            let id = format!("nodeid: {number}\n");
-            text = text.replace(&id, &format!("{id}        ring1_addr: {SECOND_LINK}.{number}\n"));
+        bed.setup.links = 2;
+        for n in 1..=3 {
+            bed = bed.corosync(&format!("nodelist.node#{n}.ring1_addr"), format!("10.78.1.{n}"));
         }
-        fs::write(path, text).unwrap();
+        let cluster = bed.dark();
+        for node in cluster.nodes() {
+            // A change of an undeclared parameter would only reload the agent.
+            node.run(r#"sed -i 's/"port"/"password"/' /usr/lib/ocf/resource.d/lab/Service"#);
+        }
         Drill { cluster: cluster.started_up(), logged: BTreeMap::new() }
     }
 
@@ -94,7 +89,7 @@ impl Drill {
         self.save(incident, "why.txt", &format!("$ node-daemon why {subject}\n{text}"));
         self.save(incident, "why.json", &format!("{report:#}\n"));
         for node in NODES {
-            let log = fs::read(self.cluster.node(node).log()).unwrap();
+            let log = fs::read(self.cluster.daemon(node).log_file()).unwrap();
             let earlier = self.logged.insert(node, log.len()).unwrap_or(0);
             self.save(incident, &format!("{node}.log"), &String::from_utf8_lossy(&log[earlier..]));
         }
@@ -110,8 +105,8 @@ impl Drill {
     }
 
     fn stored(&self, node: &str, stream: &str) -> String {
-        fs::read_to_string(self.cluster.folder().join(node).join("state/events").join(stream))
-            .unwrap_or_default()
+        let events = self.cluster.machine(node).host_path("/var/lib/understudy/events");
+        fs::read_to_string(events.join(stream)).unwrap_or_default()
     }
 
     /// Holds the fencing of a node back until `fault` has been noticed by the others and `meanwhile` has run, and then
@@ -120,13 +115,7 @@ impl Drill {
         let earlier = self.stored(node, "incidents").len();
         self.cluster.fencing(FenceMode::Waits);
         fault();
-        let power = self.cluster.folder().join("power");
-        self.cluster.wait("the fence agent runs", || {
-            fs::read_dir(&power)
-                .unwrap()
-                .flatten()
-                .any(|file| file.path().extension().is_some_and(|it| it == "order"))
-        });
+        self.cluster.wait("the fence agent runs", || self.cluster.fence_device().has_pending());
         meanwhile();
         self.cluster.wait(event, || self.stored(node, "incidents")[earlier..].contains(event));
         self.cluster.fencing(FenceMode::Works);
@@ -146,10 +135,7 @@ impl Drill {
     }
 
     fn configuration_change(&mut self) {
-        self.cluster
-            .node("node3")
-            .run(&format!("crm_resource -r d -p password -v {SECRET}"))
-            .unwrap();
+        self.cluster.machine("node3").run(&format!("crm_resource -r d -p password -v {SECRET}"));
         let edits = json!([{"detail": "password"}]);
         let cause = json!({"type": "configuration", "client": "crm_resource", "origin": "node3", "edits": edits});
         self.conclude("configuration-change", "d", &cause);
@@ -175,21 +161,21 @@ impl Drill {
         self.cluster.wait("all links are up", || {
             NODES.iter().all(|node| NODES.iter().all(|peer| is_up(node, peer)))
         });
-        network::cut_second_link(&self.cluster.node("node3"));
+        self.cluster.machine("node3").filter("iifname eth1 drop");
         let cause = json!({"type": "link_down", "link": 1, "between": [["node1", "node3"], ["node2", "node3"]]});
         self.expect("node3", &cause, false);
-        network::healthy(&self.cluster.node("node3"));
+        self.cluster.machine("node3").filter("");
         self.conclude("dead-link", "node3", &cause);
     }
 
     fn failed_stop(&mut self) {
         let node = self.cluster.place();
-        let knob = format!("fail/d.stop.{node}");
-        self.cluster.knob(&knob, Some(""));
+        let stop = format!("d.stop@{node}");
+        self.cluster.agents().inject(&stop, Fault::Exit(1));
         self.cluster.run(&format!("crm_resource --ban -r d -N {node}"));
         self.fail_over(&node);
-        self.cluster.knob(&knob, None);
-        self.cluster.bring_back(&node);
+        self.cluster.agents().clear(&stop);
+        self.cluster.start(&node);
         self.conclude(
             "failed-stop",
             &node,
@@ -201,9 +187,8 @@ impl Drill {
     fn power_loss(&mut self) {
         let node = self.cluster.place();
         // A host without power does not answer with "port unreachable", as the namespace of killed processes would.
-        self.cluster.node(&node).signal_all(Signal::STOP);
+        self.cluster.machine(&node).set_paused(true);
         self.cluster.cable(&node, false);
-        self.cluster.node(&node).signal_all(Signal::KILL);
         self.cluster.kill(&node);
         self.fail_over(&node);
         self.cluster.settle();
@@ -217,29 +202,28 @@ impl Drill {
             "why-while-down.txt",
             &why(&self.cluster, &self.cluster.other_than(&[]), "d"),
         );
-        self.cluster.bring_back(&node);
+        self.cluster.start(&node);
         self.conclude("power-loss", "d", &json!({"type": "halted", "node": node}));
     }
 
     fn stall(&mut self) {
         let name = self.cluster.place();
-        let node = self.cluster.node(&name);
-        let pause = || node.signal_all(Signal::STOP);
+        let node = self.cluster.machine(&name);
+        let pause = || node.set_paused(true);
         // If it rejoined, fencing could kill it while the ring forms, and split the others: a second incident.
         let resume = || {
             self.cluster.cable(&name, false);
-            node.signal_all(Signal::CONT);
+            node.set_paused(false);
         };
         self.fence_after(&name, r#""type":"stalled""#, pause, resume);
-        drop(node);
-        self.cluster.bring_back(&name);
+        self.cluster.start(&name);
         self.conclude("stall", "d", &json!({"type": "stalled", "node": name, "token_ms": 3000}));
     }
 
     fn partition(&mut self) {
         let node = self.cluster.place();
         self.fence_after(&node, r#""quorate":false"#, || self.cluster.cable(&node, false), || ());
-        self.cluster.bring_back(&node);
+        self.cluster.start(&node);
         self.conclude("partition", "d", &json!({"type": "partition", "node": node}));
     }
 
@@ -249,14 +233,9 @@ impl Drill {
         let report = folder.join("report");
         fs::create_dir(&report).unwrap();
         for node in NODES {
-            let (state, part) =
-                (folder.join(node).join("state"), folder.join(format!("part-{node}")));
-            let line = format!(
-                "crm_report -f 2020-01-01 -S -d --state {} {}",
-                state.display(),
-                part.display()
-            );
-            self.cluster.node(node).run(&line).unwrap();
+            let part = folder.join(format!("part-{node}"));
+            let line = format!("crm_report -f 2020-01-01 -S -d {}", part.display());
+            self.cluster.machine(node).run(&line);
             fs::rename(part.join(node), report.join(node)).unwrap();
             let stored = self.stored(node, "routine") + &self.stored(node, "incidents");
             assert!(stored.contains("password") && !stored.contains(SECRET), "{stored}");
