@@ -17,7 +17,7 @@ cp /share/fence/* /usr/sbin/
 if [ "$kind" = systemd ]; then
     tr -d - </proc/sys/kernel/random/uuid >/etc/machine-id
     : >/etc/fstab
-    rm -rf /etc/systemd/system/*.wants /etc/systemd/system/*.requires /var/log/journal
+    rm -rf /etc/systemd/system/*.wants /etc/systemd/system/*.requires /etc/rc?.d/S* /var/log/journal
     # Emptying /tmp would walk through all of the host's, which may also hold the project.
     ln -sf /dev/null /etc/tmpfiles.d/tmp.conf
     for unit in systemd-udevd.service systemd-udev-trigger.service systemd-udevd-control.socket \
