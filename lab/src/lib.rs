@@ -14,6 +14,7 @@ mod lab;
 mod launcher;
 mod machine;
 mod power;
+mod ssh;
 mod switch;
 
 mod agents;

@@ -5,14 +5,15 @@
 set -eu
 missing=
 for package in chromium iproute2 nftables util-linux postgresql resource-agents \
-    corosync pacemaker pacemaker-resource-agents procps strace binutils; do
+    corosync pacemaker pacemaker-resource-agents procps strace binutils \
+    iputils-ping systemd systemd-sysv dbus libaio1 libwrap0 openssh-client crmsh pcs; do
     dpkg -s "$package" >/dev/null 2>&1 || missing="$missing $package"
 done
 if [ -n "$missing" ]; then
     apt-get update -qq
     policy=/usr/sbin/policy-rc.d
     if [ -e "$policy" ]; then policy=; else
-        printf '#!/bin/sh\ncase "$1" in corosync | pacemaker*) exit 101 ;; esac\n' >"$policy"
+        printf '#!/bin/sh\ncase "$1" in corosync | pacemaker* | pcsd*) exit 101 ;; esac\n' >"$policy"
         chmod +x "$policy"
     fi
     # shellcheck disable=SC2086
@@ -50,5 +51,10 @@ if [ ! -x "$classic/corosync-qdevice" ]; then
     cp "$scratch"/usr/sbin/corosync-qdevice* "$classic/"
     rm -r "$scratch"
 fi
+# The lab's machines install these themselves, and cannot reach a mirror.
+for package in corosync-qdevice crmsh openssh-server pacemaker-resource-agents resource-agents-paf sbd; do
+    [ ! -e "$classic/$package.deb" ] || continue
+    (cd "$classic" && apt-get download -qq "$package" 2>/dev/null && mv "$package"_*.deb "$package.deb")
+done
 "$(dirname "$0")/../../quorum/tests/install.sh"
 chromium --version

@@ -1,0 +1,14 @@
+//! The units, the Debian package and the commands that manage hosts, on machines with systemd.
+//!
+//! The tests need root, and what `.ci/install` installs.
+
+mod checks;
+mod setup;
+
+mod adopt;
+mod arbiter;
+mod drill;
+mod package;
+mod ring;
+mod roll;
+mod tutorial;

@@ -1,0 +1,103 @@
+//! Boots machines, and installs and configures a stack on them.
+
+use std::process::Command;
+use std::time::Duration;
+
+use cluster_lab::{CorosyncConf, Kind, Lab, Machine, Outcome, UNPACKED, cib};
+
+use crate::checks::Checks;
+
+const BINARY: &str = env!("CARGO_BIN_EXE_node-daemon");
+pub const FENCE_DEVICE: &str =
+    r#"primitive fence stonith:fence_lab params pcmk_host_list="n1 n2 n3""#;
+pub const PURGE_PACEMAKER: &str = "apt-get purge corosync pacemaker pacemaker-cli-utils pacemaker-common pacemaker-resource-agents";
+pub const INSTALL_PACKAGE: &str = "apt-get install /share/debian/understudy_*.deb";
+
+/// Machines on which corosync and Pacemaker are installed but do not run. They boot again after fencing.
+pub fn boot<const N: usize>(names: [&str; N]) -> (Lab, [Machine; N]) {
+    let lab = Lab::default();
+    lab.fence_device().set_boot_delay(Some(Duration::from_secs(5)));
+    let machines = names.map(|name| lab.add(name, Kind::Systemd));
+    machines.iter().for_each(Machine::wait_for_boot);
+    (lab, machines)
+}
+
+/// The link goes first, because the host's kernel would close the machine's connections and reject its datagrams.
+pub fn cut_power(machine: &Machine) {
+    machine.set_links(false);
+    machine.power_off();
+}
+
+/// Runs a script on all of these machines at once.
+pub fn run_on_all(machines: &[Machine], script: &str) {
+    std::thread::scope(|scope| {
+        for machine in machines {
+            scope.spawn(|| machine.run(script));
+        }
+    });
+}
+
+pub fn install_binary(machines: &[Machine]) {
+    run_on_all(machines, &format!("'{BINARY}' install"));
+}
+
+/// Adds the files of a downloaded package, without running its scripts.
+pub fn unpack(machines: &[Machine], package: &str) {
+    let archive = format!("dpkg --fsys-tarfile {UNPACKED}/{package}.deb");
+    run_on_all(machines, &format!("{archive} | tar -xC / --keep-directory-symlink"));
+}
+
+/// Builds the package in `/share/debian`, and lets the machines' apt work unattended and without a mirror.
+pub fn provide_package(lab: &Lab) {
+    let mut build = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/debian/package"));
+    build.env("CARGO_TARGET_DIR", lab.folder()).env("DPKG_DEB_COMPRESSOR_TYPE", "none");
+    Outcome::of(build.arg(BINARY)).unwrap();
+    run_on_all(
+        &lab.machines(),
+        "rm -rf /etc/apt/sources.list* /etc/apt/apt.conf.d/* /var/lib/man-db/auto-update /usr/sbin/policy-rc.d
+         echo 'APT::Get::Assume-Yes true;' >/etc/apt/apt.conf.d/unattended",
+    );
+}
+
+pub fn encrypted_ring(nodes: &[Machine]) -> CorosyncConf {
+    CorosyncConf::of(nodes)
+        .set("totem.token", 3000)
+        .set("totem.crypto_cipher", "aes256")
+        .set("totem.crypto_hash", "sha256")
+}
+
+/// Writes `corosync.conf`, the keys, and a CIB without resources.
+pub fn configure(machines: &[Machine], file: &CorosyncConf) {
+    // Pacemaker would wait 20 s for a DC at each start, and throttle itself by the host's load.
+    let options = [("dc-deadtime", "5s"), ("load-threshold", "9000%")];
+    let cib = cib::document(&cib::pairs("cib-bootstrap-options", &options), "", "", "");
+    for machine in machines {
+        machine.write("/etc/corosync/corosync.conf", file.to_string());
+        machine.write("/var/lib/pacemaker/cib/cib.xml", &cib);
+        machine.run(
+            "[ -e /share/key ] || head -c 256 /dev/urandom >/share/key
+             install -m 400 /share/key /etc/corosync/authkey
+             install -D -m 640 -g haclient /share/key /etc/pacemaker/authkey
+             cd /var/lib/pacemaker/cib; chmod 600 cib.xml; chown hacluster: cib.xml",
+        );
+    }
+}
+
+/// Adds configuration in crmsh's syntax, and waits for its effects.
+#[track_caller]
+pub fn load(node: &Machine, configuration: &str) {
+    let lines: Vec<&str> = configuration.lines().map(str::trim).collect();
+    node.write("/root/update.crm", lines.join("\n"));
+    node.run("crm --force configure load update /root/update.crm");
+    node.settle();
+}
+
+/// Three Understudy nodes without resources.
+pub fn cluster() -> (Lab, [Machine; 3]) {
+    let (lab, nodes) = boot(["n1", "n2", "n3"]);
+    configure(&nodes, &encrypted_ring(&nodes));
+    install_binary(&nodes);
+    run_on_all(&nodes, "systemctl enable --now understudy");
+    nodes[0].until_online("n1 n2 n3");
+    (lab, nodes)
+}
