@@ -17,13 +17,13 @@ cp /share/fence/* /usr/sbin/
 if [ "$kind" = systemd ]; then
     tr -d - </proc/sys/kernel/random/uuid >/etc/machine-id
     : >/etc/fstab
-    rm -rf /etc/systemd/system/*.wants /etc/systemd/system/*.requires /etc/rc?.d/S* /var/log/journal
+    rm -rf /etc/systemd/system/*.wants /etc/systemd/system/*.requires /var/log/journal
     # Emptying /tmp would walk through all of the host's, which may also hold the project.
     ln -sf /dev/null /etc/tmpfiles.d/tmp.conf
     for unit in systemd-udevd.service systemd-udev-trigger.service systemd-udevd-control.socket \
         systemd-udevd-kernel.socket systemd-modules-load.service systemd-sysctl.service systemd-binfmt.service \
         proc-sys-fs-binfmt_misc.automount systemd-remount-fs.service getty.target console-getty.service \
-        dev-hugepages.mount dev-mqueue.mount sys-kernel-debug.mount sys-kernel-tracing.mount; do
+        openipmi.service dev-hugepages.mount dev-mqueue.mount sys-kernel-debug.mount sys-kernel-tracing.mount; do
         ln -sf /dev/null "/etc/systemd/system/$unit"
     done
 fi
