@@ -1,14 +1,13 @@
 //! Nodes as processes in network namespaces: real sockets, real kills, real outages. Needs root.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
-mod namespaces;
 mod process;
 mod relay;
+mod topology;
 
-use namespaces::Network;
 use process::{Cluster, run_node};
-use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
+use topology::Network;
 
 const TOKEN: Duration = Duration::from_millis(1000);
 /// Longer than anything takes on a busy machine.
@@ -22,18 +21,10 @@ fn node_process() {
     }
 }
 
-static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
-
-/// A network of three machines; one test at a time has one.
-fn network(links: usize) -> (MutexGuard<'static, ()>, Network) {
-    let guard = ONE_AT_A_TIME.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
-    (guard, Network::create(3, links).expect("network namespaces are needed"))
-}
-
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn a_killed_node_is_excluded_before_its_token_is_missed_and_may_return() {
-    let (_guard, network) = network(1);
+    let network = Network::new(1);
     let mut cluster = Cluster::start(&network, TOKEN);
     cluster.expect_ring(&[1, 2, 3], SOON);
     for victim in [2, 1] {
@@ -54,18 +45,19 @@ fn a_killed_node_is_excluded_before_its_token_is_missed_and_may_return() {
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn a_partition_forms_two_rings_that_merge_when_it_ends() {
-    let (_guard, network) = network(1);
+    let network = Network::new(1);
     let cluster = Cluster::start(&network, TOKEN);
     cluster.expect_ring(&[1, 2, 3], SOON);
     std::thread::sleep(Duration::from_millis(700));
+    network.host(3).set_link(0, false);
+    // Taken afterwards, because the command may be slow to start on a busy host.
     let cut = process::wall();
-    network.link(3, 0, false);
     let view = cluster.expect_ring_of(&[1, 2], &[1, 2], SOON);
     let took = view.saturating_sub(cut);
     println!("cable of node 3 out: new view after {took:?}");
     assert!(took < TOKEN * 12 / 10, "{took:?}");
     cluster.expect_ring_of(&[3], &[3], SOON);
-    network.link(3, 0, true);
+    network.host(3).set_link(0, true);
     cluster.expect_ring(&[1, 2, 3], SOON);
     cluster.expect_traffic(SOON);
     cluster.assert_same_order();
@@ -74,7 +66,7 @@ fn a_partition_forms_two_rings_that_merge_when_it_ends() {
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn a_one_way_path_does_not_make_the_ring_form_again_and_again() {
-    let (_guard, network) = network(1);
+    let network = Network::new(1);
     let cluster = Cluster::start(&network, TOKEN);
     cluster.expect_ring(&[1, 2, 3], SOON);
     network.drop_one_way(1, 3, true);
@@ -91,12 +83,12 @@ fn a_one_way_path_does_not_make_the_ring_form_again_and_again() {
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn the_second_link_takes_over_without_a_change_of_the_ring() {
-    let (_guard, network) = network(2);
+    let network = Network::new(2);
     let cluster = Cluster::start(&network, TOKEN);
     cluster.expect_ring(&[1, 2, 3], SOON);
     std::thread::sleep(Duration::from_secs(2));
     let before = cluster.rings_formed();
-    network.link(2, 0, false);
+    network.host(2).set_link(0, false);
     std::thread::sleep(Duration::from_secs(4));
     assert_eq!(cluster.rings_formed(), before, "the ring changed");
     cluster.expect_traffic(SOON);
@@ -106,7 +98,7 @@ fn the_second_link_takes_over_without_a_change_of_the_ring() {
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn thirty_per_cent_loss_is_repaired() {
-    let (_guard, mut network) = network(1);
+    let mut network = Network::new(1);
     let relay = relay::Relay::start(&mut network, 0.3);
     let cluster = Cluster::start(&network, TOKEN);
     cluster.expect_ring(&[1, 2, 3], SOON);
@@ -115,17 +107,13 @@ fn thirty_per_cent_loss_is_repaired() {
     println!("rings formed in 8 s of 30 % loss: {}", cluster.rings_formed() - before);
     cluster.expect_traffic(SOON);
     cluster.assert_same_order();
-    let end = Instant::now() + SOON;
-    while relay.dropped() <= 100 {
-        assert!(Instant::now() < end, "the relay dropped {} only", relay.dropped());
-        std::thread::sleep(Duration::from_millis(100));
-    }
+    cluster_lab::wait_until("the relay has dropped 100 datagrams", || relay.dropped() > 100);
 }
 
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn datagrams_played_back_or_altered_neither_reform_the_ring_nor_hold_it_up() {
-    let (_guard, mut network) = network(1);
+    let mut network = Network::new(1);
     let relay = relay::Relay::start_replaying(&mut network);
     let mut cluster = Cluster::start(&network, TOKEN);
     cluster.expect_ring(&[1, 2, 3], SOON);
@@ -151,7 +139,7 @@ fn datagrams_played_back_or_altered_neither_reform_the_ring_nor_hold_it_up() {
 #[ignore = "needs root, for network namespaces"]
 fn ipv6_and_multicast_carry_the_ring_too() {
     for (ipv6, multicast) in [(true, false), (false, true)] {
-        let (_guard, mut network) = network(1);
+        let mut network = Network::new(1);
         (network.ipv6, network.multicast) = (ipv6, multicast);
         let cluster = Cluster::start(&network, TOKEN);
         cluster.expect_ring(&[1, 2, 3], SOON);
@@ -164,7 +152,7 @@ fn ipv6_and_multicast_carry_the_ring_too() {
 #[ignore = "needs root, for network namespaces"]
 fn a_link_works_whenever_its_card_and_address_are_there() {
     for multicast in [false, true] {
-        let (_guard, mut network) = network(1);
+        let mut network = Network::new(1);
         network.multicast = multicast;
         network.remove_card(3, 0);
         let cluster = Cluster::start(&network, TOKEN);
@@ -175,24 +163,24 @@ fn a_link_works_whenever_its_card_and_address_are_there() {
             cluster.expect_ring(&[1, 2, 3], SOON);
             cluster.expect_traffic(SOON);
         };
-        comes_back(&|| network.add_card(3, 0).unwrap());
+        comes_back(&|| network.host(3).add_interface(0));
         network.set_address(3, 0, false);
         comes_back(&|| network.set_address(3, 0, true));
         network.remove_card(3, 0);
-        comes_back(&|| network.add_card(3, 0).unwrap());
+        comes_back(&|| network.host(3).add_interface(0));
     }
 }
 
 #[test]
 #[ignore = "needs root, for network namespaces"]
 fn a_node_without_its_second_card_joins_and_uses_it_once_it_is_there() {
-    let (_guard, network) = network(2);
+    let network = Network::new(2);
     network.remove_card(3, 1);
     let cluster = Cluster::start(&network, TOKEN);
     cluster.expect_ring(&[1, 2, 3], SOON);
     network.remove_card(3, 0);
     cluster.expect_ring_of(&[3], &[3], SOON);
-    network.add_card(3, 1).unwrap();
+    network.host(3).add_interface(1);
     cluster.expect_ring(&[1, 2, 3], SOON);
     cluster.expect_traffic(SOON);
 }
@@ -201,7 +189,7 @@ fn a_node_without_its_second_card_joins_and_uses_it_once_it_is_there() {
 #[ignore = "needs root, for network namespaces"]
 fn long_messages_pass_a_small_path_with_and_without_icmp() {
     for icmp in [false, true] {
-        let (_guard, mut network) = network(1);
+        let mut network = Network::new(1);
         network.padding = 3000;
         network.limit_port(3, if icmp { 1500 } else { 1000 });
         if icmp {

@@ -1,6 +1,6 @@
 //! A node as a process, and the tests' view of a cluster of them.
 
-use crate::namespaces::{Network, address, address_v6, relay_address};
+use crate::topology::{Network, address, address_v6, relay_address};
 use cpg::driver::{Driver, DriverConfiguration, LinkBind};
 use cpg::endpoint::EndpointConfiguration;
 use cpg::group::{Event, GroupName, ProcessId};
@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -123,7 +123,6 @@ struct Running {
 /// Three node processes.
 pub struct Cluster {
     token: Duration,
-    state: PathBuf,
     running: BTreeMap<u32, Running>,
     /// What killed processes saw.
     past: Vec<Arc<Mutex<Seen>>>,
@@ -131,16 +130,16 @@ pub struct Cluster {
 
 impl Cluster {
     pub fn start(network: &Network, token: Duration) -> Cluster {
-        let state = std::env::temp_dir().join(format!("cpg-{}", network.switch()));
-        std::fs::create_dir_all(&state).unwrap();
-        let mut cluster = Cluster { token, state, running: BTreeMap::new(), past: vec![] };
+        let mut cluster = Cluster { token, running: BTreeMap::new(), past: vec![] };
         (1..=3).for_each(|node| cluster.start_node(network, node));
         cluster
     }
 
     pub fn start_node(&mut self, network: &Network, node: u32) {
-        let mut child = Command::new("ip")
-            .args(["netns", "exec", &network.host(node)])
+        // A session of its own gives the node its own share of the CPU.
+        let mut child = network
+            .host(node)
+            .network_command("setsid")
             .arg(std::env::current_exe().unwrap())
             .args(["node_process", "--exact", "--nocapture"])
             .env("CPG_NODE", node.to_string())
@@ -150,7 +149,7 @@ impl Cluster {
             .env("CPG_MULTICAST", network.multicast.to_string())
             .env("CPG_PADDING", network.padding.to_string())
             .env("CPG_TOKEN", self.token.as_millis().to_string())
-            .env("CPG_STATE", &self.state)
+            .env("CPG_STATE", network.lab.folder())
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
@@ -276,6 +275,5 @@ impl Drop for Cluster {
             let _ = running.child.kill();
             let _ = running.child.wait();
         }
-        let _ = std::fs::remove_dir_all(&self.state);
     }
 }

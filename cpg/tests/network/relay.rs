@@ -1,9 +1,9 @@
 //! A lossy path: a relay in the switch's namespace that stands for every node towards the others.
 
-use crate::namespaces::{Network, address, relay_address};
+use crate::topology::{Network, address, relay_address};
 use std::io::{BufRead, BufReader};
 use std::net::{SocketAddr, UdpSocket};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
@@ -35,8 +35,10 @@ impl Relay {
 
     fn begin(network: &mut Network, loss: f64, replays: bool) -> Relay {
         network.add_relay_addresses();
-        let mut child = Command::new("ip")
-            .args(["netns", "exec", &network.switch()])
+        let mut child = network
+            .lab
+            .switch()
+            .command("setsid")
             .arg(std::env::current_exe().unwrap())
             .args(["node_process", "--exact", "--nocapture"])
             .env("CPG_NODE", "relay")

@@ -9,6 +9,8 @@ use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 
+use cluster_lab::{Kind, Lab, Machine, node_name};
+
 use crate::history::History;
 use crate::setting;
 
@@ -28,10 +30,8 @@ fn node_program() -> PathBuf {
 }
 
 struct Harness {
-    /// Prefix of the namespaces; that of number 0 is the switch.
-    prefix: String,
+    lab: Lab,
     mutation: &'static str,
-    directory: tempfile::TempDir,
     children: BTreeMap<u32, Child>,
     answers: (Sender<String>, Receiver<String>),
     random: fastrand::Rng,
@@ -43,11 +43,9 @@ struct Harness {
 
 impl Harness {
     fn new(mutation: &'static str) -> Harness {
-        let prefix = format!("durable-{}-{mutation}-", std::process::id());
         let mut harness = Harness {
-            prefix: prefix.clone(),
+            lab: Lab::default(),
             mutation,
-            directory: tempfile::tempdir().unwrap(),
             children: BTreeMap::new(),
             answers: channel(),
             random: fastrand::Rng::with_seed(setting("DURABLE_FIRST", 0)),
@@ -55,31 +53,27 @@ impl Harness {
             in_flight: BTreeMap::new(),
             is_replaced: false,
         };
-        run(&format!("ip netns add {prefix}0"));
-        run(&format!("ip -n {prefix}0 link add br0 up type bridge"));
         for node in NODES {
-            run(&format!("ip netns add {prefix}{node}"));
-            run(&format!("ip -n {prefix}0 link add p{node} type veth peer e netns {prefix}{node}"));
-            run(&format!("ip -n {prefix}{node} address add 10.83.0.{node}/24 dev e"));
-            run(&format!("ip -n {prefix}{node} link set e up"));
-            harness.plug(node, "up master br0");
-            harness.start(node);
+            harness.lab.add(&node_name(node as usize), Kind::Light);
         }
+        NODES.into_iter().for_each(|node| harness.start(node));
         harness
     }
 
-    fn plug(&self, node: u32, state: &str) {
-        run(&format!("ip -n {}0 link set p{node} {state}", self.prefix));
+    fn machine(&self, node: u32) -> Machine {
+        self.lab.machine(&node_name(node as usize))
     }
 
     fn start(&mut self, node: u32) {
-        let mut child = Command::new("ip")
-            .args(["netns", "exec", &format!("{}{node}", self.prefix)])
+        // A session of its own gives the node its own share of the CPU.
+        let mut child = self
+            .machine(node)
+            .network_command("setsid")
             .arg(node_program())
             .arg(node.to_string())
-            .arg(self.directory.path().join(node.to_string()))
+            .arg(self.lab.folder().join(node.to_string()))
             .arg(self.mutation)
-            .args(NODES.map(|node| format!("10.83.0.{node}:7400")))
+            .args(NODES.map(|node| format!("{}:7400", self.machine(node).address())))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
@@ -196,7 +190,7 @@ impl Harness {
             3 => {
                 self.await_recovery();
                 self.kill(node);
-                std::fs::remove_dir_all(self.directory.path().join(node.to_string())).unwrap();
+                std::fs::remove_dir_all(self.lab.folder().join(node.to_string())).unwrap();
                 self.start(node);
                 self.load(700..900);
                 self.send(node % 3 + 1, &format!("replacement replace {node}"));
@@ -204,9 +198,9 @@ impl Harness {
                 self.load_until(|harness| harness.is_replaced);
             }
             _ => {
-                self.plug(node, "nomaster");
+                self.machine(node).set_partition(1);
                 self.load(0..1500);
-                self.plug(node, "master br0");
+                self.machine(node).set_partition(0);
             }
         }
         self.load(0..500);
@@ -233,13 +227,6 @@ impl Drop for Harness {
             drop(child.kill());
             drop(child.wait());
         }
-        for number in 0..=3 {
-            drop(
-                Command::new("ip")
-                    .args(["netns", "del", &format!("{}{number}", self.prefix)])
-                    .status(),
-            );
-        }
     }
 }
 
@@ -256,7 +243,7 @@ fn a_stale_read_and_a_lost_write_are_caught_on_real_processes() {
     for mutation in ["stale-read", "lost-write"] {
         let mut harness = Harness::new(mutation);
         harness.load_until(|harness| harness.history.completed_writes() > 20);
-        harness.plug(3, "nomaster");
+        harness.machine(3).set_partition(1);
         harness.load_until(|harness| harness.history.completed_writes() > 500);
         assert!(!harness.history.is_linearizable(), "{mutation}");
     }
