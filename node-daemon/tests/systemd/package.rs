@@ -38,6 +38,12 @@ fn state(node: &Machine) -> String {
     )
 }
 
+/// Deletes the agents ahead of dpkg, while monitors are paused: a monitor fails if its agent disappears between the
+/// executor's lookup and `exec`. They then run without a file or link of that name, until the purge is complete.
+const DELETE_AGENTS: &str = "crm_attribute -n maintenance-mode -v true; crm_resource --wait
+    rm $(dpkg -L pacemaker-resource-agents | grep resource.d/pacemaker/)
+    crm_attribute -n maintenance-mode -D; crm_resource --wait";
+
 #[test]
 #[ignore = "needs root and systemd"]
 fn crmsh_pcs_and_paf_work_without_pacemaker() {
@@ -68,7 +74,7 @@ fn crmsh_pcs_and_paf_work_without_pacemaker() {
     node.run(&format!(
         "apt-get install {UNPACKED}/pacemaker-resource-agents.deb
          test ! -L /usr/lib/ocf/resource.d/pacemaker/ping; dpkg --verify understudy; {LET_MONITORS_RUN}
-         apt-get purge pacemaker-resource-agents
+         {DELETE_AGENTS}; apt-get purge pacemaker-resource-agents
          test -L /usr/lib/ocf/resource.d/pacemaker/ping; {LET_MONITORS_RUN}"
     ));
     assert_eq!(state(&node), before);
@@ -90,7 +96,8 @@ fn a_running_pacemaker_is_adopted_and_purged() {
            test -z "$(dpkg --verify pacemaker pacemaker-resource-agents pacemaker-common | grep -v /usr/share/)"
            test ! -e /usr/share/pacemaker/pacemaker-4.0.rng"#
     ));
-    let purge = format!("{PURGE_PACEMAKER}; {LET_MONITORS_RUN}; crm configure verify");
+    let purge =
+        format!("{DELETE_AGENTS}; {PURGE_PACEMAKER}; {LET_MONITORS_RUN}; crm configure verify");
     for step in ["understudy adopt", "understudy release", "understudy adopt", &purge] {
         node.run(step);
         assert_eq!(state(node), before, "after {step}");
