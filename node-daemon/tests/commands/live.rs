@@ -5,14 +5,8 @@ use std::net::UdpSocket;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
 
-use rustix::process::Pid;
-
-use crate::power;
-
-/// How long a node may take until it has nothing left to do.
-const PATIENCE: Duration = Duration::from_secs(60);
+use cluster_lab::{CorosyncConf, Kind, Lab, Machine, wait_until};
 
 /// How a network of one's own is made, and how another process gets into it.
 const NETWORKS: [(&[&str], &[&str]); 2] =
@@ -20,6 +14,8 @@ const NETWORKS: [(&[&str], &[&str]); 2] =
 
 /// The node; it ends when dropped.
 pub struct LiveNode {
+    _lab: Lab,
+    pub machine: Machine,
     child: Child,
     home: PathBuf,
     /// Options of `nsenter`; none without a network of its own.
@@ -47,17 +43,17 @@ pub fn can_be_entered() -> bool {
 }
 
 /// The command that runs a node whose things are in a directory.
-pub fn run(home: &Path, network: Network) -> Command {
+pub fn run(machine: &Machine, home: &Path, network: Network) -> Command {
     let mut command = match network {
         Some((make, _)) => {
-            let mut command = Command::new(make[0]);
+            let mut command = machine.command(make[0]);
             command.args(&make[1..]).args(["sh", "-c", "ip link set lo up; exec \"$@\"", "sh"]);
             command.arg(env!("CARGO_BIN_EXE_node-daemon"));
             command
         }
-        None => Command::new(env!("CARGO_BIN_EXE_node-daemon")),
+        None => machine.command(env!("CARGO_BIN_EXE_node-daemon")),
     };
-    command.env_remove("SBD_WATCHDOG_DEV");
+    command.env_remove("UNDERSTUDY_IPC_DIRECTORY");
     // Whatever classic tools this machine has.
     command.env("UNDERSTUDY_CLIENTS", "3.20.5 pacemaker-4.0");
     command.args(["run", "--name", "node1", "--config"]).arg(home);
@@ -95,21 +91,30 @@ impl LiveNode {
         executable(&agent, include_str!("agents/Demo")).unwrap();
         std::fs::create_dir_all(home.join("state")).unwrap();
         let port = UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-        let configuration = include_str!("../single-node.conf").replace("PORT", &port.to_string());
-        std::fs::write(home.join("corosync.conf"), configuration).unwrap();
+        let lab = Lab::default();
+        let machine = lab.add("node1", Kind::Loopback);
+        let configuration = CorosyncConf::of(&lab.machines())
+            .set("totem.cluster_name", "test")
+            .set("totem.interface.linknumber", 0)
+            .set("totem.interface.mcastport", port);
+        std::fs::write(home.join("corosync.conf"), configuration.to_string()).unwrap();
+        // The lab prints its machines' logs when a test fails.
+        std::os::unix::fs::symlink(home.join("log"), machine.folder().join("log")).unwrap();
         let network = network();
-        let mut command = run(home, network);
+        let mut command = run(&machine, home, network);
         let command = change(&mut command).stdin(Stdio::null()).stdout(Stdio::null());
         let child = command.spawn().unwrap();
-        let node =
-            LiveNode { child, home: home.to_owned(), enter: network.map(|(_, enter)| enter) };
-        node.settle();
+        let enter = network.map(|(_, enter)| enter);
+        let node = LiveNode { _lab: lab, machine, child, home: home.to_owned(), enter };
+        wait_until("the node is idle", || node.state() == "S_IDLE");
         node
     }
 
     /// Processes of its subsystems.
-    pub fn subsystems(&self) -> Vec<Pid> {
-        power::subsystems(&self.home.join("state"))
+    pub fn subsystems(&self) -> Vec<i32> {
+        let mut all = self.machine.processes();
+        all.retain(|process| process.arguments.get(1).is_some_and(|word| word == "subsystem"));
+        all.iter().map(|process| process.pid).collect()
     }
 
     /// Where its things are.
@@ -146,18 +151,11 @@ impl LiveNode {
         let output = command.output().unwrap();
         String::from_utf8_lossy(&output.stdout).trim().to_owned()
     }
-
-    fn settle(&self) {
-        let end = Instant::now() + PATIENCE;
-        while self.state() != "S_IDLE" {
-            assert!(Instant::now() < end, "the node does not settle: see {}", self.home.display());
-            std::thread::sleep(Duration::from_millis(50));
-        }
-    }
 }
 
 impl Drop for LiveNode {
     fn drop(&mut self) {
-        power::cut(&mut self.child, &self.home.join("state"));
+        self.machine.power_off();
+        let _ = self.child.wait();
     }
 }

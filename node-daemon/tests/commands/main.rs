@@ -27,8 +27,6 @@ mod fence_devices;
 mod live;
 mod monitor_daemon;
 mod policy;
-#[path = "../power/mod.rs"]
-mod power;
 mod secrets;
 mod session;
 mod status;
@@ -192,7 +190,7 @@ fn in_a_directory_there_is_one_node_at_a_time() {
     let subsystems = node.subsystems();
     assert_eq!(subsystems.len(), 8, "{subsystems:?}");
     // There is no second one at the same time, in whatever network.
-    let second = live::run(&home, live::network()).status().unwrap();
+    let second = live::run(&node.machine, &home, live::network()).status().unwrap();
     assert_eq!(second.code(), Some(100));
     assert_eq!(node.subsystems(), subsystems);
     // Nor does one whose power was cut stand in the way of the next.

@@ -5,6 +5,8 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use cluster_lab::Signal;
+
 use crate::bed::{Bed, File, text};
 
 /// The lines that operators look for when a node does not run, and when it is shut down.
@@ -12,11 +14,11 @@ use crate::bed::{Bed, File, text};
 fn a_node_that_did_not_run_and_one_that_is_shut_down_say_so() {
     let bed = Bed::new();
     bed.configure(1, 1, 1, "  token: 500\n");
-    let mut node = bed.start(1);
+    let node = bed.start(1);
     bed.until("a ring", || bed.is(1, 1, 1));
-    node.signal("-STOP");
+    node.signal(Signal::STOP);
     std::thread::sleep(Duration::from_secs(1)); // longer than four fifths of the token time-out
-    node.signal("-CONT");
+    node.signal(Signal::CONT);
     bed.until("it says that it did not run", || {
         let log = bed.log(1);
         log.contains("Corosync main process was not scheduled (@")
@@ -24,8 +26,8 @@ fn a_node_that_did_not_run_and_one_that_is_shut_down_say_so() {
     });
     let counters = bed.status(1).unwrap()["counters"].to_string();
     assert!(counters.contains("stats.schedmiss.0.delay"), "{counters}");
-    node.signal("-TERM");
-    assert!(node.wait().success());
+    node.signal(Signal::TERM);
+    assert_eq!(node.wait(), 0);
     assert!(bed.log(1).contains("Node was shut down by a signal"));
 }
 
@@ -105,7 +107,7 @@ fn all_processes_of_a_node_follow_a_reload_of_the_log_and_open_rotated_files_ane
     let place = |name: &str| bed.home(1).join(name);
     let (before, after) = (place("before.log"), place("after.log"));
     bed.write(1, &File { more: &section(&before, ""), ..File::default() });
-    let mut node = bed.start_with(1, &[]);
+    let node = bed.start_with(1, &[]);
     bed.until("all run", || read(&before).contains("node node1 (1) started") && bed.is(1, 1, 1));
     bed.write(1, &File { more: &section(&after, ""), ..File::default() });
     let output = bed.ring(1, &["reload"]);
@@ -121,11 +123,10 @@ fn all_processes_of_a_node_follow_a_reload_of_the_log_and_open_rotated_files_ane
     bed.until("all follow", || followers(&after).len() == 9);
     let rotated = place("after.log.1");
     std::fs::rename(&after, &rotated).unwrap();
-    let told = Command::new("kill").args(["-HUP", &node.id().to_string()]).status().unwrap();
-    assert!(told.success());
+    node.signal(Signal::HUP);
     bed.until("all open it anew", || followers(&after).len() == 9);
     assert!(bed.is(1, 1, 1), "the node goes on");
     assert!(bed.ring(1, &["shut-down"]).status.success());
-    assert!(node.wait().success(), "it stopped in order");
+    assert_eq!(node.wait(), 0, "it stopped in order");
     assert!(read(&after).contains("Node was shut down by a signal"));
 }

@@ -1,22 +1,20 @@
 //! A node and the watchdog of its machine. The device is a file, and `strace` answers for it where the node
 //! sets its time; what the node writes to it stays in the file: a zero for a feeding, `V` to disarm it.
 
-#[path = "../power/mod.rs"]
-mod power;
-
 use std::fs::Permissions;
-use std::net::UdpSocket;
 use std::os::unix::fs::PermissionsExt;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::process::Command;
+use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
+use cluster_lab::{Daemon, Outcome, Process, Signal, Stack, wait_for, wait_until};
+
+use crate::PROGRAM;
+use crate::bed::Bed;
 
 /// The watchdog's time; a well node feeds it more than three times as often.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// Longer than it takes on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(90);
 
 /// How the kernel answers when the time is set.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -39,14 +37,10 @@ meta-data) echo '<resource-agent name="Service"><version>1</version><parameters/
 esac
 "#;
 
-/// A node list with one more node, which never comes.
-const WITH_ANOTHER: &str =
-    "nodelist {\n node {\n nodeid: 2\n name: node2\n ring0_addr: 127.0.0.2\n }\n";
-
 /// A node of its own.
 struct Node {
-    home: tempfile::TempDir,
-    child: Child,
+    bed: Bed,
+    supervisor: Daemon,
 }
 
 /// How a node is run.
@@ -65,78 +59,45 @@ fn need_strace() {
     assert!(tried.is_ok_and(|status| status.success()), "needs strace, allowed to trace");
 }
 
-fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let end = Instant::now() + PATIENCE;
-    loop {
-        if let Some(seen) = look() {
-            return seen;
-        }
-        assert!(Instant::now() < end, "never: {what}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
-}
-
-fn children(pid: u32) -> Vec<u32> {
-    let tasks = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
-    let lists = tasks.filter_map(|task| std::fs::read_to_string(task.path().join("children")).ok());
-    let all: Vec<String> = lists.collect();
-    all.join(" ").split_whitespace().filter_map(|pid| pid.parse().ok()).collect()
-}
-
-fn send(pid: u32, signal: Signal) {
-    kill_process(Pid::from_raw(i32::try_from(pid).unwrap()).unwrap(), signal).unwrap();
-}
-
 impl Run<'_> {
-    fn begin(&self, home: &Path) -> Child {
+    fn begin(&self, bed: &Bed) -> Daemon {
         let Run { device, options, timeout, in_all } = *self;
-        let path = |name: &str| home.join(name);
-        let mut command = Command::new("strace");
-        command.args(["-qq", "-o"]).arg(path("calls")).arg("-P").arg(path("watchdog"));
-        command.args(["-e", "trace=ioctl"]);
+        // With -D the node keeps the process id, and strace runs beside it.
+        let mut strace =
+            "strace -D -qq -o $LAB_HOME/calls -P $LAB_HOME/watchdog -e trace=ioctl".to_owned();
         if in_all {
-            command.arg("-f");
+            strace += " -f";
         }
         if device == Device::Works {
-            command.args(["-e", "inject=ioctl:retval=0"]);
-        }
-        command.arg(env!("CARGO_BIN_EXE_node-daemon"));
-        command.args(["run", "--name", "node1", "--config"]).arg(home).args(options);
-        for (option, place) in [
-            ("--state", "state"),
-            ("--ipc-directory", "state"),
-            ("--ocf-root", "ocf"),
-            ("--fence-agents", "fence"),
-            ("--log-file", "log"),
-        ] {
-            command.arg(option).arg(path(place));
+            strace += " -e inject=ioctl:retval=0";
         }
         if device != Device::None {
-            command.env("SBD_WATCHDOG_DEV", path("watchdog")).env("SBD_WATCHDOG_TIMEOUT", timeout);
+            strace += &format!(
+                " -E SBD_WATCHDOG_DEV=$LAB_HOME/watchdog -E SBD_WATCHDOG_TIMEOUT={timeout}"
+            );
         }
-        command.env_remove("PCMK_panic_action").stdin(Stdio::null()).stdout(Stdio::null());
-        command.spawn().unwrap()
+        let paths =
+            "--ocf-root $LAB_HOME/ocf --fence-agents $LAB_HOME/fence --log-file $LAB_HOME/log";
+        bed.spawn(&format!("{strace} {PROGRAM}"), 1, &format!("{paths} {}", options.join(" ")))
     }
 }
 
 impl Node {
     fn start(device: Device, options: &[&str]) -> Node {
-        let home = tempfile::tempdir().unwrap();
-        let port = UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-        let configuration = include_str!("../single-node.conf").replace("PORT", &port.to_string());
-        std::fs::write(home.path().join("corosync.conf"), configuration).unwrap();
-        std::fs::write(home.path().join("watchdog"), "").unwrap();
-        let child = Run { device, options, timeout: "3", in_all: false }.begin(home.path());
-        Node { home, child }
+        let bed = Bed::new();
+        bed.configure(1, 1, 1, "");
+        std::fs::write(bed.home(1).join("watchdog"), "").unwrap();
+        let supervisor = Run { device, options, timeout: "3", in_all: false }.begin(&bed);
+        Node { bed, supervisor }
     }
 
     /// Runs the node again, whose supervisor has ended.
-    fn again(&mut self, device: Device, timeout: &str) {
-        self.child = Run { device, options: &[], timeout, in_all: true }.begin(self.home.path());
+    fn again(&self, device: Device, timeout: &str) {
+        Run { device, options: &[], timeout, in_all: true }.begin(&self.bed);
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.home.path().join(name)
+        self.bed.home(1).join(name)
     }
 
     fn written(&self) -> Vec<u8> {
@@ -144,51 +105,39 @@ impl Node {
     }
 
     fn log(&self) -> String {
-        std::fs::read_to_string(self.path("log")).unwrap_or_default()
+        self.bed.log(1)
     }
 
     fn until_logged(&self, text: &str) {
-        until(text, || self.log().contains(text).then_some(()));
+        wait_until(text, || self.log().contains(text));
     }
 
     fn until_fed(&self) {
         let before = self.written().len();
-        until("fed", || (self.written().len() > before).then_some(()));
+        wait_until("fed", || self.written().len() > before);
     }
 
-    /// The node itself, below `strace`.
-    fn supervisor(&self) -> u32 {
-        until("the node", || children(self.child.id()).first().copied())
-    }
-
-    fn subsystem(&self, name: &str) -> u32 {
-        let is_it = |pid: &u32| {
-            let line = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-            let words: Vec<&[u8]> = line.split(|byte| *byte == 0).collect();
-            words.get(1..3) == Some(&[b"subsystem", name.as_bytes()])
-        };
-        until(name, || children(self.supervisor()).into_iter().find(is_it))
+    fn subsystem(&self, name: &str) -> Process {
+        let stack = Stack::Understudy(PROGRAM.into());
+        // A subsystem's child has the same command line until it calls exec.
+        wait_for(name, || {
+            let mut found = stack.subsystem(&self.bed.machine(1), name);
+            found.pop().filter(|_| found.is_empty())
+        })
     }
 
     /// Runs a tool until it succeeds.
     fn tool(&self, name: &str, arguments: &[&str]) {
-        until(name, || self.try_tool(name, arguments).success().then_some(()));
+        wait_until(name, || self.try_tool(name, arguments).succeeded());
     }
 
-    fn try_tool(&self, name: &str, arguments: &[&str]) -> ExitStatus {
-        self.ask_tool(name, arguments).status
+    fn try_tool(&self, name: &str, arguments: &[&str]) -> Outcome {
+        Outcome::of(self.bed.machine(1).command(PROGRAM).arg0(name).args(arguments))
     }
 
-    fn ask_tool(&self, name: &str, arguments: &[&str]) -> Output {
-        let tool = self.path(name);
-        let _ = std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_node-daemon"), &tool);
-        let mut command = Command::new(&tool);
-        command.env_clear().env("UNDERSTUDY_IPC_DIRECTORY", self.path("state")).args(arguments);
-        command.output().unwrap()
-    }
-
-    fn end(&mut self) -> Option<i32> {
-        until("the node's end", || self.child.try_wait().unwrap()).code()
+    #[track_caller]
+    fn end(&self) -> i32 {
+        self.supervisor.wait(cluster_lab::TIMEOUT).expect("the node did not exit")
     }
 
     /// It ended otherwise than in order, so the watchdog was last fed and not disarmed.
@@ -197,20 +146,6 @@ impl Node {
         assert!(!written.is_empty() && written.iter().all(|byte| *byte == 0), "{written:?}");
         std::thread::sleep(TIMEOUT / 2);
         assert_eq!(self.written(), written, "nobody is left to feed it");
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        // The supervisor runs under strace, and would go on without it.
-        for pid in children(self.child.id()) {
-            let _ = kill_process(Pid::from_raw(pid.cast_signed()).unwrap(), Signal::KILL);
-        }
-        let state = self.path("state");
-        power::cut(&mut self.child, &state);
-        if std::thread::panicking() {
-            eprintln!("{}", self.log());
-        }
     }
 }
 
@@ -223,13 +158,13 @@ fn is_armed(node: &Node) -> bool {
 fn fed_while_the_node_runs_and_disarmed_when_it_stops() {
     need_strace();
     for options in [&[][..], &["--single-process"]] {
-        let mut node = Node::start(Device::Works, options);
+        let node = Node::start(Device::Works, options);
         node.until_fed();
-        until("the log line", || is_armed(&node).then_some(()));
+        wait_until("the log line", || is_armed(&node));
         node.until_fed();
         node.until_logged(") started");
-        send(node.supervisor(), Signal::TERM);
-        assert_eq!(node.end(), Some(0), "{options:?}");
+        node.supervisor.signal(Signal::TERM);
+        assert_eq!(node.end(), 0, "{options:?}");
         let written = node.written();
         let (last, fed) = written.split_last().unwrap();
         assert_eq!(*last, b'V', "{options:?}");
@@ -244,18 +179,18 @@ fn not_fed_while_a_subsystem_hangs() {
     let node = Node::start(Device::Works, &[]);
     node.until_fed();
     for room in ["executor", "fencer", "messaging"] {
-        let pid = node.subsystem(room);
+        let process = node.subsystem(room);
         node.until_fed();
-        send(pid, Signal::STOP);
+        process.signal(Signal::STOP);
         // On a busy machine others may be late as well.
-        until(room, || {
+        wait_until(room, || {
             let log = node.log();
             let mut lists = log.lines().filter_map(|line| {
                 line.split_once(
                     "keepalives suspended until these subsystems pass the health check: ",
                 )
             });
-            lists.any(|(_, list)| list.contains(room)).then_some(())
+            lists.any(|(_, list)| list.contains(room))
         });
         // What was answered last counts for two thirds of the time.
         std::thread::sleep(TIMEOUT * 2 / 3);
@@ -263,9 +198,9 @@ fn not_fed_while_a_subsystem_hangs() {
         std::thread::sleep(TIMEOUT);
         let now = node.written();
         // Messaging replaces what hangs within seconds, after which it is fed again.
-        if Path::new(&format!("/proc/{pid}")).exists() {
+        if Path::new(&format!("/proc/{}", process.pid)).exists() {
             assert_eq!(now, fed, "fed although {room} hangs");
-            send(pid, Signal::CONT);
+            process.signal(Signal::CONT);
         }
         node.until_fed();
     }
@@ -276,17 +211,17 @@ fn not_fed_while_a_subsystem_hangs() {
 #[ignore = "needs strace"]
 fn an_end_out_of_order_leaves_it_armed() {
     need_strace();
-    let mut killed = Node::start(Device::Works, &[]);
+    let killed = Node::start(Device::Works, &[]);
     killed.until_fed();
-    send(killed.supervisor(), Signal::KILL);
+    killed.supervisor.signal(Signal::KILL);
     killed.end();
     killed.expect_armed();
 
-    let mut apart = Node::start(Device::Works, &[]);
+    let apart = Node::start(Device::Works, &[]);
     apart.until_fed();
     apart.until_logged(") started");
-    send(apart.subsystem("messaging"), Signal::KILL);
-    assert_eq!(apart.end(), Some(102), "without messaging a node cannot go on");
+    apart.subsystem("messaging").signal(Signal::KILL);
+    assert_eq!(apart.end(), 102, "without messaging a node cannot go on");
     apart.expect_armed();
 }
 
@@ -294,13 +229,13 @@ fn an_end_out_of_order_leaves_it_armed() {
 #[ignore = "needs strace"]
 fn a_node_that_fences_itself_is_not_fed_any_more() {
     need_strace();
-    let mut node = Node::start(Device::Works, &[]);
+    let node = Node::start(Device::Works, &[]);
     node.until_fed();
     node.tool("crm_attribute", &["-n", "stonith-watchdog-timeout", "-v", "10s"]);
     node.until_logged("Added 'watchdog' to device list");
     // It does not come back to say how that went.
     node.try_tool("stonith_admin", &["-F", "node1", "-t", "5"]);
-    assert_eq!(node.end(), Some(101));
+    assert_eq!(node.end(), 101);
     assert!(node.log().contains("self-fencing this node (off)"));
     node.expect_armed();
 }
@@ -309,8 +244,8 @@ fn a_node_that_fences_itself_is_not_fed_any_more() {
 #[ignore = "needs strace"]
 fn a_device_that_is_no_watchdog_keeps_the_node_from_running() {
     need_strace();
-    let mut node = Node::start(Device::Refuses, &[]);
-    assert_eq!(node.end(), Some(100));
+    let node = Node::start(Device::Refuses, &[]);
+    assert_eq!(node.end(), 100);
     assert!(node.log().contains("the watchdog refuses a timeout of 2s"));
     assert_eq!(node.written(), b"V");
 }
@@ -323,16 +258,15 @@ fn a_time_for_watchdog_fencing_that_does_not_fit_is_refused_where_it_is_set() {
         (Device::None, "10s", "configured (10s) but SBD not active"),
         (Device::Works, "5s", "(5s) too short (must be at least 6000ms)"),
     ] {
-        let mut node = Node::start(device, &[]);
+        let node = Node::start(device, &[]);
         node.until_logged(") started");
         node.tool("crm_attribute", &["-n", "cluster-delay", "-v", "60s"]);
         for name in ["fencing-watchdog-timeout", "stonith-watchdog-timeout"] {
-            let refused = node.ask_tool("crm_attribute", &["-n", name, "-v", time]);
-            let text = String::from_utf8_lossy(&refused.stderr).into_owned();
-            assert!(!refused.status.success() && text.contains(complaint), "{text}");
+            let refused = node.try_tool("crm_attribute", &["-n", name, "-v", time]);
+            assert!(!refused.succeeded() && refused.stderr.contains(complaint), "{refused:?}");
         }
         node.tool("crm_attribute", &["-n", "cluster-delay", "-v", "61s"]);
-        assert_eq!(node.child.try_wait().unwrap(), None, "it goes on");
+        assert!(node.supervisor.is_running(), "it goes on");
     }
 }
 
@@ -340,13 +274,13 @@ fn a_time_for_watchdog_fencing_that_does_not_fit_is_refused_where_it_is_set() {
 #[ignore = "needs strace"]
 fn a_node_for_which_the_time_for_watchdog_fencing_is_too_short_does_not_start() {
     need_strace();
-    let mut node = Node::start(Device::Works, &[]);
+    let node = Node::start(Device::Works, &[]);
     node.until_logged(") started");
     node.tool("crm_attribute", &["-n", "stonith-watchdog-timeout", "-v", "6s"]);
-    send(node.supervisor(), Signal::TERM);
-    assert_eq!(node.end(), Some(0));
+    node.supervisor.signal(Signal::TERM);
+    assert_eq!(node.end(), 0);
     node.again(Device::Works, "30");
-    assert_eq!(node.end(), Some(100));
+    assert_eq!(node.end(), 100);
     assert!(node.log().contains("(6s) too short (must be at least 60000ms)"));
     assert!(node.written().ends_with(b"V"), "nothing runs here that others could start");
 }
@@ -356,7 +290,7 @@ fn a_node_for_which_the_time_for_watchdog_fencing_is_too_short_does_not_start() 
 #[ignore = "needs strace"]
 fn a_node_that_comes_back_without_quorum_where_services_were_started_is_not_fed() {
     need_strace();
-    let mut node = Node::start(Device::Works, &[]);
+    let node = Node::start(Device::Works, &[]);
     node.until_logged(") started");
     node.tool("crm_attribute", &["-n", "stonith-watchdog-timeout", "-v", "60s"]);
     let service = "<primitive id='s' class='ocf' provider='test' type='Service'/>";
@@ -366,14 +300,12 @@ fn a_node_that_comes_back_without_quorum_where_services_were_started_is_not_fed(
     std::fs::set_permissions(&agent, Permissions::from_mode(0o755)).unwrap();
     node.tool("crm_attribute", &["-n", "stonith-enabled", "-v", "false"]);
     node.tool("cibadmin", &["--create", "--scope", "resources", "--xml-text", service]);
-    until("started", || agent.with_extension("runs").exists().then_some(()));
-    send(node.supervisor(), Signal::KILL);
+    wait_until("started", || agent.with_extension("runs").exists());
+    node.supervisor.signal(Signal::KILL);
     node.end();
-    let state = node.path("state");
-    power::cut(&mut node.child, &state);
-    let path = node.path("corosync.conf");
-    let configuration = std::fs::read_to_string(&path).unwrap();
-    std::fs::write(&path, configuration.replace("nodelist {", WITH_ANOTHER)).unwrap();
+    node.bed.machine(1).power_off();
+    // The second node never starts.
+    node.bed.configure(1, 2, 1, "");
     std::fs::write(node.path("log"), "").unwrap();
     let before = node.written();
     node.again(Device::Works, "30");
@@ -387,25 +319,25 @@ fn a_node_that_comes_back_without_quorum_where_services_were_started_is_not_fed(
 #[ignore = "needs strace"]
 fn a_supervisor_that_takes_over_goes_on_feeding() {
     need_strace();
-    let mut node = Node::start(Device::Works, &[]);
+    let node = Node::start(Device::Works, &[]);
     node.until_fed();
     node.until_logged(") started");
-    send(node.supervisor(), Signal::KILL);
+    node.supervisor.signal(Signal::KILL);
     node.end();
     std::fs::write(node.path("log"), "").unwrap();
     node.again(Device::Works, "3");
     node.until_logged("is already running; supervising it without a restart");
     node.until_fed();
-    until("the log line", || is_armed(&node).then_some(()));
-    send(node.supervisor(), Signal::TERM);
-    assert_eq!(node.end(), Some(0));
+    wait_until("the log line", || is_armed(&node));
+    node.supervisor.signal(Signal::TERM);
+    assert_eq!(node.end(), 0);
     assert!(node.written().ends_with(b"V"));
 }
 
 #[test]
 #[ignore = "needs strace"]
 fn a_time_of_half_seconds_is_refused() {
-    let output = Command::new(env!("CARGO_BIN_EXE_node-daemon"))
+    let output = Command::new(PROGRAM)
         .args(["run", "--watchdog-timeout", "1500ms"])
         .env_remove("SBD_WATCHDOG_DEV")
         .output()

@@ -3,46 +3,50 @@
 use std::net::UdpSocket;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Command, Output};
 
+use cluster_lab::{
+    CorosyncConf, Daemon, Kind, Lab, Machine, Signal, TIMEOUT, node_name, wait_until,
+};
 use serde_json::Value;
 
-use crate::power;
+use crate::PROGRAM;
 
-/// A running node; it dies with its handle.
+/// A socket on this unused address reserves its port number against other tests, also while a daemon is down.
+pub const RESERVATION: &str = "127.0.0.254:0";
+
+/// A running node; its machine is powered off with this handle.
 pub struct Node {
-    supervisor: Child,
-    state: PathBuf,
+    supervisor: Daemon,
+    machine: Machine,
 }
 
 impl Node {
-    pub fn id(&self) -> u32 {
-        self.supervisor.id()
+    pub fn id(&self) -> i32 {
+        self.supervisor.pid().unwrap()
     }
 
-    /// Sends a signal to its supervisor, by the name that `kill` knows.
-    pub fn signal(&self, name: &str) {
-        let status = Command::new("kill").args([name, &self.id().to_string()]).status();
-        assert!(status.unwrap().success());
+    pub fn signal(&self, signal: Signal) {
+        self.supervisor.signal(signal);
     }
 
-    /// Waits until it has ended.
-    pub fn wait(&mut self) -> std::process::ExitStatus {
-        self.supervisor.wait().unwrap()
+    /// Waits for its exit status.
+    #[track_caller]
+    pub fn wait(&self) -> i32 {
+        self.supervisor.wait(TIMEOUT).expect("the node did not exit")
     }
 }
 
 impl Drop for Node {
     fn drop(&mut self) {
-        power::cut(&mut self.supervisor, &self.state);
+        self.machine.power_off();
     }
 }
 
 /// Nodes on loopback addresses, each with a directory of its own.
 pub struct Bed {
-    directory: tempfile::TempDir,
-    port: u16,
+    lab: Lab,
+    port: UdpSocket,
 }
 
 /// What a `corosync.conf` says.
@@ -68,12 +72,19 @@ impl Default for File<'_> {
 
 impl Bed {
     pub fn new() -> Bed {
-        let port = UdpSocket::bind(("127.0.0.1", 0)).unwrap().local_addr().unwrap().port();
-        Bed { directory: tempfile::tempdir().unwrap(), port }
+        Bed { lab: Lab::default(), port: UdpSocket::bind(RESERVATION).unwrap() }
+    }
+
+    /// Adds machines up to this number if necessary.
+    pub fn machine(&self, n: u32) -> Machine {
+        for number in self.lab.machines().len() + 1..=n as usize {
+            self.lab.add(&node_name(number), Kind::Loopback);
+        }
+        self.lab.machine(&node_name(n as usize))
     }
 
     pub fn home(&self, n: u32) -> PathBuf {
-        self.directory.path().join(format!("node{n}"))
+        self.lab.folder().join(node_name(n as usize))
     }
 
     /// Writes file and key of a node: so many nodes in the list, this key, these further totem options.
@@ -92,27 +103,29 @@ impl Bed {
 
     /// Writes the file of a node; its key is there already.
     pub fn write(&self, n: u32, file: &File) {
-        let mut text = format!(
-            "totem {{\n  version: 2\n  cluster_name: lab\n  keyfile: {}\n{}",
-            self.home(n).join("authkey").display(),
-            file.totem
-        );
+        let port = self.port.local_addr().unwrap().port();
+        let mut conf =
+            CorosyncConf::base().set("totem.keyfile", self.home(n).join("authkey").display());
         for link in file.links {
-            let port = self.port;
-            text +=
-                &format!("  interface {{\n    linknumber: {link}\n    mcastport: {port}\n  }}\n");
-        }
-        let quorum = file.quorum;
-        text +=
-            &format!("}}\nquorum {{\n  provider: corosync_votequorum\n{quorum}}}\nnodelist {{\n");
-        for n in 1..=file.nodes {
-            text += &format!("  node {{\n    nodeid: {n}\n    name: node{n}\n");
-            for link in file.links {
-                text += &format!("    ring{link}_addr: 127.0.{link}.{n}\n");
+            conf = conf
+                .set(&format!("totem.interface#{link}.linknumber"), link)
+                .set(&format!("totem.interface#{link}.mcastport"), port);
+            for n in 1..=file.nodes as usize {
+                conf = conf
+                    .set(&format!("nodelist.node#{n}.nodeid"), n)
+                    .set(&format!("nodelist.node#{n}.name"), node_name(n))
+                    .set(
+                        &format!("nodelist.node#{n}.ring{link}_addr"),
+                        format!("127.0.{link}.{n}"),
+                    );
             }
-            text += "  }\n";
         }
-        text += &format!("}}\n{}", file.more);
+        // Inserted as text, because tests pass comments, repeated keys and syntax errors.
+        let text = conf
+            .to_string()
+            .replace("/authkey\n", &format!("/authkey\n{}", file.totem))
+            .replace("votequorum\n", &format!("votequorum\n{}", file.quorum))
+            + file.more;
         std::fs::write(self.home(n).join("corosync.conf"), text).unwrap();
     }
 
@@ -123,34 +136,30 @@ impl Bed {
 
     /// Starts a node with these further options.
     pub fn start_with(&self, n: u32, options: &[&str]) -> Node {
-        self.start_binary(Path::new(env!("CARGO_BIN_EXE_node-daemon")), n, options)
+        self.start_binary(Path::new(PROGRAM), n, options)
     }
 
     pub fn start_with_variable(&self, n: u32, (name, value): (&str, &str)) -> Node {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_node-daemon"));
-        command.env(name, value);
-        let log = self.home(n).join("log");
-        self.spawn(command, n, &["--single-process", "--log-file", log.to_str().unwrap()])
+        let program = format!("env {name}={value} {PROGRAM}");
+        let supervisor = self.spawn(&program, n, "--single-process --log-file $LAB_HOME/log");
+        Node { supervisor, machine: self.machine(n) }
     }
 
     pub fn start_binary(&self, binary: &Path, n: u32, options: &[&str]) -> Node {
-        self.spawn(Command::new(binary), n, options)
+        let supervisor = self.spawn(binary.to_str().unwrap(), n, &options.join(" "));
+        Node { supervisor, machine: self.machine(n) }
     }
 
-    fn spawn(&self, mut command: Command, n: u32, options: &[&str]) -> Node {
-        let home = self.home(n);
-        command.env_remove("SBD_WATCHDOG_DEV");
-        command.args(["run", "--name", &format!("node{n}"), "--config"]).arg(&home);
-        for option in ["--state", "--ipc-directory"] {
-            command.arg(option).arg(home.join("state"));
-        }
-        command.args(options);
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        Node { supervisor: command.spawn().unwrap(), state: home.join("state") }
+    /// Starts a node that runs until its machine is powered off. `program` and `options` are shell words.
+    pub fn spawn(&self, program: &str, n: u32, options: &str) -> Daemon {
+        let paths = "--config $LAB_HOME --state $LAB_HOME/state --ipc-directory $LAB_HOME/state";
+        let machine = self.machine(n);
+        machine.power_on();
+        machine.spawn("node", &format!("{program} run --name node{n} {paths} {options}"))
     }
 
     pub fn ring(&self, n: u32, words: &[&str]) -> Output {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_node-daemon"));
+        let mut command = Command::new(PROGRAM);
         command.arg("ring").args(words).arg("--state").arg(self.home(n).join("state"));
         command.output().unwrap()
     }
@@ -173,12 +182,9 @@ impl Bed {
         std::fs::read_to_string(self.home(n).join("log")).unwrap_or_default()
     }
 
+    #[track_caller]
     pub fn until(&self, what: &str, reached: impl Fn() -> bool) {
-        let end = Instant::now() + Duration::from_secs(120);
-        while !reached() {
-            assert!(Instant::now() < end, "{what}: not within two minutes\n{}", self.log(1));
-            std::thread::sleep(Duration::from_millis(100));
-        }
+        wait_until(what, reached);
     }
 }
 

@@ -1,20 +1,11 @@
 #!/bin/sh
-# package.sh DEB SCRATCH: installs the package beside Debian's corosync and pacemaker, then upgrades and purges those.
-# Run it in mount and pid namespaces of its own: it works in an overlay of this system, with a stub for systemctl.
+# package.sh DEB: installs the package beside Debian's corosync and pacemaker, then upgrades and purges those.
+# It replaces systemctl with a stub.
 set -eu
-if [ "$1" != inside ]; then
-    mount -t tmpfs tmpfs "$2"
-    mkdir "$2/upper" "$2/work" "$2/root"
-    mount -t overlay overlay -o "lowerdir=/,upperdir=$2/upper,workdir=$2/work" "$2/root"
-    mount -t proc proc "$2/root/proc"
-    mount -t tmpfs tmpfs "$2/root/run"
-    mount -t tmpfs tmpfs "$2/root/dev"
-    : >"$2/root/dev/null"
-    mount --bind /dev/null "$2/root/dev/null"
-    cp "$1" "$2/root/run/understudy.deb"
-    cp "$0" "$2/root/run/test.sh"
-    exec chroot "$2/root" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin sh /run/test.sh inside
-fi
+# Only a machine of the lab may run this.
+[ -n "$LAB_MACHINE" ]
+mountpoint -q /share
+cp "$1" /run/understudy.deb
 
 fail() {
     echo "FAILED: $*" >&2

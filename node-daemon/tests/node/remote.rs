@@ -2,14 +2,14 @@
 //! ends when the cluster lets it. Programs drive its executor, and that of a cluster node, by one protocol.
 
 use std::fs::{self, Permissions};
-use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::process::{Child, Command as Process, Stdio};
+use std::process::{Command as Process, Stdio};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use cluster_lab::{Kind, Lab, Setup, Signal, Stack, TIMEOUT, wait_for, wait_until};
 use lrm::operation::{Action, Interval, Parameters, Request, Resource, ResourceId};
 use lrm::protocol::{
     ClientMessage, Command, Hello, Notification, Numbered, Payload, ProxyMessage, ServerMessage,
@@ -19,49 +19,42 @@ use lrm::remote::{ConnectionError, PresharedKey, RemoteExecutor};
 use node_daemon::ipc::client::Client;
 use node_daemon::ipc::{Endpoint, Place};
 
+use crate::PROGRAM;
+use crate::bed::Bed;
+
+const AGENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../lrm/agents");
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The daemon; it is killed when a test fails.
 struct Daemon {
-    process: Child,
-    directory: tempfile::TempDir,
+    process: cluster_lab::Daemon,
+    lab: Lab,
     address: SocketAddr,
 }
 
 impl Daemon {
     fn start() -> Daemon {
-        let directory = tempfile::tempdir().unwrap();
-        let key = directory.path().join("authkey");
+        let lab = Lab::default();
+        let key = lab.folder().join("authkey");
         fs::write(&key, [7; 4096]).unwrap();
         fs::set_permissions(&key, Permissions::from_mode(0o600)).unwrap();
-        let agents = Path::new(env!("CARGO_MANIFEST_DIR")).join("../lrm/agents");
-        let mut process = Process::new(env!("CARGO_BIN_EXE_node-daemon"))
-            .args(["remote", "--port", "0", "--address", "127.0.0.1", "--log-level", "info"])
-            .args(["--key".as_ref(), key.as_os_str(), "--ocf-root".as_ref(), agents.as_os_str()])
-            .args(["--state".as_ref(), directory.path().as_os_str()])
-            .args(["--ipc-directory".as_ref(), directory.path().as_os_str()])
-            .env("PCMK_logfile", directory.path().join("detail.log"))
-            .env("PCMK_logfacility", "none")
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let mut log = BufReader::new(process.stderr.take().unwrap()).lines().map(Result::unwrap);
-        let line =
-            log.find(|line| line.contains("is listening for cluster connections on ")).unwrap();
-        let address = line.rsplit(' ').next().unwrap().parse().unwrap();
-        std::thread::spawn(move || log.for_each(|line| eprintln!("{line}")));
-        Daemon { process, directory, address }
+        let folder = lab.folder().display();
+        let line = format!(
+            "env PCMK_logfile={folder}/detail.log PCMK_logfacility=none {PROGRAM} remote --port 0 \
+             --address 127.0.0.1 --log-level info --key {folder}/authkey --ocf-root {AGENTS} \
+             --state {folder}/state --ipc-directory {folder}/state"
+        );
+        let process = lab.add("remote", Kind::Loopback).spawn("node", &line);
+        let address = wait_for("the remote node listens", || {
+            let log = process.log();
+            let (_, rest) = log.split_once("is listening for cluster connections on ")?;
+            Some(rest.split_once('\n')?.0.parse().unwrap())
+        });
+        Daemon { process, lab, address }
     }
 
     fn place(&self) -> Place {
-        Place::Directory(self.directory.path().to_owned())
-    }
-}
-
-impl Drop for Daemon {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
+        Place::Directory(self.lab.folder().join("state"))
     }
 }
 
@@ -79,14 +72,7 @@ impl Cluster {
 
     /// The next message, or how the connection ended.
     fn next(&mut self) -> Result<Numbered<ServerMessage>, ConnectionError> {
-        let end = Instant::now() + PATIENCE;
-        loop {
-            if let Some(message) = self.0.receive()? {
-                return Ok(message.unwrap());
-            }
-            assert!(Instant::now() < end, "the remote node says nothing");
-            std::thread::sleep(Duration::from_millis(1));
-        }
+        wait_for("a message", || self.0.receive().transpose()).map(Result::unwrap)
     }
 
     /// Sends a command and gives the code of its reply.
@@ -123,13 +109,13 @@ impl Cluster {
 
 #[test]
 fn a_cluster_runs_resources_on_it_and_stops_them_before_it_ends() {
-    let mut daemon = Daemon::start();
+    let daemon = Daemon::start();
     let mut cluster = Cluster::connect(&daemon);
     let id = ResourceId::new("d").unwrap();
     let agent = Arc::new("ocf:understudy:Dummy".parse().unwrap());
     let resource = Resource { id: id.clone(), agent, drop_recurring: true };
     assert_eq!(cluster.ask(Command::Register(resource)), 0);
-    let state = daemon.directory.path().join("dummy.state");
+    let state = daemon.lab.folder().join("dummy.state");
     let run = |action: &str| {
         let action = Action::new(action).unwrap();
         let parameters = Parameters::from_pairs([("state", state.to_str().unwrap())]).unwrap();
@@ -140,17 +126,15 @@ fn a_cluster_runs_resources_on_it_and_stops_them_before_it_ends() {
     assert_eq!(cluster.result(), "start OK");
     assert!(state.exists());
 
-    let pid = i32::try_from(daemon.process.id()).unwrap();
-    let pid = rustix::process::Pid::from_raw(pid).unwrap();
-    rustix::process::kill_process(pid, rustix::process::Signal::TERM).unwrap();
+    daemon.process.signal(Signal::TERM);
     assert_eq!(cluster.proxied(), ProxyMessage::ShutdownRequest);
     cluster.0.send(ClientMessage::Proxy(ProxyMessage::ShutdownAccepted)).unwrap();
     assert!(cluster.ask(run("stop")) > 0);
     assert_eq!(cluster.result(), "stop OK");
     assert!(!state.exists());
-    assert!(daemon.process.try_wait().unwrap().is_none(), "it did not wait");
+    assert!(daemon.process.is_running(), "it did not wait");
     drop(cluster);
-    assert!(daemon.process.wait().unwrap().success());
+    assert_eq!(daemon.process.wait(TIMEOUT), Some(0));
 }
 
 #[test]
@@ -162,7 +146,7 @@ fn it_runs_a_monitor_early_when_a_process_exits() {
     let resource = Resource { id: id.clone(), agent, drop_recurring: true };
     assert_eq!(cluster.ask(Command::Register(resource)), 0);
     let mut service = Process::new("cat").stdin(Stdio::piped()).spawn().unwrap();
-    let [state, pid_file] = ["state", "pid"].map(|name| daemon.directory.path().join(name));
+    let [state, pid_file] = ["dummy.state", "pid"].map(|name| daemon.lab.folder().join(name));
     fs::write(&pid_file, service.id().to_string()).unwrap();
     let pairs = [("state", &state), (lrm::watch::SETTING, &pid_file)];
     let pairs = pairs.map(|(name, path)| (name, path.to_str().unwrap()));
@@ -182,18 +166,16 @@ fn it_runs_a_monitor_early_when_a_process_exits() {
 #[test]
 fn it_logs_to_pacemakers_file_and_reopens_it_on_sighup() {
     let daemon = Daemon::start();
-    let file = daemon.directory.path().join("detail.log");
+    let file = daemon.lab.folder().join("detail.log");
     let wait_for = |text: &str| {
-        let end = Instant::now() + PATIENCE;
-        while !fs::read_to_string(&file).is_ok_and(|log| log.contains(text)) {
-            assert!(Instant::now() < end, "the log lacks `{text}`");
+        wait_until(text, || {
             drop(Cluster::connect(&daemon));
-        }
+            fs::read_to_string(&file).is_ok_and(|log| log.contains(text))
+        });
     };
-    wait_for(&format!(" pacemaker-remoted[{}] notice: remote: ", daemon.process.id()));
+    wait_for(&format!(" pacemaker-remoted[{}] notice: remote: ", daemon.process.pid().unwrap()));
     fs::remove_file(&file).unwrap();
-    let pid = rustix::process::Pid::from_child(&daemon.process);
-    rustix::process::kill_process(pid, rustix::process::Signal::HUP).unwrap();
+    daemon.process.signal(Signal::HUP);
     wait_for("connected to the cluster through n1");
 }
 
@@ -233,14 +215,7 @@ fn order(program: &mut Client, command: Command) -> i32 {
 
 /// Runs a resource through the endpoint of a node's executor.
 fn drive_executor(place: &Place, scratch: &Path) {
-    let end = Instant::now() + PATIENCE;
-    let mut program = loop {
-        match Client::connect(place, Endpoint::Executor) {
-            Ok(program) => break program,
-            Err(error) => assert!(Instant::now() < end, "{error}"),
-        }
-        std::thread::sleep(Duration::from_millis(20));
-    };
+    let mut program = wait_for("the executor", || Client::connect(place, Endpoint::Executor).ok());
     let hello = Hello { name: "test".into(), version: VERSION, is_provider: false };
     assert_eq!(order(&mut program, Command::Hello(hello)), 0);
     let id = ResourceId::new("driven").unwrap();
@@ -272,55 +247,61 @@ fn drive_executor(place: &Place, scratch: &Path) {
 #[test]
 fn programs_drive_a_remote_nodes_executor() {
     let daemon = Daemon::start();
-    drive_executor(&daemon.place(), daemon.directory.path());
+    drive_executor(&daemon.place(), daemon.lab.folder());
 }
 
 #[test]
 fn programs_drive_a_cluster_nodes_executor() {
-    let directory = tempfile::tempdir().unwrap();
-    let home = directory.path();
-    let port = std::net::UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-    let configuration = include_str!("../single-node.conf").replace("PORT", &port.to_string());
-    fs::write(home.join("corosync.conf"), configuration).unwrap();
-    let agents = Path::new(env!("CARGO_MANIFEST_DIR")).join("../lrm/agents");
-    let process = Process::new(env!("CARGO_BIN_EXE_node-daemon"))
-        .env_remove("SBD_WATCHDOG_DEV")
-        .args(["run", "--name", "node1", "--single-process"])
-        .args(["--config".as_ref(), home.as_os_str(), "--state".as_ref(), home.as_os_str()])
-        .args([
-            "--fence-agents".as_ref(),
-            home.as_os_str(),
-            "--ocf-root".as_ref(),
-            agents.as_os_str(),
-        ])
-        .args(["--ipc-directory".as_ref(), home.as_os_str()])
-        .stdin(Stdio::null())
-        .spawn()
-        .unwrap();
-    let address = ([127, 0, 0, 1], port).into();
-    let node = Daemon { process, directory, address };
+    let bed = Bed::new();
+    bed.configure(1, 1, 1, "");
+    bed.spawn(
+        PROGRAM,
+        1,
+        &format!("--single-process --fence-agents $LAB_HOME --ocf-root {AGENTS}"),
+    );
+    let place = Place::Directory(bed.home(1).join("state"));
     // Connections are closed until the executor has started, which it has before the node joins.
-    let (cluster, end) = (cluster_client::Cluster::at(node.place()), Instant::now() + PATIENCE);
+    let cluster = cluster_client::Cluster::at(place.clone());
     let has_joined =
         |status: cluster_client::Status| status.nodes().iter().any(|it| it.is_online());
-    while !cluster.status().is_ok_and(has_joined) {
-        assert!(Instant::now() < end, "the node did not join");
-        std::thread::sleep(Duration::from_millis(20));
-    }
-    drive_executor(&node.place(), node.directory.path());
+    wait_until("the node has joined", || cluster.status().is_ok_and(has_joined));
+    drive_executor(&place, &bed.home(1));
 }
 
 /// Corosync and Pacemaker themselves are the cluster.
 #[test]
 #[ignore = "needs root, corosync and pacemaker"]
 fn a_classic_cluster_has_it_as_its_remote_node() {
-    let is_there = |program: &str| Path::new("/usr/sbin").join(program).exists();
-    let can_run = rustix::process::geteuid().is_root()
-        && ["corosync", "pacemakerd", "crm_mon"].into_iter().all(is_there);
-    assert!(can_run, "needs root, corosync and pacemaker; see node-daemon/tests/install.sh");
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/remote/classic-cluster.sh");
-    let output = Process::new(script).arg(env!("CARGO_BIN_EXE_node-daemon")).output().unwrap();
-    let (told, errors) =
-        (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(output.status.success(), "{told}{errors}");
+    let mut setup = Setup::new(Stack::Pacemaker, 1)
+        .option("stonith-enabled", "false")
+        .option("dc-deadtime", "2s");
+    setup.resources = r#"
+        <primitive id="far" class="ocf" provider="pacemaker" type="remote">
+          <instance_attributes id="far-i"><nvpair id="far-s" name="server" value="node2"/></instance_attributes>
+          <operations><op id="far-m" name="monitor" interval="10s"/></operations></primitive>
+        <primitive id="d" class="ocf" provider="pacemaker" type="Dummy">
+          <operations><op id="d-m" name="monitor" interval="5s"/></operations></primitive>"#.into();
+    setup.constraints = r#"<rsc_location id="l" rsc="d" node="far" score="INFINITY"/>
+        <rsc_location id="m" rsc="d" node="node1" score="-INFINITY"/>"#
+        .into();
+    let cluster = setup.build();
+    // Its CLI tools are Pacemaker's.
+    let remote = cluster.add_node();
+    let daemon = remote.spawn("node", &format!("{PROGRAM} remote"));
+    cluster.start("node1");
+    wait_until("the resource runs on the remote node", || {
+        cluster.machine("node1").sh("crm_mon -1 | grep 'Dummy.*Started far'").succeeded()
+    });
+    remote.run("test -e /run/Dummy-d.state");
+
+    assert_eq!(remote.run("crm_node -n"), "far\n");
+    remote.run("attrd_updater -n colour -U blue");
+    wait_until("the attribute is set", || {
+        remote.sh("attrd_updater -n colour -Q").stdout.contains(r#"host="far" value="blue""#)
+    });
+    assert!(remote.run("cibadmin -Q -o resources").contains(r#"id="far""#));
+
+    daemon.signal(Signal::TERM);
+    assert_eq!(daemon.wait(TIMEOUT), Some(0));
+    remote.run("test ! -e /run/Dummy-d.state");
 }

@@ -144,7 +144,7 @@ fn a_node_joins_with_a_higher_config_version_and_exits_with_a_lower_one() {
     bed.until("a ring of three", || (1..=3).all(|n| members(n) == Some(3)));
     bed.configure(4, 4, 1, "config_version: 5\n");
     let log = bed.home(4).join("log");
-    let mut older = bed.start_with(4, &["--messaging-only", "--log-file", log.to_str().unwrap()]);
+    let older = bed.start_with(4, &["--messaging-only", "--log-file", log.to_str().unwrap()]);
     let line = "Received config version (6) is different than my config version (5)! Exiting";
     bed.until(line, || bed.log(4).contains(line));
     older.wait();

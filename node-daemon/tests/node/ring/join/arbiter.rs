@@ -1,37 +1,22 @@
 //! `arbiter --join` and the arbiter's other commands.
 
-use std::io::{BufRead, BufReader};
-use std::process::{Child, Command, Stdio};
-
+use cluster_lab::{Daemon, Signal, TIMEOUT, wait_until};
 use serde_json::Value;
 
 use super::{Hosts, assert_fails};
+use crate::PROGRAM;
 
 const ARBITER: u32 = 9;
 
 /// The server, on the arbiter's address of these hosts.
-struct Server(Child);
-
-impl Server {
-    fn start(hosts: &Hosts) -> Server {
-        let mut child = Command::new(env!("CARGO_BIN_EXE_node-daemon"))
-            .args(["arbiter", "--port", "25403", "--listen", &hosts.address(ARBITER), "--state"])
-            .arg(hosts.path(ARBITER, "state"))
-            .env_remove("NOTIFY_SOCKET")
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let line = BufReader::new(child.stderr.take().unwrap()).lines().next().unwrap().unwrap();
-        assert!(line.starts_with("listening on"), "{line}");
-        Server(child)
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+fn start_server(hosts: &Hosts) -> Daemon {
+    let (address, state) = (hosts.address(ARBITER), hosts.path(ARBITER, "state"));
+    let line =
+        format!("{PROGRAM} arbiter --port 25403 --listen {address} --state {}", state.display());
+    let earlier = hosts.machine.daemon("arbiter").log().len();
+    let server = hosts.machine.spawn("arbiter", &line);
+    wait_until("the arbiter listens", || server.log()[earlier..].starts_with("listening on"));
+    server
 }
 
 /// The arbiter's host is one of `hosts`; the member is the first of `cluster`.
@@ -50,7 +35,7 @@ fn a_certificate_request_enrolls_its_cluster_until_it_is_forgotten() {
     assert_fails(hosts.run(ARBITER, "arbiter status"), "the server is not running");
     assert_fails(hosts.run(ARBITER, "arbiter sign /dev/zero"), "not a certificate request");
     assert!(!hosts.path(ARBITER, "").exists());
-    let _server = Server::start(&hosts);
+    start_server(&hosts);
     assert_fails(hosts.run(ARBITER, "arbiter"), "already running");
 
     let request = hosts.path(ARBITER, "request.pem");
@@ -72,7 +57,7 @@ fn an_arbiter_joins_before_the_second_node_and_keeps_its_cluster() {
     let before = hosts.read(1, "etc/corosync.conf");
     assert_fails(join(&hosts, &hosts, &tokens[0], ARBITER), "the server is not running");
     assert!(!hosts.path(ARBITER, "state").exists());
-    let server = Server::start(&hosts);
+    let server = start_server(&hosts);
     assert_fails(join(&hosts, &hosts, &tokens[0], 8), "node n1 cannot reach");
     assert_eq!(hosts.read(1, "etc/corosync.conf"), before);
 
@@ -84,9 +69,10 @@ fn an_arbiter_joins_before_the_second_node_and_keeps_its_cluster() {
 
     let token = &namesake.init("")[0];
     assert_fails(join(&hosts, &namesake, token, ARBITER), "already serves a cluster named lab");
-    drop(server);
+    server.signal(Signal::KILL);
+    server.wait(TIMEOUT).unwrap();
     hosts.expect_votes(2, (3, 2, false));
-    let _server = Server::start(&hosts);
+    start_server(&hosts);
     hosts.expect_votes(2, (3, 3, false));
 
     assert_fails(hosts.run(ARBITER, "arbiter forget lab"), "are connected");

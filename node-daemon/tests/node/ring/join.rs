@@ -6,13 +6,14 @@ use std::fs::{self, File};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::process::Stdio;
+use std::time::Duration;
 
 use cluster_join::{Channel, Kind};
-use rustix::process::{Pid, Signal, kill_process};
+use cluster_lab::{Lab, Machine, poll};
 use serde_json::{Value, json};
 
+use crate::PROGRAM;
 use crate::bed::text;
 
 /// Below the ports that the system assigns.
@@ -21,7 +22,9 @@ const LONG: Duration = Duration::from_secs(300);
 
 /// Hosts 1, 2, ... with a directory and an address each.
 struct Hosts {
-    directory: tempfile::TempDir,
+    _lab: Lab,
+    /// Runs the processes of all hosts.
+    machine: Machine,
     /// The first three bytes of the addresses.
     network: String,
 }
@@ -30,11 +33,13 @@ impl Hosts {
     /// `test` differs between the tests, and is below 8.
     fn new(test: u32) -> Hosts {
         let [.., high, low] = (0x8000 | std::process::id() << 3 | test).to_be_bytes();
-        Hosts { directory: tempfile::tempdir().unwrap(), network: format!("127.{high}.{low}") }
+        let lab = Lab::default();
+        let machine = lab.add("all", cluster_lab::Kind::Loopback);
+        Hosts { _lab: lab, machine, network: format!("127.{high}.{low}") }
     }
 
     fn path(&self, n: u32, name: &str) -> PathBuf {
-        self.directory.path().join(format!("{n}/{name}"))
+        self.machine.folder().join(format!("{n}/{name}"))
     }
 
     fn read(&self, n: u32, name: &str) -> String {
@@ -47,9 +52,9 @@ impl Hosts {
 
     /// Standard output, or standard error if the command fails.
     fn run(&self, n: u32, line: &str) -> Result<String, String> {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_node-daemon"));
+        let mut command = self.machine.command(PROGRAM);
         command.args(line.split_whitespace()).arg("--state").arg(self.path(n, "state"));
-        command.env_remove("SBD_WATCHDOG_DEV").env_remove("PCMK_panic_action");
+        command.env("UNDERSTUDY_IPC_DIRECTORY", self.path(n, "state"));
         command.env("PCMK_authkey_location", self.path(n, "remote-key"));
         command.stdin(File::open(self.path(n, "stdin")).map_or(Stdio::null(), Stdio::from));
         let output = command.output().unwrap();
@@ -91,17 +96,14 @@ impl Hosts {
 
     /// Waits until the first `nodes` hosts are quorate with these expected and total votes, and this `two_node`.
     fn expect_votes(&self, nodes: u32, wanted: (u32, u32, bool)) {
-        let deadline = Instant::now() + LONG;
         for n in 1..=nodes {
             let votes = || {
                 let report = self.run(n, "ring status --json").unwrap();
                 let votes = &serde_json::from_str::<Value>(&report).unwrap()["quorum"];
                 json!([votes["expected"], votes["total"], votes["flags"]["two_node"]])
             };
-            while votes() != json!(wanted) {
-                assert!(Instant::now() < deadline, "node {n} has {}", votes());
-                std::thread::sleep(Duration::from_millis(100));
-            }
+            let reached = poll(LONG, || (votes() == json!(wanted)).then_some(()));
+            assert!(reached.is_some(), "node {n} has {}", votes());
         }
     }
 
@@ -119,27 +121,6 @@ impl Hosts {
         channel.send(&json!({"name": "n2", "addresses": [self.address(2)]})).unwrap();
         channel.receive::<Value>(LONG).unwrap();
         channel
-    }
-
-    /// The background processes that the commands have started.
-    fn processes(&self) -> Vec<Pid> {
-        let own = format!("--state\0{}/", self.directory.path().display());
-        let entries = fs::read_dir("/proc").unwrap().flatten();
-        let started = entries.filter(|entry| {
-            fs::read(entry.path().join("cmdline")).is_ok_and(|line| text(&line).contains(&own))
-        });
-        started
-            .filter_map(|entry| Pid::from_raw(entry.file_name().to_str()?.parse().ok()?))
-            .collect()
-    }
-}
-
-impl Drop for Hosts {
-    fn drop(&mut self) {
-        while let left @ [_, ..] = &*self.processes() {
-            left.iter().for_each(|pid| _ = kill_process(*pid, Signal::KILL));
-            std::thread::sleep(Duration::from_millis(5));
-        }
     }
 }
 

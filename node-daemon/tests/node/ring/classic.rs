@@ -18,7 +18,7 @@ fn the_classic_tools_look_at_a_running_node_and_change_it() {
     for n in 1..=2 {
         bed.configure(n, 2, 1, "  token: 4000\n");
     }
-    let [mut first, _second] = [bed.start(1), bed.start(2)];
+    let [first, _second] = [bed.start(1), bed.start(2)];
     bed.until("a ring of two", || (1..=2).all(|n| bed.is(n, 2, 2)));
     let tool = |line: &str| -> Output {
         let mut words = line.split(' ');
@@ -82,7 +82,7 @@ fn the_classic_tools_look_at_a_running_node_and_change_it() {
     assert!(listed.ends_with(&list(2)), "{listed}");
     assert_eq!(said("corosync-cfgtool -R"), "Reloading corosync.conf...\nDone\n");
     assert_eq!(said("corosync-cfgtool -H"), "Shutting down corosync\n");
-    assert!(first.wait().success(), "it stopped in order");
+    assert_eq!(first.wait(), 0, "it stopped in order");
     bed.until("the other one has heard of it", || {
         !bed.log(2).contains("Failed to receive the leave message") && members(&bed, 2) == [2]
     });
@@ -185,7 +185,7 @@ fn a_killed_node_ends_at_once_and_the_others_find_it_gone() {
     for n in 1..=2 {
         bed.configure(n, 2, 1, "  token: 1000\n");
     }
-    let [_first, mut second] = [bed.start(1), bed.start(2)];
+    let [_first, second] = [bed.start(1), bed.start(2)];
     bed.until("a ring of two", || (1..=2).all(|n| bed.is(n, 2, 2)));
     let link = bed.home(1).join("corosync-cfgtool");
     symlink(env!("CARGO_BIN_EXE_node-daemon"), &link).unwrap();
@@ -196,7 +196,7 @@ fn a_killed_node_ends_at_once_and_the_others_find_it_gone() {
         (text(&output.stdout), text(&output.stderr), output.status.code())
     };
     assert_eq!(kill("2"), ("Killing node 2\n".to_owned(), String::new(), Some(0)));
-    assert!(!second.wait().success());
+    assert_ne!(second.wait(), 0);
     assert!(bed.log(2).contains("Killed by node 1 : Killed by corosync-cfgtool"));
     bed.until("the other one finds it gone", || members(&bed, 1) == [1]);
     assert!(bed.log(1).contains("Failed to receive the leave message. failed: 2"));

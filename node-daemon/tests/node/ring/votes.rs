@@ -1,5 +1,7 @@
 //! Votes are changed while nodes run, with the refusals of the classic quorum tool.
 
+use cluster_lab::Signal;
+
 use crate::bed::{Bed, File, text};
 
 /// A line of the votes, as the node sees them.
@@ -101,10 +103,10 @@ fn where_downscaling_is_allowed_expected_votes_follow_those_that_leave_in_order(
         bed.write(n, &File { nodes: 3, quorum, ..File::default() });
     }
     let _nodes = [bed.start(1), bed.start(2)];
-    let mut third = bed.start(3);
+    let third = bed.start(3);
     bed.until("a ring of three", || (1..=3).all(|n| bed.is(n, 3, 3)));
-    third.signal("-TERM");
-    assert!(third.wait().success());
+    third.signal(Signal::TERM);
+    assert_eq!(third.wait(), 0);
     bed.until("two expect two", || (1..=2).all(|n| bed.is(n, 2, 2)));
     // A crash is no orderly exit.
     let third = bed.start(3);

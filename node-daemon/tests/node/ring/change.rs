@@ -47,10 +47,11 @@ fn succeeds(bed: &Bed, n: u32, line: &str) -> String {
     text(&output.stdout)
 }
 
-/// The files of a node, except its log.
+/// The files of a node, except its logs.
 fn files(bed: &Bed, n: u32) -> BTreeMap<String, Vec<u8>> {
     let entries = fs::read_dir(bed.home(n)).unwrap().flatten();
-    let entries = entries.filter(|it| it.file_name() != "log" && it.path().is_file());
+    let entries = entries
+        .filter(|it| !it.file_name().to_string_lossy().ends_with("log") && it.path().is_file());
     let read =
         |it: fs::DirEntry| Some((it.file_name().into_string().ok()?, fs::read(it.path()).ok()?));
     entries.filter_map(read).collect()
@@ -281,7 +282,7 @@ fn a_member_that_is_lost_during_the_vote_leaves_all_unchanged() {
 fn nodes_are_removed_down_to_one_without_losing_quorum() {
     let bed = Bed::new();
     configure(&bed, 3);
-    let mut nodes: Vec<Node> = (1..=3).map(|n| bed.start(n)).collect();
+    let nodes: Vec<Node> = (1..=3).map(|n| bed.start(n)).collect();
     let online = || text(&run(&bed, 1, "crm_mon -1").stdout);
     bed.until("all are online", || online().contains("Online: [ node1 node2 node3 ]"));
     succeeds(&bed, 1, "crm_attribute --name stonith-enabled --update false");
@@ -291,8 +292,8 @@ fn nodes_are_removed_down_to_one_without_losing_quorum() {
 
     let output = succeeds(&bed, 1, "ring remove-node node3");
     assert!(output.contains("+ quorum.two_node: 1\n"), "{output}");
-    assert!(nodes[2].wait().success());
-    assert_eq!(bed.start(3).wait().code(), Some(78), "it cannot start again");
+    assert_eq!(nodes[2].wait(), 0);
+    assert_eq!(bed.start(3).wait(), 78, "it cannot start again");
     assert!(bed.log(3).contains("this node was removed from its cluster"));
     bed.until("two votes", || (1..=2).all(|n| bed.is(n, 2, 2)));
 
