@@ -6,6 +6,8 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cluster_lab::CorosyncConf;
+
 use super::node::{Namespaces, Node, address, output};
 use super::{Failure, agents, wait_for, wall};
 
@@ -57,7 +59,6 @@ pub struct Cluster {
     setup: Setup,
     switch: Namespaces,
     nodes: Vec<Option<Node>>,
-    generation: usize,
 }
 
 pub(crate) fn executable(path: &Path, text: &str) -> Result<(), Failure> {
@@ -75,8 +76,8 @@ impl Cluster {
     /// # Errors
     /// When that fails.
     pub fn build(setup: Setup) -> Result<Cluster, Failure> {
-        let folder = std::env::temp_dir().join(format!("understudy-live-{}", std::process::id()));
-        let _ = fs::remove_dir_all(&folder);
+        let switch = Namespaces::switch()?;
+        let folder = switch.lab.folder().join("measured");
         fs::create_dir_all(folder.join("bin"))?;
         fs::create_dir_all(folder.join("etc"))?;
         for name in TOOLS {
@@ -86,10 +87,12 @@ impl Cluster {
         fs::write(&events, "")?;
         executable(&folder.join("resource.d/measured/Stamp"), &agents::stamp(&events))?;
         executable(&folder.join("fence/fence_stamp"), &agents::fence(&events))?;
-        fs::write(folder.join("etc/corosync.conf"), configuration(setup.token, setup.nodes))?;
+        fs::write(
+            folder.join("etc/corosync.conf"),
+            configuration(setup.token, setup.nodes).to_string(),
+        )?;
         let nodes = (0..setup.nodes).map(|_| None).collect();
-        let switch = Namespaces::switch()?;
-        let mut cluster = Cluster { folder, setup, switch, nodes, generation: 0 };
+        let mut cluster = Cluster { folder, setup, switch, nodes };
         for number in 1..=cluster.setup.nodes {
             cluster.switch_on(number)?;
         }
@@ -134,8 +137,8 @@ impl Cluster {
     /// # Errors
     /// When that fails.
     pub fn switch_on(&mut self, number: usize) -> Result<(), Failure> {
-        self.generation += 1;
-        let node = Node::start(&self.folder, &self.switch, number, self.generation)?;
+        self.nodes[number - 1] = None;
+        let node = Node::start(&self.folder, &self.switch, number, 0)?;
         self.nodes[number - 1] = Some(node);
         Ok(())
     }
@@ -343,14 +346,14 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        for node in self.nodes.iter_mut().flatten() {
-            node.kill();
-        }
+        self.switch.kill();
         self.nodes.clear();
         if self.setup.keep {
-            eprintln!("logs are in {}", self.folder.display());
-        } else if let Err(error) = fs::remove_dir_all(&self.folder) {
-            eprintln!("{}: {error}", self.folder.display());
+            let kept = self.switch.lab.folder().with_extension("logs");
+            match fs::rename(&self.folder, &kept) {
+                Ok(()) => eprintln!("logs are in {}", kept.display()),
+                Err(error) => eprintln!("{}: {error}", kept.display()),
+            }
         }
     }
 }
@@ -377,21 +380,14 @@ impl<'l> Event<'l> {
     }
 }
 
-pub(crate) fn configuration(token: u32, nodes: usize) -> String {
-    let list: String = (1..=nodes)
-        .map(|number| {
-            format!(
-                "    node {{\n        ring0_addr: {}\n        name: n{number}\n        nodeid: {number}\n    }}\n",
-                address(number)
-            )
-        })
-        .collect();
-    format!(
-        "totem {{\n    version: 2\n    cluster_name: measured\n    transport: knet\n    token: {token}\n    \
-         token_coefficient: 0\n    crypto_cipher: none\n    crypto_hash: none\n    interface {{\n        \
-         linknumber: 0\n        knet_ping_interval: 250\n        knet_ping_timeout: 500\n    }}\n}}\n\
-         nodelist {{\n{list}}}\nquorum {{\n    provider: corosync_votequorum\n}}\n"
-    )
+pub(crate) fn configuration(token: u32, nodes: usize) -> CorosyncConf {
+    (1..=nodes)
+        .fold(CorosyncConf::of(&[]), |file, n| file.node(n, &format!("n{n}"), address(n)))
+        .set("totem.token", token)
+        .set("totem.token_coefficient", 0)
+        .set("totem.interface.linknumber", 0)
+        .set("totem.interface.knet_ping_interval", 250)
+        .set("totem.interface.knet_ping_timeout", 500)
 }
 
 fn read_status(text: &str) -> Option<Status> {

@@ -1,75 +1,43 @@
-//! One node: namespaces for network, mounts, names, shared memory and processes. All processes of a node
-//! live in its process namespace, so when its first process is killed the kernel kills all of them at once,
-//! as if the power were gone.
+//! One node of a measured cluster, on a machine of the lab.
 
 use std::fs;
 use std::io::Write;
+use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::Duration;
+use std::process::{Command, Stdio};
 
-use rustix::process::{Pid, Signal, kill_process};
+use cluster_lab::{Kind, Lab, Machine};
+use rustix::process::{Pid, Signal, geteuid, kill_process};
 
-use super::{Failure, wait_for, wall};
+use super::{Failure, wall};
 
-/// The first process of a node. It makes what a node has in memory, and lets the kernel reap orphans.
-const FIRST: &str = "echo \"$1\" >/proc/sys/kernel/hostname
-for place in /run /dev/shm; do mount -t tmpfs -o mode=0755,size=512m tmpfs $place || exit 1; done
-mkdir /run/lock && : >/run/ready
-exec env --ignore-signal=CHLD sleep \"$2\"";
-
-/// The first process of the network between the nodes.
-const SWITCH: &str = "ip link set lo up; ip link add bridge type bridge mcast_snooping 0
-ip link set bridge up; exec sleep \"$2\"";
-
-/// Seconds after which a node ends by itself.
-const LIFETIME: &str = "1800";
-
-/// A set of namespaces.
+/// A lab with its switch.
 pub struct Namespaces {
-    launcher: Child,
-    first: Pid,
+    pub(crate) lab: AssertUnwindSafe<Lab>,
+}
+
+/// The wrapper preserves the auto traits of the released types that hold a lab.
+pub(crate) fn lab() -> Result<AssertUnwindSafe<Lab>, Failure> {
+    if !geteuid().is_root() {
+        return Err("namespaces need root".into());
+    }
+    Ok(AssertUnwindSafe(Lab::default()))
+}
+
+/// Unlike a power-off, this does not wait, so that many machines can die at once.
+fn kill(machine: &Machine) {
+    if let Some(first) = machine.pid().and_then(Pid::from_raw) {
+        let _ = kill_process(first, Signal::KILL);
+    }
 }
 
 impl Namespaces {
-    /// Makes them. They end with this process.
-    fn start(name: &str, script: &str, kinds: &[&str]) -> Result<Namespaces, Failure> {
-        let mut launcher = Command::new("setpriv")
-            .args(["--pdeathsig", "KILL", "unshare", "--fork"])
-            .args(kinds)
-            .args(["--", "setpriv", "--pdeathsig", "KILL"])
-            .args(["sh", "-c", script, "sh", name, LIFETIME])
-            .stdin(Stdio::null())
-            .stderr(Stdio::null()) // some versions of unshare complain of signals without a reason
-            .spawn()?;
-        let parent = launcher.id();
-        let children = format!("/proc/{parent}/task/{parent}/children");
-        let found = wait_for(name, Duration::from_secs(10), Duration::from_millis(5), || {
-            if let Some(status) = launcher.try_wait()? {
-                return Err(format!("namespaces of {name}: {status}").into());
-            }
-            let text = fs::read_to_string(&children).unwrap_or_default();
-            Ok(text.split_whitespace().next().and_then(|pid| pid.parse().ok()))
-        });
-        match found.map(Pid::from_raw) {
-            Ok(Some(first)) => Ok(Namespaces { launcher, first }),
-            _ => {
-                let _ = launcher.kill();
-                Err(format!("namespaces of {name} cannot be made").into())
-            }
-        }
-    }
-
     /// The network between nodes.
     ///
     /// # Errors
-    /// When it cannot be made.
+    /// Without root.
     pub fn switch() -> Result<Namespaces, Failure> {
-        let switch = Namespaces::start("switch", SWITCH, &["--net", "--pid"])?;
-        wait_for("the bridge", Duration::from_secs(10), Duration::from_millis(10), || {
-            Ok(switch.run_in_network(&["ip", "link", "show", "bridge"]).ok())
-        })?;
-        Ok(switch)
+        Ok(Namespaces { lab: lab()? })
     }
 
     /// Runs a command in the network namespace alone.
@@ -77,31 +45,19 @@ impl Namespaces {
     /// # Errors
     /// When it fails.
     pub fn run_in_network(&self, command: &[&str]) -> Result<String, Failure> {
-        let pid = self.pid();
-        let mut all = Command::new("nsenter");
-        all.args(["-t", pid.as_str(), "-n", "--"]).args(command);
-        output(&mut all, None)
+        output(self.lab.switch().command(command[0]).args(&command[1..]), None)
     }
 
     /// The first process, as the host counts.
     pub fn pid(&self) -> String {
-        self.first.as_raw_nonzero().to_string()
+        self.lab.switch().pid().to_string()
     }
 
-    /// Kills everything at once; the wall-clock time just before.
+    /// Kills all nodes at once; the wall-clock time just before.
     pub fn kill(&mut self) -> u128 {
         let before = wall();
-        if matches!(self.launcher.try_wait(), Ok(None)) {
-            let _ = kill_process(self.first, Signal::KILL);
-        }
+        self.lab.machines().iter().for_each(kill);
         before
-    }
-}
-
-impl Drop for Namespaces {
-    fn drop(&mut self) {
-        self.kill();
-        let _ = self.launcher.wait();
     }
 }
 
@@ -129,12 +85,13 @@ pub struct Node {
     pub name: String,
     /// Its number, from one.
     pub number: usize,
-    namespaces: Namespaces,
+    machine: Machine,
     folder: PathBuf,
 }
 
 impl Node {
-    /// Switches a node on; nothing of the cluster runs there yet. `generation` makes names of links differ.
+    /// Switches a node on; nothing of the cluster runs there yet. The host sees the node's log only if `folder`
+    /// is inside the lab's.
     ///
     /// # Errors
     /// When that fails.
@@ -142,40 +99,25 @@ impl Node {
         folder: &Path,
         switch: &Namespaces,
         number: usize,
-        generation: usize,
+        _generation: usize,
     ) -> Result<Node, Failure> {
         let name = format!("n{number}");
-        let kinds = ["--net", "--mount", "--uts", "--ipc", "--pid", "--mount-proc"];
-        let namespaces = Namespaces::start(&name, FIRST, &kinds)?;
-        let pid = namespaces.pid();
-        let ready = format!("/proc/{pid}/root/run/ready");
-        wait_for(&name, Duration::from_secs(10), Duration::from_millis(5), || {
-            Ok(Path::new(&ready).exists().then_some(()))
-        })?;
-        let port = format!("p{number}g{generation}");
-        let mac = format!("02:00:0a:4e:00:{number:02x}");
-        switch.run_in_network(&[
-            "ip", "link", "add", &port, "type", "veth", "peer", "name", "eth0", "address", &mac,
-            "netns", &pid,
-        ])?;
-        switch.run_in_network(&["ip", "link", "set", &port, "master", "bridge", "up"])?;
+        for missing in switch.lab.machines().len() + 1..=number {
+            switch.lab.add(&format!("n{missing}"), Kind::Light);
+        }
+        let machine = switch.lab.machine(&name);
+        machine.power_on();
+        let port = machine.port(0);
         // Datagrams for a node that is off would be copied to every port.
         switch.run_in_network(&["bridge", "link", "set", "dev", &port, "flood", "off"])?;
-        let up = format!(
-            "ip link set lo up && ip addr add {}/24 dev eth0 && ip link set eth0 up",
-            address(number)
-        );
-        namespaces.run_in_network(&["sh", "-c", &up])?;
-        Ok(Node { name, number, namespaces, folder: folder.to_owned() })
+        Ok(Node { name, number, machine, folder: folder.to_owned() })
     }
 
     /// A command to run inside.
     pub fn command(&self, program: &str) -> Command {
-        let mut command = Command::new("nsenter");
-        command.args(["-t", &self.namespaces.pid(), "-m", "-u", "-i", "-n", "-p", "--", program]);
-        command.env_clear();
+        let mut command = self.machine.command(program);
         let path = format!("{}/bin:/usr/sbin:/usr/bin:/sbin:/bin", self.folder.display());
-        command.envs([("PATH", path.as_str()), ("LC_ALL", "C"), ("TZ", "UTC"), ("HOME", "/root")]);
+        command.envs([("PATH", path.as_str()), ("LC_ALL", "C")]);
         command
     }
 
@@ -199,7 +141,6 @@ impl Node {
     pub fn launch(&self, options: &[String]) -> Result<(), Failure> {
         let (folder, log) = (self.folder.display().to_string(), self.log().display().to_string());
         let mut command = self.command("setsid");
-        command.env_remove("SBD_WATCHDOG_DEV");
         command.args(["-f", "node-daemon", "run", "--config", &format!("{folder}/etc")]);
         command.args(["--state", "/run/understudy", "--ocf-root", &folder, "--log-file", &log]);
         command.args(["--fence-agents", &format!("{folder}/fence")]).args(options);
@@ -210,32 +151,30 @@ impl Node {
 
     /// Kills everything on it at once; the wall-clock time just before.
     pub fn kill(&mut self) -> u128 {
-        self.namespaces.kill()
+        let before = wall();
+        kill(&self.machine);
+        before
     }
 
     /// The directory that is `/` inside, as the host sees it.
     pub fn root(&self) -> PathBuf {
-        format!("/proc/{}/root", self.namespaces.pid()).into()
+        self.machine.host_path("")
     }
 
     /// The daemon's processes, as the host counts.
     pub fn daemons(&self) -> Vec<PathBuf> {
-        let own = fs::read_link(format!("/proc/{}/ns/pid", self.namespaces.pid()));
-        let Ok(own) = own else { return Vec::new() };
-        let mut found = Vec::new();
-        for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
-            let path = entry.path();
-            let inside = fs::read_link(path.join("ns/pid")).is_ok_and(|other| other == own);
-            let program = fs::read_link(path.join("exe")).unwrap_or_default();
-            if inside
-                && program
-                    .file_name()
-                    .is_some_and(|name| name == "node-daemon" || name == "corosync")
-            {
-                found.push(path);
-            }
-        }
-        found
+        let is_daemon = |folder: &PathBuf| {
+            let program = fs::read_link(folder.join("exe")).unwrap_or_default();
+            program.ends_with("node-daemon") || program.ends_with("corosync")
+        };
+        let processes = self.machine.processes().into_iter();
+        processes.map(|process| format!("/proc/{}", process.pid).into()).filter(is_daemon).collect()
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        self.machine.power_off();
     }
 }
 

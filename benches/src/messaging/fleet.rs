@@ -1,22 +1,20 @@
 //! Three nodes of one stack as processes.
 
-use super::namespaces::{NODES, Namespaces, address};
+use super::namespaces::{NODES, Namespaces};
 use super::{Failure, Stack, monotonic};
+use cluster_lab::{CorosyncConf, Lab};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use std::fmt::Write as _;
 use std::fs::{self, OpenOptions};
 use std::io::{BufRead, BufReader, Write as _};
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdin, Command, Stdio};
+use std::path::Path;
+use std::process::{Child, ChildStdin, Stdio};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::{Duration, Instant};
-
-static SERIAL: AtomicU32 = AtomicU32::new(0);
 
 /// The processes of one node.
 struct NodeProcesses {
@@ -34,7 +32,6 @@ pub struct Fleet {
     views: Vec<(u64, usize)>,
     interrupted: Arc<AtomicBool>,
     namespaces: Namespaces,
-    directory: PathBuf,
 }
 
 impl Fleet {
@@ -45,10 +42,6 @@ impl Fleet {
         token: Option<u64>,
         interrupted: &Arc<AtomicBool>,
     ) -> Result<Fleet, Failure> {
-        let serial = SERIAL.fetch_add(1, Ordering::Relaxed);
-        let directory =
-            std::env::temp_dir().join(format!("messaging-{}-{serial}", std::process::id()));
-        fs::create_dir_all(&directory)?;
         let namespaces = Namespaces::create()?;
         let (sender, lines) = channel();
         let mut fleet = Fleet {
@@ -58,9 +51,8 @@ impl Fleet {
             views: vec![(0, 0); NODES],
             interrupted: interrupted.clone(),
             namespaces,
-            directory,
         };
-        write_key(&fleet.directory.join("key"))?;
+        write_key(&fleet.namespaces.lab.folder().join("key"))?;
         for node in 1..=NODES {
             let processes = fleet.start_node(node, token, &sender)?;
             fleet.nodes.push(processes);
@@ -78,15 +70,15 @@ impl Fleet {
         token: Option<u64>,
         lines: &Sender<(usize, String)>,
     ) -> Result<NodeProcesses, Failure> {
-        let state = self.directory.join(format!("node{node}"));
-        fs::create_dir_all(&state)?;
+        let lab = &self.namespaces.lab;
+        let host = lab.machine(&self.namespaces.host(node));
+        let state = host.folder();
         let configuration = state.join("corosync.conf");
-        fs::write(&configuration, configuration_file(&self.directory, &state, token))?;
-        let host = self.namespaces.host(node);
+        fs::write(&configuration, configuration_file(lab, &state, token))?;
         let inside = || {
-            let mut command = Command::new("ip");
+            let mut command = host.network_command("setpriv");
             // Whatever happens to this process, its children do not outlive it.
-            command.args(["netns", "exec", &host, "setpriv", "--pdeathsig", "KILL"]);
+            command.args(["--pdeathsig", "KILL"]);
             // Ctrl-C is for this process alone, which ends the others in order.
             command.process_group(0);
             command
@@ -97,14 +89,14 @@ impl Fleet {
                 let program = std::env::current_exe()?.with_file_name("node-daemon");
                 let mut command = inside();
                 command.arg(program).args(["run", "--messaging-only", "--config"]).arg(&state);
-                command.arg("--state").arg(&state).env_remove("SBD_DEVICE");
+                command.arg("--state").arg(&state);
                 Some(command.stdin(Stdio::null()).stdout(Stdio::null()).spawn()?)
             }
             Stack::Corosync => {
                 // The pid file is in /run: each daemon gets one of its own.
                 let script = "mount -t tmpfs tmpfs /run && exec corosync -f -c \"$0\"";
                 let mut command = inside();
-                command.args(["sh", "-c", script]).arg(&configuration);
+                command.args(["unshare", "--mount", "sh", "-c", script]).arg(&configuration);
                 Some(command.stdin(Stdio::null()).stdout(Stdio::null()).spawn()?)
             }
         };
@@ -291,7 +283,6 @@ impl Drop for Fleet {
                 let _ = process.wait();
             }
         }
-        let _ = fs::remove_dir_all(&self.directory);
     }
 }
 
@@ -303,31 +294,21 @@ fn write_key(path: &Path) -> Result<(), Failure> {
 }
 
 /// The file both stacks read.
-fn configuration_file(directory: &Path, state: &Path, token: Option<u64>) -> String {
-    let mut text = String::new();
-    let key = directory.join("key");
-    // Without the second line a third node would add 650 ms to the token.
-    let token =
-        token.map_or(String::new(), |token| format!("  token: {token}\n  token_coefficient: 0\n"));
-    let _ = write!(
-        text,
-        "totem {{\n  version: 2\n  cluster_name: measured\n  transport: knet\n  crypto_cipher: aes256\n  \
-         crypto_hash: sha256\n  keyfile: {}\n{token}}}\n",
-        key.display()
-    );
-    text.push_str("nodelist {\n");
-    for node in 1..=NODES {
-        let address = address(node);
-        let _ = write!(
-            text,
-            "  node {{\n    nodeid: {node}\n    name: node{node}\n    ring0_addr: {address}\n  }}\n"
-        );
+fn configuration_file(lab: &Lab, state: &Path, token: Option<u64>) -> String {
+    let mut file = CorosyncConf::of(&lab.machines())
+        .unset("quorum")
+        .set("totem.crypto_cipher", "aes256")
+        .set("totem.crypto_hash", "sha256")
+        .set("totem.keyfile", lab.folder().join("key").display())
+        .set("system.state_dir", state.display())
+        .set("resources.watchdog_device", "off")
+        .set("logging.to_syslog", "no")
+        .set("logging.to_stderr", "no")
+        .set("logging.to_logfile", "yes")
+        .set("logging.logfile", state.join("log").display());
+    if let Some(token) = token {
+        // With the default coefficient a third node would add 650 ms to the token.
+        file = file.set("totem.token", token).set("totem.token_coefficient", 0);
     }
-    let state = state.display();
-    let _ = write!(
-        text,
-        "}}\nsystem {{\n  state_dir: {state}\n}}\nresources {{\n  watchdog_device: off\n}}\n\
-         logging {{\n  to_syslog: no\n  to_stderr: no\n  to_logfile: yes\n  logfile: {state}/log\n}}\n"
-    );
-    text
+    file.to_string()
 }

@@ -7,19 +7,12 @@ use crate::live::cluster::Setup;
 use crate::live::{Cluster, Failure, wait_for};
 use crate::scale::corosync;
 
-/// Gives a node private directories for Pacemaker, and adds the agents in `$0`.
-const PREPARE: &str = r#"chmod 1777 /dev/shm
-for place in /var/lib/pacemaker /var/log; do mount -t tmpfs -o mode=0755 tmpfs $place; done
-mount -t overlay -o "ro,lowerdir=$0:/usr/lib/ocf/resource.d" overlay /usr/lib/ocf/resource.d
-cd /var/lib/pacemaker
-install -d -m 750 -o hacluster -g haclient blackbox cib cores pengine /run/crm /var/log/pacemaker"#;
-
 pub(super) fn launch(cluster: &Cluster, setup: &Setup) -> Result<(), Failure> {
     // Without our CLI tools in front of it, the nodes' search path finds Pacemaker's.
     fs::remove_dir_all(cluster.folder().join("bin"))?;
     let agents = cluster.folder().join("resource.d");
     for node in cluster.alive() {
-        node.run(&["sh", "-ec", PREPARE, &agents.to_string_lossy()])?;
+        node.run(&["cp", "-R", &agents.to_string_lossy(), "/usr/lib/ocf"])?;
         corosync::launch(node, setup)?;
     }
     for node in cluster.alive() {

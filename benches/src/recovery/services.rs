@@ -46,8 +46,7 @@ note "$1=$status"
 exit $status
 "#;
 
-const PREPARE: &str = r#"chmod 1777 /dev/shm
-mkdir /run/web
+const PREPARE: &str = r#"mkdir /run/web
 cat >/run/web/nginx.conf <<END
 pid /run/web/pid;
 error_log /run/web/errors;

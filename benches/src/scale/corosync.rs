@@ -37,13 +37,16 @@ pub fn measure(setup: &Setup, delay: Duration) -> Result<(), Failure> {
 
 pub(crate) fn launch(node: &Node, setup: &Setup) -> Result<(), Failure> {
     // With real-time priority a ring that does not form would keep this program from ending it.
-    let text = format!(
-        "{}system {{\nstate_dir: /run\nsched_rr: no\npriority: -10\n}}\nresources {{\nwatchdog_device: off\n}}\n\
-         logging {{\nto_syslog: no\nto_stderr: no\nto_logfile: yes\nlogfile: {}\n}}\n",
-        configuration(setup.token, setup.nodes),
-        node.log().display()
-    );
-    fs::write(node.root().join("run/corosync.conf"), text)?;
+    let file = configuration(setup.token, setup.nodes)
+        .set("system.state_dir", "/run")
+        .set("system.sched_rr", "no")
+        .set("system.priority", -10)
+        .set("resources.watchdog_device", "off")
+        .set("logging.to_syslog", "no")
+        .set("logging.to_stderr", "no")
+        .set("logging.to_logfile", "yes")
+        .set("logging.logfile", node.log().display());
+    fs::write(node.root().join("run/corosync.conf"), file.to_string())?;
     let mut command = node.command("setsid");
     command.args(["-f", "corosync", "-f", "-c", "/run/corosync.conf"]);
     command.stdin(Stdio::null()).stdout(Stdio::null()).status()?;

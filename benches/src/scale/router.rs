@@ -6,7 +6,7 @@
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::os::fd::AsRawFd;
-use std::process::{Child, Command};
+use std::process::Child;
 use std::time::{Duration, Instant};
 
 use nix::libc;
@@ -35,7 +35,7 @@ impl Router {
     /// When the network cannot be set up.
     pub fn start(cluster: &Cluster, delay: Duration) -> Result<Router, Failure> {
         let script = format!(
-            "ip link set bridge address 02:00:0a:4e:00:fe; ip addr add {}/24 dev bridge
+            "ip link set br0 address 02:00:0a:4e:00:fe; ip addr add {}/24 dev br0
              cd /proc/sys/net/ipv4; echo 1 >ip_forward
              for key in conf/*/send_redirects conf/*/rp_filter; do echo 0 >$key; done",
             address(ROUTER)
@@ -47,12 +47,15 @@ impl Router {
         }
         let script = format!(
             "ip tuntap add delay mode tun; ip link set delay txqueuelen {QUEUE} up
-             ip route add default dev delay table 1; ip rule add iif bridge table 1 priority 100"
+             ip route add default dev delay table 1; ip rule add iif br0 table 1 priority 100"
         );
         in_switch(cluster, &script)?;
-        let delayer = Command::new("nsenter")
-            .args(["-t", &cluster.switch().pid(), "-n", "--"])
-            .args(["setpriv", "--pdeathsig", "KILL", "nice", "-n", "-20"])
+        let delayer = cluster
+            .switch()
+            .lab
+            .switch()
+            .command("setpriv")
+            .args(["--pdeathsig", "KILL", "nice", "-n", "-20"])
             .arg(std::env::current_exe()?)
             .args(["delay", &delay.as_micros().to_string()])
             .spawn()?;
@@ -76,7 +79,7 @@ impl Router {
     pub fn cut_off(cluster: &Cluster, rack: &[usize]) -> Result<(), Failure> {
         let mut rules = String::from("route add blackhole default table 2\n");
         for node in rack.iter().copied().map(address) {
-            rules += &format!("route add {node} dev bridge table 2\n");
+            rules += &format!("route add {node} dev br0 table 2\n");
         }
         for node in rack.iter().copied().map(address) {
             rules += &format!("rule add from {node} table 2 priority 10\n");
