@@ -198,16 +198,6 @@ fn all_installed_agents_have_metadata_that_is_read() {
     assert!(read > 50, "only {read} agents described themselves");
 }
 
-/// Writes a script by another process, so that no child of this one inherits it open for writing.
-fn install(directory: &Path, name: &str, text: &str) {
-    std::fs::create_dir_all(directory).unwrap();
-    let source = directory.join(format!(".{name}"));
-    std::fs::write(&source, text).unwrap();
-    let mut install = Command::new("install");
-    let installed = install.args(["-m", "755"]).arg(&source).arg(directory.join(name)).status();
-    assert!(installed.unwrap().success());
-}
-
 #[test]
 #[ignore = "needs Debian's resource agents and servers"]
 fn a_symbolic_link() {

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use cluster_lab::{Kind, Lab, Outcome};
 use lrm::driver::{AgentPaths, Driver, DriverConfig, Fencer};
 use lrm::executor::{
     CancelError, Event, EventKind, ExecuteError, OperationResult, Recipients, Unregistered,
@@ -28,6 +29,29 @@ pub struct Rig {
 /// Fails a test where this machine lacks what it needs.
 pub fn needs(what: &str, is_there: bool) {
     assert!(is_there, "needs {what}; see lrm/tests/install-agents.sh");
+}
+
+/// Runs the calling test again on a machine of its own. Returns true in that second run.
+pub fn is_on_machine(kind: Kind) -> bool {
+    if std::env::var_os("LAB_MACHINE").is_some() {
+        return true;
+    }
+    let lab = Lab::default();
+    let machine = lab.add("host", kind);
+    if kind == Kind::Systemd {
+        machine.wait_for_boot();
+    }
+    let mut again = machine.command(std::env::current_exe().unwrap());
+    again.args(["--exact", "--ignored", std::thread::current().name().unwrap()]);
+    let text = Outcome::of(&mut again).unwrap();
+    assert!(text.contains("1 passed"), "{text}");
+    false
+}
+
+/// Runs a script that must succeed, and returns its standard output.
+#[track_caller]
+pub fn shell(script: &str) -> String {
+    Outcome::of(std::process::Command::new("sh").args(["-ec", script])).unwrap()
 }
 
 /// Whether a program can be run.

@@ -155,8 +155,9 @@ fn a_start_waits_for_a_unit_that_is_still_on_its_way() {
     systemd.add("late.service", Script { started: "activating", ..Script::WELL });
     rig.register("r", "systemd:late");
     rig.run("r_start_0", &[]);
+    rig.until("the job is done", |_| systemd.state("late.service") == "activating");
     rig.expect_silence("r_start", ms(200));
-    systemd.add("late.service", Script::WELL);
+    systemd.add("late.service", Script { state: "active", ..Script::WELL });
     rig.expect("r_start_0", "OK/Done");
 }
 
@@ -185,7 +186,7 @@ fn a_probe_of_a_unit_in_transition_waits_for_its_end() {
         rig.expect("r_monitor_0", "OK/Done");
         systemd.set_state("web.service", "deactivating");
         let mut probe = request("r_monitor_0", &[]);
-        probe.timeout = ms(300);
+        probe.timeout = ms(3_000);
         rig.execute(probe).unwrap();
         let late = rig.expect("r_monitor_0", "Error occurred/Timed out");
         assert!(late.outcome.reason.unwrap().starts_with("Investigate reason for timeout"));

@@ -1,8 +1,8 @@
 //! Event-driven monitors. The monitors recur hourly, so every result after the first was caused by an event.
 
 use std::os::fd::AsRawFd;
-use std::process::Command;
 
+use cluster_lab::Kind;
 use lrm::driver::{AgentPaths, Driver, DriverConfig};
 use lrm::mio::unix::SourceFd;
 use lrm::mio::{Events, Interest, Poll, Token};
@@ -10,7 +10,7 @@ use lrm::outcome::OcfExit;
 use lrm::watch::SETTING;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
-use crate::rig::{Rig, SOON, id, is_alive, manifest, ms, needs};
+use crate::rig::{Rig, SOON, id, is_alive, is_on_machine, manifest, ms, needs, shell};
 
 pub const MONITOR: &str = "r_monitor_3600000";
 
@@ -142,30 +142,10 @@ fn a_daemon_without_a_pid_file_is_found_also_by_the_next_executor() {
     }
 }
 
-/// Runs the calling test again in new network and mount namespaces. Returns true in that second run.
-fn is_isolated() -> bool {
-    const MARK: &str = "LRM_TEST_ISOLATED";
-    if std::env::var_os(MARK).is_some() {
-        return true;
-    }
-    needs("root", rustix::process::geteuid().is_root());
-    let mut again = Command::new("unshare");
-    again.args(["--net", "--mount"]).arg(std::env::current_exe().unwrap()).env(MARK, "1");
-    again.args(["--exact", "--ignored", std::thread::current().name().unwrap()]);
-    let output = again.output().unwrap();
-    let text = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success() && text.contains("1 passed"), "{text}");
-    false
-}
-
-fn shell(script: &str) {
-    assert!(Command::new("sh").args(["-ec", script]).status().unwrap().success(), "{script}");
-}
-
 #[test]
 #[ignore = "needs root and Debian's resource agents"]
 fn an_address_is_watched_and_others_are_not() {
-    if !is_isolated() {
+    if !is_on_machine(Kind::Light) {
         return;
     }
     shell("ip link add v0 type veth peer name v1; ip link set v0 up; ip link set v1 up");
@@ -196,7 +176,7 @@ fn an_address_is_watched_and_others_are_not() {
 #[test]
 #[ignore = "needs root and Debian's resource agents"]
 fn a_mount_is_watched_from_an_outer_event_loop_and_others_are_not() {
-    if !is_isolated() {
+    if !is_on_machine(Kind::Light) {
         return;
     }
     let mut rig = crate::debian::rig(&["heartbeat/Filesystem"], &["mount", "modprobe"]);

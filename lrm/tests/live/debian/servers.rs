@@ -5,10 +5,11 @@ use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use cluster_lab::Kind;
 use rustix::process::{Signal, kill_process};
 
 use super::{crash, live, rig};
-use crate::rig::{Rig, is_alive};
+use crate::rig::{Rig, is_alive, is_on_machine};
 
 /// A port that is free now.
 fn free_port() -> u16 {
@@ -18,6 +19,9 @@ fn free_port() -> u16 {
 #[test]
 #[ignore = "needs Debian's resource agents and servers"]
 fn nginx_serves_while_it_runs() {
+    if !is_on_machine(Kind::Light) {
+        return;
+    }
     let needed = ["nginx", "curl", "pgrep"];
     let mut rig = rig(&["heartbeat/nginx"], &needed);
     let (dir, port) = (rig.dir(), free_port());
@@ -72,6 +76,9 @@ fn directory_of(rig: &Rig, user: &str, name: &str) -> PathBuf {
 #[test]
 #[ignore = "needs Debian's resource agents and servers"]
 fn redis_answers_while_it_runs() {
+    if !is_on_machine(Kind::Light) {
+        return;
+    }
     let needed = ["redis-server", "redis-cli"];
     let mut rig = rig(&["heartbeat/redis"], &needed);
     let data = directory_of(&rig, "redis", "redis").display().to_string();
@@ -114,6 +121,9 @@ fn postgresql() -> PathBuf {
 #[test]
 #[ignore = "needs Debian's resource agents and servers"]
 fn postgresql_answers_while_it_runs() {
+    if !is_on_machine(Kind::Light) {
+        return;
+    }
     let mut rig = rig(&["heartbeat/pgsql"], &["psql"]);
     let bin = postgresql();
     let base = directory_of(&rig, "postgres", "pg").display().to_string();
@@ -145,6 +155,9 @@ fn postgresql_answers_while_it_runs() {
 #[test]
 #[ignore = "needs Debian's resource agents and servers"]
 fn apache_serves_while_it_runs() {
+    if !is_on_machine(Kind::Light) {
+        return;
+    }
     let mut rig = rig(&["heartbeat/apache"], &["apache2", "curl"]);
     let (dir, port) = (directory_of(&rig, "www-data", "apache").display().to_string(), free_port());
     let modules = "/usr/lib/apache2/modules";
@@ -180,6 +193,9 @@ fn apache_serves_while_it_runs() {
 #[test]
 #[ignore = "needs Debian's resource agents and servers"]
 fn mariadb_answers_while_it_runs() {
+    if !is_on_machine(Kind::Light) {
+        return;
+    }
     let needed = ["mariadbd", "mariadb", "mariadb-install-db"];
     let mut rig = rig(&["heartbeat/mysql"], &needed);
     let dir = directory_of(&rig, "mysql", "db").display().to_string();
@@ -220,6 +236,9 @@ fn mariadb_answers_while_it_runs() {
 #[test]
 #[ignore = "needs Debian's resource agents and servers"]
 fn rsyncd_gives_files_while_it_runs() {
+    if !is_on_machine(Kind::Light) {
+        return;
+    }
     let mut rig = rig(&["heartbeat/rsyncd"], &["rsync"]);
     let (dir, port) = (rig.dir(), free_port());
     std::fs::write(format!("{dir}/file"), "kept").unwrap();
