@@ -138,7 +138,7 @@ fn one_member_refuses_a_reload_for_all_and_is_named() {
 #[ignore = "needs .ci/previous-release"]
 fn a_member_of_the_previous_release_follows_and_orders_reloads() {
     let previous =
-        Path::new(env!("CARGO_TARGET_TMPDIR")).join("../previous-release/debug/node-daemon");
+        Path::new(env!("CARGO_TARGET_TMPDIR")).join("../releases/3341f3f/debug/node-daemon");
     let bed = Bed::new();
     (1..=2).for_each(|n| bed.configure(n, 2, 1, ""));
     let _nodes = [bed.start(1), bed.start_binary(&previous, 2, &["--single-process"])];
