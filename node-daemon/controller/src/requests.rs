@@ -84,6 +84,7 @@ impl Clients {
                 if pass_on(cx, &from, token, node, &request) {
                     return;
                 }
+                resources.definitions.cleaned_up(cx, &cx.place_of(node), resource);
                 resources.delete_resource(cx, &cx.place_of(node), resource);
                 self.refresh.request(cx);
                 done(cx, from, token, Ok(()));
@@ -234,7 +235,7 @@ fn reprobe_everywhere(cx: &mut Context, resources: &mut Resources) {
     }
 }
 
-/// Makes the DC run the scheduler, which the removal of a history alone does not.
+/// Makes the DC run the scheduler, which the removal of a history does not always do.
 fn note_refresh(cx: &mut Context) {
     let set = cx.options.set.clone().unwrap_or_else(|| "cib-bootstrap-options".to_owned());
     let known = cx.options.written.iter().find(|(_, name, _)| name == "last-lrm-refresh");

@@ -26,7 +26,9 @@ use super::{pulse, sbd};
 use crate::logging;
 use crate::wiring::event_loop::EventLoop;
 use crate::wiring::ring::Wish;
-use crate::wiring::{Clock, Mail, Mailboxes, NodeSettings, attribute_snapshot, precedence, rooms};
+use crate::wiring::{
+    Clock, Mail, Mailboxes, NodeSettings, attribute_snapshot, definitions, precedence, rooms,
+};
 
 /// How often a subsystem is started again before the node gives up.
 const MAX_RESTARTS: u32 = 100;
@@ -183,6 +185,7 @@ fn start_servers(
 ) -> io::Result<()> {
     if family.attach_messaging()? {
         attribute_snapshot::discard(node);
+        definitions::discard(node);
     } else {
         let _ = std::fs::remove_file(socket::socket(&node.state));
         family.start(Room::Messaging)?;

@@ -19,7 +19,7 @@ use crate::logging;
 use crate::wiring::event_loop::EventLoop;
 use crate::wiring::ring::{RingLoop, Wish};
 use crate::wiring::{
-    Clock, Mailboxes, NodeSettings, Outbox, attribute_snapshot, precedence, rooms,
+    Clock, Mailboxes, NodeSettings, Outbox, attribute_snapshot, definitions, precedence, rooms,
 };
 
 /// Starts messaging and its socket in this process. What messaging cannot do itself it tells.
@@ -34,6 +34,7 @@ pub(super) fn start_ring(
         .map_err(|error| io::Error::other(error.to_string()))?
         .telling(tell);
     attribute_snapshot::discard(node);
+    definitions::discard(node);
     let mailboxes = Mailboxes::new(node.id);
     mailboxes.open_messaging(ring.mailbox());
     let (sender, own) = (news.clone(), mailboxes.clone());

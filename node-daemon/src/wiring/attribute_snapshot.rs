@@ -25,7 +25,7 @@ pub(super) fn manager(node: &NodeSettings) -> Attributes {
     let previous = fs::read(&path).ok().and_then(|bytes| Document::parse_bytes(&bytes).ok());
     let mut has_failed = false;
     Attributes::new(node.id, &node.name).with_snapshots(previous.as_ref(), move |snapshot| {
-        let result = write(&path, snapshot);
+        let result = write(&path, snapshot.root().to_xml_compact().as_bytes());
         if let Err(error) = &result
             && !has_failed
         {
@@ -41,21 +41,18 @@ pub(super) fn manager(node: &NodeSettings) -> Attributes {
 }
 
 /// Not synced: the file has to outlive a process, not the host.
-fn write(path: &Path, snapshot: &Document) -> io::Result<()> {
+pub(super) fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let new = path.with_extension("snapshot.new");
     let mut file =
         OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
-    file.write_all(snapshot.root().to_xml_compact().as_bytes())?;
+    file.write_all(bytes)?;
     fs::rename(new, path)
 }
 
-fn remove(path: &Path) {
+pub(super) fn remove(path: &Path) {
     if let Err(error) = fs::remove_file(path)
         && error.kind() != io::ErrorKind::NotFound
     {
-        log::error!(
-            "attributes: failed to remove {}: {error}; old values may come back",
-            path.display()
-        );
+        log::error!("failed to remove {}: {error}; old values may come back", path.display());
     }
 }

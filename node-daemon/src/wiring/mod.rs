@@ -8,6 +8,7 @@ mod absence;
 pub(crate) mod attribute_snapshot;
 mod claims_file;
 pub mod clock;
+pub(crate) mod definitions;
 mod disk;
 pub mod event_loop;
 pub(crate) mod memory;

@@ -29,7 +29,7 @@ use mio::{Interest, Registry, Token};
 use quorum::options::Section;
 
 use super::event_loop::{EventLoop, FIRST_TOKEN, Resident};
-use super::{Clock, Mail, NodeSettings, Outbox, attribute_snapshot, precedence};
+use super::{Clock, Mail, NodeSettings, Outbox, attribute_snapshot, definitions, precedence};
 
 impl Resident for CibManager {}
 impl Resident for Attributes {}
@@ -108,7 +108,7 @@ pub fn run(
             inside.run(me, clock, outbox, scheduler.warning_of(preflight::unsupported))
         }
         Room::Controller => {
-            let controller = Controller::new(me, name, seed);
+            let controller = definitions::restore(Controller::new(me, name, seed), node);
             let controller = controller.with_watchdog(node.watchdog.is_some());
             let controller = controller.with_cluster_name(node.cluster().cluster_name.clone());
             let start_state = variable("PCMK_node_start_state");

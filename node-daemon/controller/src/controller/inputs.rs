@@ -86,6 +86,18 @@ impl Controller {
             (Room::Controller, Extension::Reprobe { probe, may_run }) => {
                 self.resources.reprobe(&mut self.cx, from.node, probe, may_run, state);
             }
+            (Room::Controller, Extension::RemoteDefinition { node, resource, definition })
+                if from.node != self.cx.me && self.cx.remotes.host(&node) == Some(from.node) =>
+            {
+                self.resources.definitions.store(
+                    &ExecutorPlace::Remote(node),
+                    &resource,
+                    definition,
+                );
+            }
+            (Room::Controller, Extension::ProbeDeleted(resource)) => {
+                self.resources.probe_deleted(&mut self.cx, from.node, resource, state);
+            }
             _ => {}
         }
     }
@@ -149,7 +161,11 @@ impl Controller {
     }
 
     fn remote_told(&mut self, from: NodeId, node: &str, state: RemoteState) {
-        let Some(presence) = remote::told(&mut self.cx, from, node, state) else { return };
+        let presence = remote::told(&mut self.cx, from, node, state);
+        if self.cx.remotes.host(node) == Some(from) {
+            self.resources.definitions.connection_announced(&mut self.cx, node);
+        }
+        let Some(presence) = presence else { return };
         self.as_leader(|leader, cx| match presence {
             Presence::Came => leader.restart_transition(cx, "Pacemaker Remote node integrated"),
             Presence::Lost => leader.remote_lost(cx, node),

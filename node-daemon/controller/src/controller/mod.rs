@@ -20,7 +20,7 @@ use crate::leader::{Leader, Next};
 use crate::older_release::OlderNodes;
 use crate::options::Options;
 use crate::requests::Clients;
-use crate::resources::Resources;
+use crate::resources::{Definitions, Resources};
 use crate::role::{Pending, Role, Starting};
 use crate::state::State;
 
@@ -154,6 +154,19 @@ impl Controller {
     #[must_use]
     pub fn with_action_limit(mut self, limit: u32) -> Controller {
         self.cx.load.own_limit = limit;
+        self
+    }
+
+    /// Makes the agents and parameters of active resources survive a restart of the controller. `save` stores or
+    /// removes the named record, and must not block. `records` are those stored since the node started.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_definitions(
+        mut self,
+        records: &[Vec<u8>],
+        save: impl FnMut(&str, Option<&[u8]>) + Send + 'static,
+    ) -> Controller {
+        self.resources.definitions = Definitions::restored(records, Box::new(save));
         self
     }
 

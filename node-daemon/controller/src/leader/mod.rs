@@ -7,6 +7,7 @@ mod fencing;
 mod join;
 mod precautions;
 mod projection;
+mod redefined;
 mod refusals;
 mod results;
 mod routes;

@@ -199,6 +199,9 @@ impl Leader {
                 Some(number) => drop(self.confirm_action(number, false)),
                 None => self.restart_transition(cx, "Resource operation removal"),
             }
+        } else if last.starts_with("lrm_resource[") {
+            // The resource needs a probe. Priority 0 lets this transition complete first.
+            self.abort(cx, 0, CompletionAction::Restart, "Resource history removal");
         } else if last.starts_with("lrm[") || last == "lrm" || last.starts_with("node_state") {
             // What this controller removes itself, at a join or after fencing, it has planned for. Not so
             // the history of a Pacemaker Remote node that is connected again: it has to be probed first.

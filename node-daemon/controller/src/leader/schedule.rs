@@ -18,7 +18,7 @@ use quorum::election::FeatureSet;
 use super::precautions::{migration_targets, without_shutdown_of};
 use super::run::{Run, task};
 use super::stage::{InputFacts, Planning, Stage};
-use super::{Leader, Timer, projection, stale_history};
+use super::{Leader, Timer, projection, redefined, stale_history};
 use crate::context::{Call, Context};
 use crate::task::Task;
 
@@ -131,7 +131,9 @@ impl Leader {
         claim_feature_set(cx, &cib);
         self.deleted_history = stale_history::delete(cx, &mut cib);
         projection::apply(cx, &mut cib);
+        redefined::probe_deleted(cx, &cib);
         let input = InputFacts {
+            active_agents: redefined::active_agents(&cib),
             unseen: projection::unseen_nodes(cx),
             migration_targets: migration_targets(&cib),
             has_interrupted_migration: stale_history::has_interrupted_migration(&cib),
@@ -171,12 +173,18 @@ impl Leader {
                 self.want_calculation();
                 self.timers.arm(Timer::TransitionDelay, start_is_over);
             }
-            Ok(transition) => {
+            Ok(mut transition) => {
                 self.enter(cx, Stage::Executing);
-                let is_followed = input.has_interrupted_migration
+                let mut is_followed = input.has_interrupted_migration
                     && transition.synapses().iter().any(|step| {
                         step.action.resource.is_some() && task(&step.action) == Task::Stop
                     });
+                redefined::stop_with_recorded_agents(&mut transition, &input.active_agents);
+                if let Some(first) =
+                    redefined::without_unprobed_starts(&transition, &input.active_agents)
+                {
+                    (transition, is_followed) = (first, true);
+                }
                 let transition = without_shutdown_of(transition, &input.migration_targets);
                 crate::recorder::decided(cx, &transition, answer.input.as_deref());
                 self.load(cx, transition, answer.input, rules);

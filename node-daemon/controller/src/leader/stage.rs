@@ -141,4 +141,5 @@ pub(super) struct InputFacts {
     pub unseen: Vec<String>,
     pub migration_targets: Vec<String>,
     pub has_interrupted_migration: bool,
+    pub active_agents: super::redefined::ActiveAgents,
 }

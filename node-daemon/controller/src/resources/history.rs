@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use cib_model::Document;
 use cluster_mailbox::{Acceptance, AgentName, ExecutorPlace, NodeId};
 
+use super::definitions::Attempt;
+
 /// What marks history that is sent again with a confirmation of a join: failures in it were counted.
 pub(crate) const RESENT: &str = "build_active_RAs";
 
@@ -21,11 +23,7 @@ pub(crate) type Entry = Vec<(String, String)>;
 #[derive(Debug, Clone)]
 pub(crate) struct Known {
     pub agent: AgentName,
-    /// The parameters with which the resource was last started or found running; its stop uses them.
-    pub started_with: Option<BTreeMap<String, String>>,
-    /// The key and parameters of a pending operation. If it succeeds, they become the parameters that the resource was
-    /// started with.
-    pub asked_with: Option<(String, BTreeMap<String, String>)>,
+    pub attempt: Option<Attempt>,
     pub last: Option<Entry>,
     pub last_failure: Option<Entry>,
     pub recurring: BTreeMap<(String, u32), Entry>,
@@ -44,8 +42,7 @@ impl Known {
     pub fn new(agent: AgentName) -> Known {
         Known {
             agent,
-            started_with: None,
-            asked_with: None,
+            attempt: None,
             last: None,
             last_failure: None,
             recurring: BTreeMap::new(),
@@ -67,12 +64,12 @@ impl Known {
         self.last.take().or(self.last_failure.take()).is_some() || !recurring.is_empty()
     }
 
-    fn is_service(&self) -> bool {
+    pub fn is_service(&self) -> bool {
         !self.agent.is_fence_device() && !self.agent.is_connection()
     }
 
     /// Whether it is a service that was not last seen stopped.
-    fn was_active(&self) -> bool {
+    pub fn was_active(&self) -> bool {
         let is_stopped = |entry: &Entry| {
             let found = (get(entry, "operation"), get(entry, "rc-code"));
             matches!(found, (Some("stop"), Some("0")) | (Some("monitor"), Some("5" | "7")))

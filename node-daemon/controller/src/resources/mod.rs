@@ -3,6 +3,7 @@
 
 mod acknowledge;
 mod connection;
+mod definitions;
 pub(crate) mod history;
 mod orders;
 mod refusals;
@@ -13,12 +14,14 @@ use cluster_mailbox::SharedDocument;
 use crate::context::Context;
 use crate::status::resource_removal;
 
+pub(crate) use definitions::Definitions;
 use history::Places;
 
 /// What runs on this node, and on the Pacemaker Remote nodes to which it is connected.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Resources {
     places: Places,
+    pub definitions: Definitions,
 }
 
 /// What a node tells the DC that has let it in.

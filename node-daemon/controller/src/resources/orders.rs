@@ -16,6 +16,7 @@ use crate::task::Task;
 
 /// A transition does not wait for a repeated operation that is to begin later than this.
 const LONG_DELAY_MS: u64 = 5 * 60 * 1000;
+const DELETED_PROBE_TIMEOUT_MS: &str = "60000";
 
 impl Resources {
     /// Handles an action from the DC, to be executed on this node or on a Pacemaker Remote node whose connection this
@@ -46,8 +47,15 @@ impl Resources {
             action.transition_key
         );
         let place = cx.place_of(&action.on_node);
+        let known = self.places.known(&place, &resource);
+        let former =
+            known.filter(|it| it.has_history() && Some(&it.agent) != action.agent.as_ref());
         match Task::named(&action.operation) {
             Task::Cancel => self.cancel_recurring(cx, from, &place, &action, &resource),
+            // The deletion for one instance of an anonymous clone does not wait for the stops of the others.
+            Task::Delete if former.as_ref().is_some_and(|it| it.was_active()) => {
+                acknowledge::ok(cx, from, &action)
+            }
             Task::Delete => {
                 if cx.reaches(&place) {
                     self.delete_resource(cx, &place, &resource);
@@ -80,6 +88,11 @@ impl Resources {
                     "Controller cannot attempt actions at this time",
                 );
             }
+            // The scheduler does not delete the history of a failed resource when its agent changes.
+            Task::Start if former.is_some() => {
+                self.delete_resource(cx, &place, &resource);
+                acknowledge::refuse(cx, from, &action, "The new agent has to be probed first");
+            }
             _ => {
                 self.execute(cx, &place, &action, resource, terms);
                 let recurs = action.meta("CRM_meta_interval").is_some_and(|text| text != "0");
@@ -92,6 +105,34 @@ impl Resources {
         }
     }
 
+    /// Probes a resource that this node has started, but that has neither a history nor a configuration any more.
+    pub fn probe_deleted(
+        &mut self,
+        cx: &mut Context,
+        from: NodeId,
+        resource: String,
+        state: State,
+    ) {
+        let known = self.places.known(&ExecutorPlace::Here, &resource);
+        let is_due = known.is_some_and(|it| !it.has_history() && it.attempt.is_none());
+        let started = self.definitions.get(&ExecutorPlace::Here, &resource);
+        let Some(started) = started.filter(|_| is_due) else { return };
+        let mut attributes = (*started.parameters).clone();
+        let meta = [("CRM_meta_interval", "0"), ("CRM_meta_timeout", DELETED_PROBE_TIMEOUT_MS)];
+        attributes.extend(meta.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        let probe = ActionRequest {
+            operation: "monitor".to_owned(),
+            on_node: cx.name.clone(),
+            resource: Some((resource, None)),
+            agent: Some(started.agent.clone()),
+            attributes,
+            // No action of a transition has the number -1; 7 is "not running".
+            transition_key: format!("-1:0:7:{}", cx.uuid),
+            shutdown_lock: None,
+        };
+        self.invoked(cx, from, probe, None, state);
+    }
+
     fn execute(
         &mut self,
         cx: &mut Context,
@@ -101,10 +142,6 @@ impl Resources {
         terms: Option<Terms>,
     ) {
         let Some(agent) = action.agent.clone() else { return };
-        let known = self.places.of(place).entry(resource.clone());
-        let known = known.or_insert_with(|| Known::new(agent.clone()));
-        known.agent.clone_from(&agent);
-        known.lock = action.shutdown_lock;
         let millis =
             |name: &str| action.meta(name).and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
         let interval = u32::try_from(millis("CRM_meta_interval")).unwrap_or(u32::MAX);
@@ -112,18 +149,28 @@ impl Resources {
         let interval = if matches!(task, Task::Start | Task::Stop) { 0 } else { interval };
         let mut parameters = action.attributes.clone();
         parameters.remove("CRM_meta_op_target_rc");
-        if task == Task::Stop
-            && let Some(started) = &known.started_with
-        {
-            let meta = |name: &String| name.starts_with("CRM_meta_");
-            let own = parameters.into_iter().filter(|(name, _)| meta(name));
-            parameters =
-                started.iter().filter(|(name, _)| !meta(name)).map(own_pair).chain(own).collect();
+        let timeout = millis("CRM_meta_timeout");
+        let mut operation = Operation {
+            resource: resource.clone(),
+            agent,
+            action: name.to_owned(),
+            interval_ms: interval,
+            timeout_ms: if timeout == 0 { interval.into() } else { timeout },
+            start_delay_ms: millis("CRM_meta_start_delay"),
+            parameters: parameters.into(),
+            key: action.transition_key.clone(),
+        };
+        let attempt = self.definitions.apply(cx, place, &mut operation);
+        let agent = &operation.agent;
+        let known = self.places.of(place).entry(resource.clone());
+        let known = known.or_insert_with(|| Known::new(agent.clone()));
+        known.agent.clone_from(agent);
+        known.lock = action.shutdown_lock;
+        // A late result must not remove the definition of a newer start.
+        if attempt.is_some() || matches!(task, Task::Start | Task::MigrateFrom) {
+            known.attempt = attempt;
         }
         let once = interval == 0;
-        if once && matches!(task, Task::Start | Task::Reload | Task::Monitor) {
-            known.asked_with = Some((action.transition_key.clone(), parameters.clone()));
-        }
         let mut cancels = Vec::new();
         let hands_over = task == Task::MigrateTo && agent.is_connection();
         if once && !matches!(task, Task::Monitor | Task::Notify) && !hands_over {
@@ -137,17 +184,6 @@ impl Resources {
             let request = ExecutorRequest::Cancel { resource, action, interval_ms };
             cx.ask_executor(place, request);
         }
-        let timeout = millis("CRM_meta_timeout");
-        let operation = Operation {
-            resource,
-            agent,
-            action: name.to_owned(),
-            interval_ms: interval,
-            timeout_ms: if timeout == 0 { interval.into() } else { timeout },
-            start_delay_ms: millis("CRM_meta_start_delay"),
-            parameters: parameters.into(),
-            key: action.transition_key.clone(),
-        };
         let Some(terms) = terms else {
             return cx.ask_executor(place, ExecutorRequest::Execute(operation));
         };
@@ -168,6 +204,7 @@ impl Resources {
         if let (ExecutorPlace::Remote(_), Some(agent)) = (place, &action.agent) {
             // Another node may have begun it, when it had the connection.
             let known = self.places.of(place).entry(resource.to_owned());
+            let agent = self.definitions.get(place, resource).map_or(agent, |it| &it.agent);
             known.or_insert_with(|| Known::new(agent.clone()));
         }
         let Some(known) = self.places.known(place, resource) else {
@@ -190,6 +227,9 @@ impl Resources {
     /// Deletes the operation history of all resources on the local or remote node `place`, except connections to
     /// Pacemaker Remote nodes.
     pub fn delete_all_resources(&mut self, cx: &mut Context, place: &ExecutorPlace) {
+        for (resource, _) in self.definitions.at(place) {
+            self.definitions.cleaned_up(cx, place, &resource);
+        }
         let known = self.places.of(place).iter();
         let all: Vec<String> = known
             .filter(|(_, known)| !known.agent.is_connection())
@@ -230,8 +270,4 @@ impl Resources {
         );
         cx.change_history(delete_all(expression));
     }
-}
-
-fn own_pair((name, value): (&String, &String)) -> (String, String) {
-    (name.clone(), value.clone())
 }

@@ -6,7 +6,7 @@ use cluster_mailbox::{
 use lrm::outcome::{ExecStatus, OcfExit, exit_status_text};
 
 use super::acknowledge::acknowledgement;
-use super::history::{CANCELLED, DONE, Entry, Known, history_document, id_of};
+use super::history::{CANCELLED, DONE, Entry, INVALID, Known, history_document, id_of};
 use super::{Resources, acknowledge, delete_record};
 use crate::alerts;
 use crate::context::Context;
@@ -66,9 +66,16 @@ impl Resources {
         for (place, accepted) in under_way {
             self.places.begun(&place, accepted);
         }
+        // Listed without operations, so that the DC notices those that are no longer configured.
+        for (resource, started) in self.definitions.at(&ExecutorPlace::Here) {
+            let known = Known::new(started.agent);
+            if known.is_service() && !started.is_cleaned_up {
+                self.places.of(&ExecutorPlace::Here).entry(resource).or_insert(known);
+            }
+        }
     }
 
-    fn operation_ended(&mut self, cx: &mut Context, place: &ExecutorPlace, end: OperationEnd) {
+    fn operation_ended(&mut self, cx: &mut Context, place: &ExecutorPlace, mut end: OperationEnd) {
         let key = key_of(&end);
         if end.status == CANCELLED {
             if end.interval_ms > 0 {
@@ -94,6 +101,16 @@ impl Resources {
         let expected = lrm::history::expected_exit(&end.key);
         log_result(cx.name_at(place), &end, expected);
         alerts::resource(cx, place, &end, expected);
+        let known = self.places.known(place, &end.resource);
+        if let Some(attempt) = known.and_then(|it| it.attempt.take_if(|it| it.key == end.key)) {
+            // The executor normalises the name, which the scheduler would take for another agent.
+            end.agent.clone_from(&attempt.used.agent);
+            if self.definitions.completed(cx, place, attempt, &end) {
+                self.delete_resource(cx, place, &end.resource);
+                let void = OperationEnd { status: INVALID, exit: 1, entries: Vec::new(), ..end };
+                return acknowledge::end(cx, place, &void);
+            }
+        }
         let recordable =
             lrm::history::is_recordable(&end.action) && !end.deleted && !end.entries.is_empty();
         if recordable && matches!(place, ExecutorPlace::Remote(_)) {
@@ -128,12 +145,6 @@ impl Resources {
     fn remember(&mut self, place: &ExecutorPlace, end: &OperationEnd, key: &(String, u32)) {
         let Some(known) = self.places.known(place, &end.resource) else { return };
         known.pending.remove(key);
-        if known.asked_with.as_ref().is_some_and(|(asked, _)| *asked == end.key) {
-            let asked = known.asked_with.take();
-            if (end.status, end.exit) == (DONE, 0) || (end.status, end.exit) == (DONE, 8) {
-                known.started_with = asked.map(|(_, parameters)| parameters);
-            }
-        }
         let once = end.interval_ms == 0;
         if once && end.action != "monitor" {
             known.recurring.clear();

@@ -8,7 +8,7 @@ use cluster_tenure::Refusal;
 use serde::{Deserialize, Serialize};
 
 use super::tenure::{TenureEvent, TenureRequest, Terms};
-use super::{ActionRequest, Body, ExecutorPlace, Operation};
+use super::{ActionRequest, AgentName, Body, ExecutorPlace, HiddenValues, Operation};
 use crate::{NodeId, Room, decode, encode};
 
 const MARKER: &[u8] = b"\0EXT";
@@ -86,6 +86,31 @@ pub enum Extension {
     /// To and from the messaging subsystem: an encoded message of the `cluster-incident` crate about the cluster event
     /// log.
     Events(Vec<u8>),
+    /// From the host of a remote node's connection to all controllers: how a resource was started there.
+    RemoteDefinition {
+        /// The name of the remote node.
+        node: String,
+        /// The id of the resource.
+        resource: String,
+        /// `None` once the resource has stopped.
+        definition: Option<Definition>,
+    },
+    /// From the DC to a controller: probe this resource, which is no longer configured, if the node has started it.
+    ProbeDeleted(String),
+}
+
+/// The agent and parameters with which a resource was started or found running on a node.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Definition {
+    /// The resource agent.
+    pub agent: AgentName,
+    /// The instance attributes.
+    pub parameters: HiddenValues,
+    /// Whether an administrator has erased the resource's history since.
+    pub is_cleaned_up: bool,
+    /// Whether a stop has failed since.
+    pub has_failed_stop: bool,
 }
 
 impl From<Extension> for Body {

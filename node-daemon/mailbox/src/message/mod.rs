@@ -30,7 +30,7 @@ pub use controller::{
     is_connection,
 };
 pub use executor::{Acceptance, AlertRun, ExecutorEvent, ExecutorRequest, Operation, OperationEnd};
-pub use extension::Extension;
+pub use extension::{Definition, Extension};
 pub use fencer::{
     DeviceQuestion, FenceAnswer, FenceDevice, FenceRequest, FenceVerb, FencerEvent, FencerNotice,
     FencingRecord, FencingResult, FencingTask, LevelTarget,

@@ -89,12 +89,13 @@ impl VirtualExecutor {
             delay.before_ms *= 80;
         }
         let mut call = None;
-        if let Task::Resource { key, parameters, .. } = task {
+        if let Task::Resource { key, agent, parameters } = task {
             let begun = call.insert(Call {
                 node: self.node,
                 resource: key.resource.as_str().to_owned(),
                 action: key.action.as_str().to_owned(),
                 interval: key.interval.as_millis(),
+                definition: format!("{}({})", agent.kind(), parameters.get("state").unwrap_or("")),
                 target: parameters.get("CRM_meta_migrate_target").and_then(node_named),
             });
             reality.begin(now, begun);

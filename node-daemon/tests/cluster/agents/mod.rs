@@ -24,6 +24,7 @@ pub struct Deed {
     pub resource: String,
     pub action: String,
     pub interval: u32,
+    pub definition: String,
 }
 
 /// How long an agent runs before and after its action takes effect.
@@ -50,6 +51,10 @@ pub struct Reality {
     pub pending: BTreeSet<(NodeId, String, Role)>,
     /// The target of each migration in flight, by source and resource.
     pub migrations: BTreeMap<(NodeId, String), NodeId>,
+    /// The definition of the last start, for resources in `redefinable`.
+    pub started_by: BTreeMap<(NodeId, String), String>,
+    /// Resources for which each definition is another service, which the other definitions can neither see nor stop.
+    pub redefinable: BTreeSet<String>,
     /// Hosts that have power, with or without a cluster stack.
     pub powered: BTreeSet<NodeId>,
     /// Roles held by a node that lost power and has been neither fenced nor booted since.

@@ -23,6 +23,8 @@ pub struct Call {
     pub resource: String,
     pub action: String,
     pub interval: u32,
+    /// The agent and its parameter `state`, as in `Dummy(1)`.
+    pub definition: String,
     /// The target node of a migration.
     pub target: Option<NodeId>,
 }
@@ -75,9 +77,16 @@ impl Reality {
 
     /// The agent process starts.
     pub(super) fn begin(&mut self, at: Duration, call: &Call) {
-        let Call { node, resource, action, interval, target } = call.clone();
+        let Call { node, resource, action, interval, definition, target } = call.clone();
         self.check_call(at, call);
-        self.deeds.push(Deed { at, node, resource: resource.clone(), action, interval });
+        self.deeds.push(Deed {
+            at,
+            node,
+            resource: resource.clone(),
+            action,
+            interval,
+            definition,
+        });
         if let Some(role) = call.acquires() {
             self.check_exclusion(at, call, node, role);
             let is_possible = role == Role::Active || self.runs(node, &resource, Role::Active);
@@ -157,6 +166,18 @@ impl Reality {
     fn effect(&mut self, at: Duration, call: &Call) -> Option<i32> {
         let (node, resource) = (call.node, call.resource.as_str());
         let is_running = self.runs(node, resource, Role::Active);
+        if self.redefinable.contains(resource) {
+            let started_by = self.started_by.entry((node, resource.to_owned())).or_default();
+            match (is_running && *started_by != call.definition, call.action.as_str()) {
+                (false, "start") => started_by.clone_from(&call.definition),
+                (false, _) => {}
+                (true, "start") => {
+                    self.violations.push(format!("{at:?}: {call:?} while {started_by} runs"))
+                }
+                (true, "stop" | "notify") => return Some(SUCCESS),
+                (true, _) => return Some(NOT_RUNNING),
+            }
+        }
         let is_promoted = self.runs(node, resource, Role::Promoted);
         let may_fail = call.action == "start" || call.action == "monitor" && is_running;
         if may_fail && self.failing.remove(&(node, resource.to_owned())) {

@@ -19,6 +19,7 @@ mod on_fail;
 pub mod outdated;
 mod partition;
 mod prediction;
+mod redefinition;
 mod remote;
 mod start;
 mod subsystem;

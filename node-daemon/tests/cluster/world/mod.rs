@@ -167,6 +167,8 @@ pub struct World {
     disks: BTreeMap<NodeId, Arc<Mutex<Disk>>>,
     /// In memory, so lost with the power.
     stored_claims: BTreeMap<NodeId, Arc<Mutex<Vec<u8>>>>,
+    /// The records that each controller has saved since its node started.
+    definitions: BTreeMap<NodeId, Arc<Mutex<Records>>>,
     pub events: events::Records,
     queue: BTreeMap<(Duration, u64), Event>,
     sequence: u64,
@@ -251,6 +253,7 @@ impl World {
             remotes: BTreeMap::new(),
             lines: Arc::default(),
             stored_claims: BTreeMap::new(),
+            definitions: BTreeMap::new(),
             events: events::Records::new(seed),
             queue: BTreeMap::new(),
             sequence: 0,
@@ -291,6 +294,12 @@ impl World {
     /// The controller of a node, begun anew.
     pub(super) fn controller(&self, node: NodeId, seed: u64) -> Controller {
         let new = Controller::new(node, &name(node), seed).with_watchdog(self.watchdogs);
+        let saved = self.definitions.get(&node).cloned().unwrap_or_default();
+        let records: Vec<_> = saved.lock().unwrap().values().cloned().collect();
+        let new = new.with_definitions(&records, move |name, record| match record {
+            Some(record) => _ = saved.lock().unwrap().insert(name.to_owned(), record.to_vec()),
+            None => _ = saved.lock().unwrap().remove(name),
+        });
         let release = self.releases.get(&node).copied().unwrap_or(FEATURE_SET);
         new.with_summaries_above(self.large_above).of_release(release).unwrap()
     }
@@ -392,6 +401,7 @@ impl World {
         let local = VirtualExecutor::new(node, self.reality.clone());
         let links = Box::new(VirtualLinks::new(node, self.lines.clone()));
         let attribute_snapshot = Arc::default();
+        self.definitions.insert(node, Arc::default());
         let sim = SimNode {
             ring,
             numbers,
@@ -638,6 +648,8 @@ fn attributes(node: NodeId, snapshot: &Arc<Mutex<Option<Document>>>) -> Attribut
     let save = move |new: &Document| *snapshot.lock().unwrap() = Some(new.clone());
     Attributes::new(node, &name(node)).with_snapshots(previous.as_ref(), save)
 }
+
+type Records = BTreeMap<String, Vec<u8>>;
 
 /// What ends with a subsystem.
 fn with(room: Room) -> &'static [Room] {

@@ -1,0 +1,40 @@
+//! The files from which a restarted controller recovers the definitions of active resources, one for each.
+
+use std::fs;
+use std::path::PathBuf;
+
+use cluster_controller::Controller;
+use cluster_transport::make_private;
+
+use super::attribute_snapshot::{remove, write};
+use super::{NodeSettings, rooms};
+
+fn directory(node: &NodeSettings) -> PathBuf {
+    rooms::fleeting(&node.state, &node.ipc).join("definitions")
+}
+
+fn files(node: &NodeSettings) -> impl Iterator<Item = PathBuf> {
+    fs::read_dir(directory(node)).into_iter().flatten().flatten().map(|entry| entry.path())
+}
+
+/// While the node was out of the cluster, others may have taken over its resources.
+pub(crate) fn discard(node: &NodeSettings) {
+    files(node).for_each(|path| remove(&path));
+}
+
+pub(super) fn restore(controller: Controller, node: &NodeSettings) -> Controller {
+    let complete = files(node).filter(|path| path.extension().is_some_and(|it| it == "v1"));
+    let records: Vec<_> = complete.filter_map(|path| fs::read(path).ok()).collect();
+    let directory = directory(node);
+    controller.with_definitions(&records, move |name, record| {
+        let path = directory.join(format!("{}.v1", name.replace('/', "%")));
+        let Some(record) = record else { return remove(&path) };
+        if let Err(error) = make_private(&directory).and_then(|()| write(&path, record)) {
+            log::warn!(
+                "controller: failed to write {}: {error}; a restarted controller will stop the resource with its configured parameters",
+                path.display()
+            );
+            remove(&path);
+        }
+    })
+}
