@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::controller::Request;
+use crate::controller::{Controller, Request};
 use crate::fencer::element;
 use crate::history::{FailureAttribute, History, failure_attributes, histories};
 use crate::status::without_number;
@@ -72,9 +72,10 @@ impl Cleanup {
         let covered: Vec<_> =
             histories(before.cib()).filter(|h| covers(h.resource, h.node)).collect();
         let erased: Vec<_> = covered.iter().copied().filter(|h| self.erases(*h)).collect();
-        // Histories go first. A reset lets the resource start, and erasing the history of that start
-        // would leave its failure counted but not listed.
-        self.erase(cluster, &before, node, &erased)?;
+        let mut pause = SchedulerPause::begin(cluster)?;
+        // Histories go first, for a DC that does not pause. A reset lets the resource start, and erasing
+        // the history of that start would leave its failure counted but not listed.
+        self.erase(&mut pause.0, &before, node, &erased)?;
         waiter.eventually("the CIB to show the erased history", |now| are_erased(&erased, now))?;
 
         let between = waiter.status().clone();
@@ -149,12 +150,11 @@ impl Cleanup {
 
     fn erase(
         &self,
-        cluster: &Cluster,
+        controller: &mut Controller,
         status: &Status,
         node: Option<&str>,
         histories: &[History<'_>],
     ) -> Result<()> {
-        let mut controller = cluster.connect_controller()?;
         if self.is_reprobe() {
             let payload = element("data_for_probe_again", node.map(|n| ("on_node", n)).as_slice());
             let request =
@@ -163,13 +163,38 @@ impl Cleanup {
             return Ok(());
         }
         for history in histories {
-            match history.request(&mut controller, "lrm_delete") {
+            match history.request(controller, "lrm_delete") {
                 Err(error)
                     if error.kind() == ErrorKind::Rejected && !is_online(status, history.node) => {}
                 other => other?,
             }
         }
         Ok(())
+    }
+}
+
+/// While this exists, the DC does not run the scheduler, which therefore sees all of a cleanup or none of it.
+struct SchedulerPause(Controller);
+
+impl SchedulerPause {
+    fn begin(cluster: &Cluster) -> Result<SchedulerPause> {
+        let mut pause = SchedulerPause(cluster.connect_controller()?);
+        pause.announce("begin")?;
+        Ok(pause)
+    }
+
+    /// Uses a ping, because controllers that do not know the attribute answer that too.
+    fn announce(&mut self, phase: &str) -> Result<()> {
+        let attributes = &[("understudy_cleanup", phase)];
+        self.0.ask("ping", &Request { system: "crmd", attributes, ..Request::default() })?;
+        Ok(())
+    }
+}
+
+impl Drop for SchedulerPause {
+    fn drop(&mut self) {
+        // On failure the pause times out.
+        let _ = self.announce("end");
     }
 }
 

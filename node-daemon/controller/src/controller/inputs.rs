@@ -95,6 +95,13 @@ impl Controller {
                     definition,
                 );
             }
+            (Room::Clients, cleanup @ Extension::Cleanup { .. }) => {
+                // To all, so that the ring orders it with the CIB updates of the cleanup.
+                self.cx.out.all(Room::Controller, cleanup);
+            }
+            (Room::Controller, Extension::Cleanup { session, is_complete }) => {
+                self.as_leader(|leader, cx| leader.cleanup(cx, (from.node, session), is_complete));
+            }
             (Room::Controller, Extension::ProbeDeleted(resource)) => {
                 self.resources.probe_deleted(&mut self.cx, from.node, resource, state);
             }

@@ -20,11 +20,12 @@ mod trial;
 
 pub(crate) use results::{node_name, quoted};
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ::fencing::clock::Timers;
-use cluster_mailbox::{CibOperation, Ending, Interest};
+use cluster_mailbox::{CibOperation, Ending, Interest, NodeId};
 use policy_engine::StartRules;
 
 use crate::context::Context;
@@ -74,6 +75,8 @@ enum Timer {
     Recovery,
     /// A change on trial may have reached its deadline.
     Trial,
+    /// A client is cleaning up.
+    Cleanup,
 }
 
 /// What a controller has while it leads.
@@ -86,6 +89,8 @@ pub(crate) struct Leader {
     /// The rules for claims, with the `admin_epoch` and `epoch` of the configuration that they come from.
     rules: Option<([i64; 2], Arc<StartRules>)>,
     refusals: Refusals,
+    /// The clients, by node and session, for which [`Timer::Cleanup`] was last armed.
+    cleanups: BTreeSet<(NodeId, u64)>,
     /// Paths of the stale history that the last transition was scheduled without.
     deleted_history: Vec<String>,
     timers: Timers<Timer>,
@@ -117,6 +122,7 @@ impl Leader {
             run: previous.and_then(|leader| leader.run),
             rules: None,
             refusals: Refusals::default(),
+            cleanups: BTreeSet::new(),
             deleted_history: Vec::new(),
             timers: Timers::default(),
             patience: None,
@@ -190,7 +196,14 @@ impl Leader {
             Some(Timer::TransitionDelay) => self.want_calculation(),
             Some(Timer::Recovery) => self.recover_from_refusals(cx),
             Some(Timer::Trial) => self.trial_timed_out(cx),
-            Some(Timer::Pace | Timer::Count | Timer::Written | Timer::Unheard | Timer::Pass) => {}
+            Some(
+                Timer::Pace
+                | Timer::Count
+                | Timer::Written
+                | Timer::Unheard
+                | Timer::Pass
+                | Timer::Cleanup,
+            ) => {}
             None => {
                 if let Some(number) = self.run.as_mut().and_then(|run| run.deadlines.pop_due(now)) {
                     self.action_lost(cx, number);

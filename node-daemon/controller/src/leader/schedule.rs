@@ -8,8 +8,8 @@ use cib_model::nvpair::BOOTSTRAP_OPTIONS;
 use cib_model::{DateTime, Document, Version};
 use cluster_mailbox::recent::{Recent, WRITTEN_WITHIN};
 use cluster_mailbox::{
-    AttributesAnswer, CibOperation, CibUpdate, PACEMAKER, Room, ScheduleAnswer, ScheduleRequest,
-    Scope, SharedDocument, SharedTransition, recent,
+    AttributesAnswer, CibOperation, CibUpdate, NodeId, PACEMAKER, Room, ScheduleAnswer,
+    ScheduleRequest, Scope, SharedDocument, SharedTransition, recent,
 };
 use policy_engine::transition::Transition;
 use policy_engine::{StartRules, start_rules};
@@ -33,6 +33,8 @@ const PACE: Duration = Duration::from_millis(20);
 pub(super) const TOLD_WITHIN: Duration = Duration::from_millis(100);
 /// So many may be made without a pause.
 const BURST: u32 = 6;
+/// How long cleanups may delay the scheduler, since a client may hang or die.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The lowest feature set that a node has told of its command lines.
 fn understood_by_all(cib: &Document) -> Option<&str> {
@@ -60,11 +62,29 @@ impl Leader {
         !matches!(std::mem::replace(planning, Planning::Waiting), Planning::Waiting)
     }
 
+    /// Pauses scheduling during a cleanup. With the history erased but the fail count still set, the scheduler would
+    /// start the resource on another node.
+    pub fn cleanup(&mut self, cx: &Context, client: (NodeId, u64), is_complete: bool) {
+        if is_complete {
+            if self.cleanups.remove(&client) && self.cleanups.is_empty() {
+                self.timers.cancel(&Timer::Cleanup);
+            }
+            return;
+        }
+        if !self.timers.is_armed(&Timer::Cleanup) {
+            self.cleanups.clear();
+            self.timers.arm(Timer::Cleanup, cx.now.elapsed + CLEANUP_TIMEOUT);
+        }
+        self.cleanups.insert(client);
+        self.wanted |= self.call_off_calculation();
+    }
+
     /// Begins a calculation if one is wanted, nothing of ours is under way and the ring is settled.
     pub(super) fn calculate_if_wanted(&mut self, cx: &mut Context) {
         let may = cx.is_ring_settled() && self.stage.is_joined() && self.join.has_cib;
         let busy = cx.calls.any_awaited() || self.run.as_ref().is_some_and(|run| !run.is_over());
-        let pauses = [Timer::TransitionDelay, Timer::Count, Timer::Pace, Timer::Written];
+        let pauses =
+            [Timer::TransitionDelay, Timer::Count, Timer::Pace, Timer::Written, Timer::Cleanup];
         if !self.wanted || !may || busy || pauses.iter().any(|pause| self.timers.is_armed(pause)) {
             return;
         }

@@ -248,6 +248,8 @@ impl Leader {
 
     /// Handles a member that left, cleanly or not.
     pub fn member_lost(&mut self, cx: &mut Context, node: NodeId) {
+        // A cleanup may be waiting for that node, and must not delay its fencing.
+        self.timers.cancel(&Timer::Cleanup);
         let xml_id = node.to_string();
         let name = cx.peers.name(node).to_owned();
         match self.run.as_ref().and_then(|run| run.takes_down(&xml_id)) {

@@ -97,6 +97,14 @@ pub enum Extension {
     },
     /// From the DC to a controller: probe this resource, which is no longer configured, if the node has started it.
     ProbeDeleted(String),
+    /// From a client to its controller, and from there to the DC: a cleanup begins or is complete. The DC does not
+    /// run the scheduler in between.
+    Cleanup {
+        /// Identifies the client on its node.
+        session: u64,
+        /// Whether the CIB shows all effects of the cleanup.
+        is_complete: bool,
+    },
 }
 
 /// The agent and parameters with which a resource was started or found running on a node.

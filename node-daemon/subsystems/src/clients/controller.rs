@@ -4,7 +4,7 @@ use cib_model::{Document, Element};
 use cluster_ipc::parts::Message;
 use cluster_mailbox::{
     AgentName, CibAnswer, CibOperation, CibRequest, CibUpdate, ControllerAnswer, ControllerRequest,
-    NodeId, Now, Outputs, PeerListing, Room, Scope,
+    Extension, NodeId, Now, Outputs, PeerListing, Room, Scope,
 };
 
 use super::envelope::{Answerer, Request};
@@ -43,7 +43,7 @@ impl Clients {
         if request.task == "hello" {
             return self.hello(id, document);
         }
-        let Some(session) = self.sessions.get(&id) else { return };
+        let Some(session) = self.sessions.get_mut(&id) else { return };
         if session.client.is_none() && request.task != "rm_node_cache" {
             log::warn!(
                 "ipc: crmd: process {} sent a request before its hello message; disconnecting it",
@@ -59,6 +59,14 @@ impl Clients {
                 request.task
             );
             return self.close(id);
+        }
+        if let Some(phase) = document.root().attribute("understudy_cleanup") {
+            let is_complete = phase != "begin";
+            session.is_cleaning_up = !is_complete;
+            // Other users may pause the scheduler only once the ACLs have let them erase a history.
+            if is_complete || session.access.privileged {
+                out.here(Room::Controller, Extension::Cleanup { session: id.0, is_complete });
+            }
         }
         self.controller_request(
             id,
@@ -168,7 +176,13 @@ impl Clients {
         let subject = call.subject.clone();
         pending.kind = Kind::Controller(call);
         match (&answer.result, subject) {
-            (Ok(_), Some(subject)) => out.here(Room::Controller, clean_up(token, &subject)),
+            (Ok(_), Some(subject)) => {
+                if self.sessions.get(&pending.session).is_some_and(|it| it.is_cleaning_up) {
+                    let session = pending.session.0;
+                    out.here(Room::Controller, Extension::Cleanup { session, is_complete: false });
+                }
+                out.here(Room::Controller, clean_up(token, &subject));
+            }
             (Err(error), _) => {
                 let result = Err(error.to_string());
                 self.controller_answer(now, ControllerAnswer::Done { token, result });
@@ -326,6 +340,29 @@ mod tests {
         let message = Message { id: 1, flags: 0, layout: Layout::New, text: text.to_owned() };
         clients.received(Now::default(), id, message, &mut out);
         out
+    }
+
+    #[test]
+    fn only_a_user_who_may_clean_up_pauses_the_scheduler() {
+        let begin = "<create_request crm_task='ping' crm_sys_to='crmd' reference='3' understudy_cleanup='begin'/>";
+        let pauses = |out: Outputs| {
+            let first = out.envelopes.front().and_then(|(_, body)| body.extension());
+            matches!(first, Some(Extension::Cleanup { is_complete: false, .. }))
+        };
+        for (privileged, allowed) in [(true, true), (false, true), (false, false)] {
+            let mut clients = Clients::new(NodeId::new(1).unwrap(), "n1", |_| Vec::new());
+            let access = Access { pid: 7, user: "anna".to_owned(), privileged };
+            let id = clients.connected(Endpoint::Controller, access, 1 << 16);
+            say(&mut clients, id, HELLO);
+            assert_eq!(pauses(say(&mut clients, id, begin)), privileged);
+            if !privileged {
+                let (token, mut out) = (clients.next_token, Outputs::default());
+                say(&mut clients, id, DELETE);
+                let result = if allowed { Ok(None) } else { Err(CibError::Denied) };
+                assert!(clients.permission(Now::default(), &CibAnswer { token, result }, &mut out));
+                assert_eq!(pauses(out), allowed);
+            }
+        }
     }
 
     #[test]

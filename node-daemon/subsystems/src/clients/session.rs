@@ -38,6 +38,8 @@ pub(super) struct Session {
     pub subscriber: Option<Subscriber>,
     /// The fencing notifications to which the client subscribed.
     pub fencing: BTreeSet<News>,
+    /// Whether the client has announced a cleanup, and will report its end.
+    pub is_cleaning_up: bool,
 }
 
 impl Session {
@@ -56,6 +58,7 @@ impl Session {
             pending: 0,
             subscriber: None,
             fencing: BTreeSet::new(),
+            is_cleaning_up: false,
         }
     }
 

@@ -3,6 +3,7 @@
 
 mod change;
 mod claims;
+mod cleanup;
 mod clock;
 mod disk;
 mod double_start;
