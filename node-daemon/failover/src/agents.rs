@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
@@ -15,16 +16,17 @@ use fencing::fencer::FenceOrder;
 use fencing::name::{DeviceId, NodeName};
 use fencing::process::{ProcessDriver, SECRETS_DIRECTORY, SecretStore};
 use fencing::{Fencer, Input, Request, Response, Standalone};
+use lrm::agent::AgentSpec;
 use lrm::driver::{Driver, DriverConfig};
-use lrm::executor::{EventKind, FenceAction, FenceRequest, RunEnd, RunId};
-use lrm::operation::{ClientId, OpKey};
+use lrm::executor::{EventKind, FenceAction, FenceRequest, OperationResult, RunEnd, RunId};
+use lrm::operation::{ClientId, OpKey, Parameters, ResourceId};
 use lrm::outcome::{ExecStatus, OcfExit, Outcome};
 use mio::unix::SourceFd;
 use mio::{Events, Interest, Poll, Token};
 use policy_engine::transition::FenceTask;
 
 use crate::order::Work;
-use crate::report::Ending;
+use crate::report::{Ending, is_ignored};
 use crate::workers::{Answer, PROVIDER, Workers};
 use crate::{DurableCib, Error, Order, Report, Resource, SharedCib, configuration};
 
@@ -43,6 +45,8 @@ pub struct Agents {
     callers: BTreeMap<u32, Caller>,
     last_call: u32,
     recurring: BTreeSet<OpKey>,
+    /// The agent and parameters with which each resource was started or found running.
+    started: BTreeMap<ResourceId, (Arc<AgentSpec>, Arc<Parameters>)>,
     endings: VecDeque<Ending>,
 }
 
@@ -111,6 +115,7 @@ impl Agents {
             callers,
             last_call: 0,
             recurring,
+            started: BTreeMap::new(),
             endings,
         };
         agents.configure(cib)?;
@@ -157,7 +162,19 @@ impl Agents {
     pub fn begin(&mut self, order: Order) -> Result<(), Error> {
         let Order { key, work, .. } = order;
         match work {
-            Work::Run { resource, request, .. } => {
+            Work::Run { mut resource, mut request, .. } => {
+                if let Some((agent, parameters)) = self.started.get(&resource.id)
+                    && (request.action.is("stop")
+                        || *agent != resource.agent && !request.action.is("start"))
+                {
+                    let is_meta = |(name, _): &(&str, &str)| name.starts_with("CRM_meta_");
+                    let former = parameters.iter().filter(|pair| !is_meta(pair));
+                    let merged = Parameters::from_pairs(
+                        former.chain(request.parameters.iter().filter(is_meta)),
+                    );
+                    request.parameters = merged.map_or_else(|_| parameters.clone(), Arc::new);
+                    resource.agent = agent.clone();
+                }
                 if request.interval.recurs() {
                     self.cancel(|running| *running == request.key());
                     self.recurring.insert(request.key());
@@ -183,6 +200,7 @@ impl Agents {
             }
             Work::DeleteHistory(resource) => {
                 self.cancel(|running| running.resource == resource);
+                self.executor.unregister(&resource);
                 self.endings.push_back(Ending::Done { key });
             }
             Work::ClearFailures(_) => self.endings.push_back(Ending::Done { key }),
@@ -264,12 +282,29 @@ impl Agents {
                 // A monitor can be cancelled before its first run, while its order is open.
                 self.endings.push_back(Ending::Done { key: result.user_data.to_string() });
             } else {
+                self.track_definition(&result);
                 // The history does not keep it, and it may be longer than a change.
                 result.output = None;
                 self.endings.push_back(Ending::Ran(result));
             }
         }
         Ok(())
+    }
+
+    fn track_definition(&mut self, result: &OperationResult) {
+        use OcfExit::{InvalidParameter, NotInstalled, NotRunning, Ok, Promoted};
+        match (result.action.as_str(), result.outcome.exit.healthy()) {
+            _ if result.interval.recurs() => {}
+            ("start" | "migrate_from", _) | ("monitor", Ok | Promoted) => {
+                let definition = (result.agent.clone(), result.parameters.clone());
+                self.started.insert(result.resource.clone(), definition);
+            }
+            ("stop", exit) if exit != Ok && !is_ignored(result) => {}
+            ("stop", _) | ("monitor", NotRunning | NotInstalled | InvalidParameter) => {
+                self.started.remove(&result.resource);
+            }
+            _ => {}
+        }
     }
 
     fn hear_fencer(&mut self) {

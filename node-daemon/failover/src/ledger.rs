@@ -123,6 +123,11 @@ impl Ledger {
         }
     }
 
+    /// Whether the node may be running the resource.
+    pub fn holds(&self, node: u32, resource: &str) -> bool {
+        self.tenures.claims().any(|(by, claim)| *by == holder(node) && claim.resource == resource)
+    }
+
     /// Whether actions of the transition identified by `basis` are accepted: it must be the transition in progress, or
     /// be calculated from the current version of the state.
     pub fn accepts(&self, basis: Basis) -> bool {

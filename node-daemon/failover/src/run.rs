@@ -1,6 +1,6 @@
 //! The leader's current transition, and which of its actions are ready. No I/O.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,6 +28,8 @@ pub(crate) struct Run {
     executor: TransitionExecutor,
     /// Ids of the actions under way, by transition key.
     awaited: BTreeMap<String, u32>,
+    /// Resources whose history this transition has deleted, as it does when their agent changes.
+    deleted: BTreeSet<ResourceId>,
     /// Read for the first order that needs a claim.
     rules: Option<StartRules>,
 }
@@ -39,7 +41,7 @@ impl Run {
         executor.set_batch_limit(
             limit.filter(|limit| (1..MOST_ORDERS).contains(limit)).unwrap_or(MOST_ORDERS),
         );
-        Run { basis, executor, awaited: BTreeMap::new(), rules: None }
+        Run { basis, executor, awaited: BTreeMap::new(), deleted: BTreeSet::new(), rules: None }
     }
 
     /// Whether the transition has no action left to issue or to wait for, as of the last [`Run::advance`].
@@ -68,6 +70,7 @@ impl Run {
             ),
             failed_start_bans: option("failed-start-offset") != "1",
             awaited: &mut self.awaited,
+            deleted: &mut self.deleted,
             orders: Vec::new(),
         };
         while self.executor.pass(&mut steps) == Progress::Active {}
@@ -88,6 +91,7 @@ struct Steps<'s> {
     fencing_timeout: Duration,
     failed_start_bans: bool,
     awaited: &'s mut BTreeMap<String, u32>,
+    deleted: &'s mut BTreeSet<ResourceId>,
     orders: Vec<Order>,
 }
 
@@ -98,6 +102,21 @@ impl Driver for Steps<'_> {
         }
         match self.order(action) {
             Ok(order) => {
+                match &order.work {
+                    // The deletion for one instance of an anonymous clone does not wait for the stops of the others.
+                    Work::DeleteHistory(id) if self.ledger.holds(order.node, id.as_str()) => {
+                        return Outcome::Confirmed;
+                    }
+                    Work::DeleteHistory(id) => _ = self.deleted.insert(id.clone()),
+                    // Left to the next transition, which probes first.
+                    Work::Run { request, .. }
+                        if request.action.is("start")
+                            && self.deleted.contains(&request.resource) =>
+                    {
+                        return Outcome::Started;
+                    }
+                    _ => {}
+                }
                 self.awaited.insert(order.key.clone(), action.head.id);
                 self.orders.push(order);
                 Outcome::Started

@@ -246,6 +246,22 @@ fn a_dead_resource_is_restarted_and_its_failure_can_be_cleaned_up() {
 }
 
 #[test]
+fn a_resource_is_stopped_by_the_agent_that_started_it() {
+    let (mut hosts, other) = (Hosts::running(1, PLAIN), Active::default());
+    let active = other.clone();
+    hosts.daemons.get_mut(&1).unwrap().register("Other", move || Test(active.clone()));
+    hosts.place("r", Activity::Running, 0);
+    let changed = hosts.document(&PLAIN.replace("Test", "Other"));
+    let pending = hosts.cib(1).configure(changed).unwrap();
+    hosts.wait(pending).unwrap();
+    hosts
+        .until(|_| other.lock().unwrap().values().any(|it| *it == Activity::Running).then_some(()));
+    assert_eq!(hosts.nodes_with("r", Activity::Stopped), [1]);
+    let orders = &hosts.log[hosts.position("stop r").unwrap()..];
+    assert_eq!(orders[..4], ["stop r", "forget r", "monitor r", "start r"]);
+}
+
+#[test]
 fn unsafe_and_stale_changes_are_refused() {
     let mut hosts = Hosts::running(2, PLAIN);
     hosts.place("r", Activity::Running, 0);
