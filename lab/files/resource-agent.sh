@@ -1,5 +1,5 @@
 #!/bin/bash
-# The mock resource agents. src/agents.rs describes them, and src/journal.rs the records that they write.
+# The mock resource agents. docs/design/lab.md describes them, and src/journal.rs the records that they write.
 shopt -s nullglob
 lab='@LAB@' node=${LAB_MACHINE:-$HOSTNAME} agent=${0##*/} action=$1
 
@@ -32,10 +32,11 @@ finish() {
 }
 event() { echo "${EPOCHREALTIME/[.,]/}000 ${2:-$node} $service $1 $pid" >>"$lab/events"; }
 
-# Whether a fault of this kind applies; sets `value`.
+# Whether a fault of this kind applies; sets `file` and `value`.
 fault() {
-    local file=$lab/faults/$1.$resource.$action
-    { read -r value <"$file@$node" || read -r value <"$file"; } 2>/dev/null
+    file=$lab/faults/$1.$resource.$action
+    [ ! -e "$file@$node" ] || file+=@$node
+    { read -r value <"$file"; } 2>/dev/null
 }
 pause_while() {
     while fault "$1"; do
@@ -68,7 +69,7 @@ if fault slow; then
     : >"$lab/delayed/$resource.$action"
     sleep "$value"
 fi
-if fault exit; then
+if fault exit || { fault once && rm "$file"; }; then
     event "failed-$action"
     finish "$value"
 fi

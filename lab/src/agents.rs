@@ -1,15 +1,4 @@
-//! The mock resource agents, `ocf:lab:*`.
-//!
-//! | agent | its service |
-//! |---|---|
-//! | `Service` | a process, `sleep 100000`. In a promotable clone it sets the score 5, or 10 while promoted |
-//! | `App`, `Vm` | only a state file. It moves during `migrate_to`, as a VM does |
-//!
-//! An agent sees only the services that it has started. A service is named by the parameter `service`, or else by
-//! the resource. The parameters `port` and the reloadable `level` have no effect.
-//!
-//! An *overlap* is a start while any agent has a service of that name that was neither stopped nor powered off (in an
-//! anonymous clone: on the same node), or a promotion beyond `promoted-max`.
+//! The mock resource agents, `ocf:lab:*`, which `docs/design/lab.md` describes.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -23,6 +12,8 @@ use crate::{Call, Event, Machine, now};
 pub enum Fault {
     /// The action exits with this status, without effect.
     Exit(u8),
+    /// The same, for the next call only.
+    ExitOnce(u8),
     /// The action sleeps before it takes effect.
     Slow(Duration),
     /// The action does not take effect until the fault is cleared.
@@ -63,6 +54,7 @@ impl Agents {
     pub fn inject(&self, operation: &str, fault: Fault) {
         let (kind, value) = match fault {
             Fault::Exit(status) => ("exit", status.to_string()),
+            Fault::ExitOnce(status) => ("once", status.to_string()),
             Fault::Slow(time) => ("slow", time.as_secs_f64().to_string()),
             Fault::Hold => ("hold", String::new()),
             Fault::Linger => ("linger", String::new()),
@@ -73,7 +65,7 @@ impl Agents {
 
     /// Removes the faults that were injected with this `operation`.
     pub fn clear(&self, operation: &str) {
-        for kind in ["exit", "slow", "hold", "linger"] {
+        for kind in ["exit", "once", "slow", "hold", "linger"] {
             let _ = fs::remove_file(self.lab.join(format!("faults/{kind}.{operation}")));
         }
     }

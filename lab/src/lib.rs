@@ -3,6 +3,8 @@
 //! A [`Lab`] has [`Machine`]s, a [`Switch`], a [`FenceDevice`] and mock [`Agents`]. A [`Cluster`] runs a [`Stack`] on
 //! one. Labs share nothing, so several can run at once. Functions panic when the lab itself fails.
 //!
+//! A [`scenario`] is a short text that runs on either stack, and the [`differential`] test compares the two.
+//!
 //! With `LAB_KEEP=1`, a lab's folder with the logs is not deleted.
 
 #![doc(hidden)]
@@ -26,6 +28,9 @@ mod corosync_conf;
 mod stack;
 mod status;
 
+pub mod differential;
+pub mod scenario;
+
 pub use agents::{Agents, Fault, Instance};
 pub use cluster::{Cluster, Setup, node_name};
 pub use corosync_conf::CorosyncConf;
@@ -46,4 +51,18 @@ pub const UNPACKED: &str = "/usr/local/lib/understudy-tests";
 /// Ignores poisoning: a failed test must still power off its machines.
 fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}
+
+/// Calls `work` for all items at once.
+fn in_parallel<T: Send, R: Send>(
+    items: impl IntoIterator<Item = T>,
+    work: impl Fn(T) -> R + Sync,
+) -> Vec<R> {
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = items.into_iter().map(|item| scope.spawn(|| work(item))).collect();
+        let results = threads.into_iter().map(|thread| thread.join());
+        results
+            .map(|result| result.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+            .collect()
+    })
 }

@@ -42,6 +42,7 @@ pub struct Fencing {
 #[derive(Debug, Default)]
 struct State {
     mode: FenceMode,
+    unreachable_from: Vec<String>,
     boot_delay: Option<Duration>,
     /// When machines power on, by name.
     boots: BTreeMap<String, Instant>,
@@ -80,6 +81,11 @@ impl FenceDevice {
 
     pub fn set_mode(&self, mode: FenceMode) {
         lock(&self.state).mode = mode;
+    }
+
+    /// Makes the requests of these machines fail.
+    pub fn set_unreachable_from(&self, machines: &[String]) {
+        lock(&self.state).unreachable_from = machines.to_vec();
     }
 
     /// Lets a machine boot this long after it was rebooted or has shut itself down. By default it stays off.
@@ -143,7 +149,8 @@ impl State {
         if find(&by).is_some_and(|machine| !machine.is_on()) {
             return;
         }
-        let machine = find(&target).filter(|_| self.mode == FenceMode::Works);
+        let works = self.mode == FenceMode::Works && !self.unreachable_from.contains(&by);
+        let machine = find(&target).filter(|_| works);
         if let Some(machine) = machine {
             self.boots.remove(&target);
             if action != "on" {

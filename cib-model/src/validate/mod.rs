@@ -53,4 +53,6 @@ fn run(document: &Document, schemas: SchemaSet, collect: bool) -> check::Checker
 }
 
 #[cfg(test)]
+mod lab_table;
+#[cfg(test)]
 mod tests;

@@ -5,6 +5,7 @@
 
 mod commands;
 mod corosync;
+mod lab_table;
 mod options;
 mod schema;
 

@@ -4,6 +4,7 @@
 //! moment; [`postgresql`] is a real service with a client that must not lose what was acknowledged.
 
 mod bed;
+mod differential;
 mod directed;
 mod machines;
 mod postgresql;

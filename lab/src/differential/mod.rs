@@ -1,0 +1,16 @@
+//! The differential test: plays one history on Understudy and on Pacemaker, and compares them after each step.
+
+mod tables;
+
+mod generate;
+
+mod compare;
+mod lists;
+mod schedulers;
+
+mod shrink;
+
+pub use compare::{Comparison, Difference, compare};
+pub use generate::generate;
+pub use lists::{Entry, INTENDED, KNOWN_FAULTS};
+pub use shrink::shrink;

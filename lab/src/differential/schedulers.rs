@@ -1,0 +1,43 @@
+//! Tells a difference between the schedulers from one in the live cluster.
+//!
+//! Understudy schedules as Pacemaker 3 does, which its recorded cases check, but Debian 12 has Pacemaker 2.1. So both
+//! schedulers are given the inputs that Pacemaker's DC has saved.
+
+use std::collections::BTreeSet;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use crate::machine::clean_command;
+use crate::{Cluster, Outcome};
+
+/// The actions that only one of the schedulers orders, for the inputs since `begun`.
+pub(super) fn disagreements(
+    pacemaker: &Cluster,
+    binary: &Path,
+    begun: SystemTime,
+) -> BTreeSet<String> {
+    let folders =
+        pacemaker.nodes().into_iter().map(|node| node.host_path("/var/lib/pacemaker/pengine"));
+    let files =
+        folders.flat_map(|folder| folder.read_dir()).flatten().flatten().map(|entry| entry.path());
+    let is_input = |file: &PathBuf| {
+        file.extension().is_some_and(|extension| extension == "bz2")
+            && file.metadata().and_then(|data| data.modified()).is_ok_and(|time| time >= begun)
+    };
+    let compare = |input: PathBuf| {
+        Some(&actions(binary, &input)? ^ &actions("crm_simulate".as_ref(), &input)?)
+    };
+    files.filter(is_input).filter_map(compare).flatten().collect()
+}
+
+/// `None` if the simulation fails, which explains nothing.
+fn actions(program: &Path, input: &Path) -> Option<BTreeSet<String>> {
+    let mut command = clean_command(program);
+    let text =
+        Outcome::of(command.arg0("crm_simulate").args(["--simulate", "-x"]).arg(input)).ok()?;
+    let lines = text
+        .lines()
+        .filter(|line| line.contains("* Resource action:") || line.contains("* Fencing "));
+    Some(lines.map(|line| line.split_whitespace().skip(1).collect::<Vec<_>>().join(" ")).collect())
+}

@@ -1,0 +1,168 @@
+//! Plays scenarios and random histories. See `docs/design/lab.md`.
+
+use std::io::Write;
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use clap::{Parser, Subcommand};
+use cluster_lab::Stack;
+use cluster_lab::differential::{compare, generate, shrink};
+use cluster_lab::scenario::{Player, Scenario};
+
+/// Plays scenarios on Understudy and on the installed Pacemaker. Exits with 1 after an error or an unlisted
+/// difference, and with 2 if it could not start.
+#[derive(Parser)]
+struct Options {
+    #[command(subcommand)]
+    command: Command,
+    /// Understudy's binary [default: node-daemon beside this program]
+    #[arg(long, global = true)]
+    binary: Option<PathBuf>,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Play a scenario on one stack, and print what each step causes
+    Play {
+        file: PathBuf,
+        /// Use corosync and Pacemaker
+        #[arg(long, conflicts_with = "binary")]
+        pacemaker: bool,
+        /// Also print the agents' variables
+        #[arg(long)]
+        variables: bool,
+    },
+    /// Play a scenario on both stacks, and print the first unlisted difference
+    Compare {
+        file: PathBuf,
+        #[command(flatten)]
+        search: Search,
+    },
+    /// Compare the stacks on random histories
+    Seeds {
+        first: u32,
+        #[arg(default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
+        count: u64,
+        #[command(flatten)]
+        length: Length,
+        #[command(flatten)]
+        search: Search,
+    },
+    /// Print the history of a seed as a scenario
+    Show {
+        seed: u32,
+        #[command(flatten)]
+        length: Length,
+    },
+}
+
+#[derive(clap::Args)]
+struct Length {
+    /// The least number of steps in a history
+    #[arg(long, default_value_t = 15)]
+    steps: u16,
+}
+
+#[derive(clap::Args)]
+struct Search {
+    /// Reduce a difference to a short scenario, which takes minutes
+    #[arg(long)]
+    shrink: bool,
+    /// How often Pacemaker may play a history again to show another outcome
+    #[arg(long, default_value_t = 1)]
+    replays: usize,
+    /// How many pairs of clusters run at once
+    #[arg(long, default_value = "4")]
+    jobs: NonZeroUsize,
+}
+
+fn main() -> ExitCode {
+    match run(Options::parse()) {
+        Ok(passed) => u8::from(!passed).into(),
+        Err(reason) => {
+            eprintln!("error: {reason}");
+            2.into()
+        }
+    }
+}
+
+fn run(Options { command, binary }: Options) -> Result<bool, String> {
+    if !matches!(command, Command::Show { .. }) && !rustix::process::geteuid().is_root() {
+        return Err("the lab's machines need root".into());
+    }
+    let binary =
+        binary.unwrap_or_else(|| std::env::current_exe().unwrap().with_file_name("node-daemon"));
+    let found = binary.canonicalize().ok().filter(|path| path.is_file());
+    let binary = found.ok_or(format!("{} is no file; run `cargo build`", binary.display()));
+    Ok(match command {
+        Command::Play { file, pacemaker, variables } => {
+            let stack = if pacemaker { Stack::Pacemaker } else { Stack::Understudy(binary?) };
+            play(&read(&file)?, &stack, variables)
+        }
+        Command::Compare { file, search } => {
+            search.check(&file.to_string_lossy(), &read(&file)?, &binary?, search.jobs.get())
+        }
+        Command::Seeds { first, count, length, search } => {
+            search.seeds(first, count, &length, &binary?)
+        }
+        Command::Show { seed, length } => {
+            write!(std::io::stdout(), "{}", generate(seed.into(), length.steps.into())).is_ok()
+        }
+    })
+}
+
+fn read(file: &Path) -> Result<Scenario, String> {
+    let text =
+        std::fs::read_to_string(file).map_err(|error| format!("{}: {error}", file.display()))?;
+    text.parse().map_err(|error| format!("{}: {error}", file.display()))
+}
+
+fn play(scenario: &Scenario, stack: &Stack, variables: bool) -> bool {
+    let (mut player, mut passed) = (Player::new(scenario, stack), true);
+    for step in &scenario.steps {
+        println!("{step}");
+        let seen = player.step(step);
+        seen.output.lines().for_each(|line| println!("    > {line}"));
+        let facts = seen.facts.iter().filter(|fact| variables || !fact.starts_with("variable "));
+        facts.for_each(|fact| println!("    {fact}"));
+        passed &= seen.errors().next().is_none();
+    }
+    passed
+}
+
+impl Search {
+    fn check(&self, title: &str, scenario: &Scenario, binary: &Path, jobs: usize) -> bool {
+        let comparison = compare(scenario, binary, self.replays);
+        println!("# {title}, {} steps: {comparison}", scenario.steps.len());
+        let Some(difference) = comparison.difference else { return true };
+        if self.shrink {
+            println!("# {title}, shrunk:\n{}", shrink(difference, binary, jobs));
+        }
+        false
+    }
+
+    fn seeds(&self, first: u32, count: u64, length: &Length, binary: &Path) -> bool {
+        let (next, passed) = (AtomicU64::new(0), AtomicU64::new(0));
+        let workers = self.jobs.get().min(count as usize);
+        let work = || {
+            let offsets = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+            for seed in
+                offsets.take_while(|offset| *offset < count).map(|offset| offset + u64::from(first))
+            {
+                let (title, scenario) =
+                    (format!("seed {seed}"), generate(seed, length.steps.into()));
+                let check = || self.check(&title, &scenario, binary, self.jobs.get() / workers);
+                match std::panic::catch_unwind(check) {
+                    Ok(agreed) => drop(passed.fetch_add(agreed.into(), Ordering::Relaxed)),
+                    Err(_) => println!("# {title} could not be played"),
+                }
+            }
+        };
+        std::thread::scope(|scope| (0..workers).for_each(|_| drop(scope.spawn(work))));
+        let passed = passed.into_inner();
+        println!("{passed} passed, {} failed", count - passed);
+        passed == count
+    }
+}

@@ -1,0 +1,287 @@
+//! Plays a scenario on one stack, step by step.
+
+use std::collections::BTreeMap;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use super::observe::{UNSETTLED, place};
+use super::xml::Element;
+use super::{Action, Observation, Scenario, Step};
+use crate::{Cluster, Fault, Machine, Outcome, Setup, Signal, Stack, Status};
+use crate::{cib, now, poll, wait_until};
+
+/// How long nothing may happen in a settled cluster: more than two intervals of the usual monitor.
+const QUIET: Duration = Duration::from_millis(2500);
+/// The same while a node is unclean, since a DC that has just gained quorum waits before it fences.
+const QUIET_WHILE_UNCLEAN: Duration = Duration::from_secs(8);
+/// For a command, a shutdown, an `expect`, and for the cluster to settle.
+const DEADLINE: Duration = Duration::from_secs(60);
+
+#[derive(Debug)]
+pub struct Player {
+    cluster: Cluster,
+    partition: Vec<String>,
+    faults: Vec<String>,
+}
+
+impl Player {
+    /// Starts the scenario's cluster, which has only the fence device `power`.
+    pub fn new(scenario: &Scenario, stack: &Stack) -> Player {
+        let (shape, names) = (&scenario.shape, scenario.shape.machines());
+        let mut setup = Setup::new(stack.clone(), shape.nodes)
+            .corosync("totem.token", 3000)
+            .option("dc-deadtime", "5s")
+            .option("stonith-max-attempts", "2")
+            .option("node-action-limit", "32");
+        if shape.nameless {
+            let names = (1..=shape.nodes).map(|id| format!("nodelist.node#{id}.name"));
+            setup.corosync.extend(names.map(|path| (path, String::new())));
+        }
+        setup.corosync.extend(shape.corosync.iter().cloned());
+        setup.resources = cib::fence_device("power", &names.join(","), &[]);
+        let player = Player { cluster: setup.build(), partition: Vec::new(), faults: Vec::new() };
+        if shape.remote {
+            player.cluster.add_node();
+        }
+        player.start(&names);
+        player.cluster.settle();
+        player
+    }
+
+    pub fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+
+    pub fn step(&mut self, step: &Step) -> Observation {
+        let (begun, mut seen) = (now(), Observation::default());
+        let mut number = 1;
+        for batch in
+            step.0.chunk_by(|a, b| matches!((&a.1, &b.1), (Action::Edit(_), Action::Edit(_))))
+        {
+            if let Some(status) = self.perform(batch, &mut seen) {
+                seen.add(format!("exit {number} {status}"));
+            }
+            number += batch.len();
+        }
+        let settled = self.settle().unwrap_or_else(|| {
+            seen.add(UNSETTLED.into());
+            now()
+        });
+
+        let agents = self.cluster.agents();
+        let mut calls = agents.calls();
+        calls.retain(|call| call.at >= begun);
+        for fencing in self.cluster.fence_device().history() {
+            if fencing.worked && fencing.at >= begun {
+                seen.add(format!("fenced {} {}", fencing.target, fencing.action));
+            }
+        }
+        // How far a node gets before it is fenced is a race.
+        calls.retain(|call| self.cluster.machine(&call.node).is_on());
+        seen.add_calls(&calls, settled);
+        for instance in agents.instances() {
+            seen.add(format!("runs {} {}", place(&instance), instance.agent));
+        }
+        for overlap in agents.overlaps().iter().filter(|event| event.at >= begun) {
+            seen.add(format!("error overlap of {}", overlap.resource));
+        }
+        for machine in self.cluster.machines().iter().filter(|machine| !is_up(machine)) {
+            seen.add(format!("down {}", machine.name()));
+        }
+        seen
+    }
+
+    /// Performs one action or adjacent edits, and returns the exit status if there is one.
+    fn perform(&mut self, batch: &[(String, Action)], seen: &mut Observation) -> Option<String> {
+        let (cluster, agents) = (&self.cluster, self.cluster.agents());
+        match &batch[0].1 {
+            Action::Edit(_) => return Some(self.commit(batch, seen)),
+            Action::Run { node, command } => {
+                let node =
+                    node.as_ref().map_or_else(|| self.console(), |name| cluster.machine(name));
+                return Some(report(&run(&node, command), seen));
+            }
+            Action::Start(names) => self.start(names),
+            Action::Stop(name) => {
+                for daemon in
+                    ["node", "messaging"].map(|daemon| cluster.machine(name).daemon(daemon))
+                {
+                    daemon.signal(Signal::TERM);
+                    if daemon.wait(DEADLINE).is_none() && daemon.is_running() {
+                        return Some("timeout".into());
+                    }
+                }
+            }
+            Action::PowerOff(names) => {
+                let machines = names.iter().map(|name| cluster.machine(name));
+                crate::in_parallel(machines, |machine| machine.power_off());
+            }
+            Action::Partition(names) => {
+                self.partition.clone_from(names);
+                cluster.fence_device().set_unreachable_from(names);
+                cluster
+                    .machines()
+                    .iter()
+                    .for_each(|machine| machine.set_partition(self.side(machine)));
+            }
+            Action::Kill { node, subsystem } => {
+                let processes = cluster.stack().subsystem(&cluster.machine(node), subsystem);
+                processes.iter().for_each(|process| process.signal(Signal::KILL));
+            }
+            Action::Crash { service, node } => {
+                let nodes = node.clone().map_or_else(|| agents.places(service), |node| vec![node]);
+                nodes.iter().for_each(|node| agents.crash(service, &cluster.machine(node)));
+            }
+            Action::Fail { operation, status } => {
+                agents.inject(operation, Fault::ExitOnce(*status));
+                self.faults.push(operation.clone());
+            }
+            Action::Repair => self.faults.drain(..).for_each(|operation| agents.clear(&operation)),
+            Action::Fencing(mode) => cluster.fence_device().set_mode(*mode),
+            Action::Sleep(time) => sleep(*time),
+            Action::Expect(expected) => {
+                let holds = || {
+                    let mut found: Vec<String> = agents.instances().iter().map(place).collect();
+                    found.sort();
+                    (found == *expected).then_some(())
+                };
+                if poll(DEADLINE, holds).is_none() {
+                    seen.add(format!("error unmet: {}", batch[0].0));
+                }
+            }
+        }
+        None
+    }
+
+    fn side(&self, machine: &Machine) -> usize {
+        self.partition.iter().any(|name| name == machine.name()).into()
+    }
+
+    /// The node on which commands run by default.
+    fn console(&self) -> Machine {
+        let nodes = self.cluster.nodes().into_iter().filter(is_up);
+        nodes.min_by_key(|node| self.side(node)).unwrap_or_else(|| self.cluster.machine("node1"))
+    }
+
+    /// Forms the ring first, so that no node of those is fenced for starting late.
+    fn start(&self, names: &[String]) {
+        let machines = names.iter().map(|name| self.cluster.machine(name));
+        let machines: Vec<Machine> = machines.filter(|machine| !is_up(machine)).collect();
+        let has_messaging = |machine: &Machine| machine.daemon("messaging").is_running();
+        crate::in_parallel(&machines, |machine| {
+            machine.power_on();
+            machine.set_partition(self.side(machine));
+            if !self.cluster.is_remote(machine) && !has_messaging(machine) {
+                self.cluster.stack().start_messaging(machine);
+            }
+        });
+        for machine in &machines {
+            wait_until("the ring has formed", || {
+                let peers = self.cluster.nodes().into_iter().filter(has_messaging);
+                let peers = peers.filter(|peer| self.side(peer) == self.side(machine)).count();
+                let formed = format!("corosync-quorumtool -s | grep -qx 'Nodes: *{peers}'");
+                !has_messaging(machine) || machine.sh(&formed).succeeded()
+            });
+        }
+        let powered = machines.iter().filter(|machine| machine.is_on());
+        crate::in_parallel(powered, |machine| self.cluster.start(machine.name()));
+    }
+
+    /// Commits edits as one patch, as pcs does.
+    fn commit(&self, batch: &[(String, Action)], seen: &mut Observation) -> String {
+        let node = self.console();
+        let query = run(&node, "cibadmin --query");
+        let Some(mut old) = Element::parse(&query.stdout) else { return report(&query, seen) };
+        old.section("status").children.clear();
+        let mut new = old.clone();
+        for (text, action) in batch {
+            if let Action::Edit(edit) = action
+                && edit.apply(new.section("configuration")).is_none()
+            {
+                seen.output += &format!("`{text}` names an id that does not exist\n");
+                return "unknown-id".into();
+            }
+        }
+        for (name, cib) in [("old.xml", old), ("new.xml", new)] {
+            std::fs::write(node.folder().join(name), cib.to_string()).unwrap();
+        }
+        let patch = r#"cd "$LAB_HOME"
+            crm_diff --no-version --original old.xml --new new.xml >patch.xml || cibadmin --patch -x patch.xml"#;
+        report(&run(&node, patch), seen)
+    }
+
+    /// Waits until the cluster has been idle and unchanged for a while, and returns since when.
+    fn settle(&self) -> Option<u128> {
+        let end = Instant::now() + DEADLINE;
+        sleep(Duration::from_millis(500));
+        let mut before = None;
+        while Instant::now() < end {
+            let current = self.idle_statuses().map(|statuses| (statuses, self.activity()));
+            match (before, current) {
+                (Some((state, since)), Some(current)) if state == current => return Some(since),
+                (_, current) => before = current.map(|state| (state, now())),
+            }
+            sleep(match &before {
+                None => Duration::from_millis(500),
+                Some(((statuses, _), _))
+                    if statuses.iter().all(|s| s.unclean.is_empty() || !s.quorum) =>
+                {
+                    QUIET
+                }
+                Some(_) => QUIET_WHILE_UNCLEAN,
+            });
+        }
+        None
+    }
+
+    /// A number that grows with every call of an agent, except with monitors that repeat their result.
+    fn activity(&self) -> usize {
+        let mut results = BTreeMap::new();
+        let calls = self.cluster.agents().calls().into_iter().filter(|call| {
+            let interval = call.variables.get("CRM_meta_interval").cloned();
+            let key = (call.node.clone(), call.resource.clone(), call.agent.clone(), interval);
+            let mut is_new = |status| results.insert(key.clone(), status) != Some(status);
+            !call.is_recurring() || call.status.is_some_and(&mut is_new)
+        });
+        calls.count() + self.cluster.fence_device().history().len()
+    }
+
+    /// The status of each side, if it has an idle DC that exactly its running nodes have joined.
+    fn idle_statuses(&self) -> Option<Vec<Status>> {
+        let mut statuses = Vec::new();
+        let mut all = self.cluster.machines();
+        all.retain(|machine| !self.cluster.is_remote(machine));
+        for side in 0..2 {
+            let is_member = |node: &&Machine| is_up(node) && self.side(node) == side;
+            let Some(first) = all.iter().find(is_member) else { continue };
+            let status = Status::of(first)?;
+            let dc = all
+                .iter()
+                .filter(is_member)
+                .find(|node| status.dc.as_deref() == Some(node.name()))?;
+            let is_known = |node: &Machine| {
+                status.online.contains(node.name()) == is_member(&node)
+                    || status.unclean.contains(node.name()) && !is_member(&node)
+            };
+            if !all.iter().all(is_known) || dc.controller_state()? != "S_IDLE" {
+                return None;
+            }
+            statuses.push(status);
+        }
+        Some(statuses)
+    }
+}
+
+fn is_up(machine: &Machine) -> bool {
+    machine.daemon("node").is_running()
+}
+
+fn run(node: &Machine, command: &str) -> Outcome {
+    let seconds = DEADLINE.as_secs().to_string();
+    Outcome::of(node.command("timeout").args(["--kill-after=1", &seconds, "sh", "-c", command]))
+}
+
+fn report(outcome: &Outcome, seen: &mut Observation) -> String {
+    seen.output += &outcome.text();
+    outcome.status.map_or("killed".into(), |status| status.to_string())
+}

@@ -1,0 +1,50 @@
+//! The scenarios in `lab/scenarios` and a few random histories, compared with the installed Pacemaker.
+
+use cluster_lab::Stack;
+use cluster_lab::differential::{compare, generate};
+use cluster_lab::scenario::{Player, Scenario};
+
+const BINARY: &str = env!("CARGO_BIN_EXE_node-daemon");
+const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../lab/scenarios");
+const STEPS: usize = 15;
+const PACEMAKER_REPLAYS: usize = 2;
+
+fn read(name: &str) -> Scenario {
+    std::fs::read_to_string(format!("{FOLDER}/{name}.scenario")).unwrap().parse().unwrap()
+}
+
+/// Every step must be compared, so a listed difference must not end the history.
+fn agrees(scenario: &Scenario) {
+    let result = compare(scenario, BINARY.as_ref(), PACEMAKER_REPLAYS);
+    assert!(result.steps == scenario.steps.len() && result.errors.is_empty(), "{result}");
+}
+
+/// For what Understudy promises beyond Pacemaker.
+fn holds(scenario: &Scenario) {
+    let mut player = Player::new(scenario, &Stack::Understudy(BINARY.into()));
+    for step in &scenario.steps {
+        let seen = player.step(step);
+        assert!(seen.errors().next().is_none(), "{step}: {seen:#?}");
+    }
+}
+
+macro_rules! tests {
+    ($($name:ident: $check:expr,)*) => {$(
+        #[test]
+        #[ignore = "needs root and Pacemaker"]
+        fn $name() {
+            $check
+        }
+    )*};
+}
+
+tests! {
+    agent_change: agrees(&read("agent-change")),
+    agent_change_remote: agrees(&read("agent-change-remote")),
+    agent_change_restart: holds(&read("agent-change-restart")),
+    cleanup: agrees(&read("cleanup")),
+    failover: agrees(&read("failover")),
+    seed_3: agrees(&generate(3, STEPS)),
+    seed_14: agrees(&generate(14, STEPS)),
+    seed_18: agrees(&generate(18, STEPS)),
+}
