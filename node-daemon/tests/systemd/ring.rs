@@ -135,6 +135,14 @@ fn a_running_node_and_a_dead_one_are_removed() {
     assert_eq!(lab.fence_device().history(), []);
 
     n1.run("crm_attribute -n stonith-action -v off");
+    n1.settle();
+    // Until the token timeout, n2 still counts as a member.
+    setup::cut_power(n2);
+    n1.exits(1, &ring("remove-node n2"), "n2");
+    n1.until_online("n1");
+    n2.power_on();
+    until_agreed(&nodes[..2]);
+
     lab.fence_device().set_mode(FenceMode::Waits);
     n2.power_off();
     n1.until("crm_mon -1 | grep 'n2: UNCLEAN'");

@@ -66,6 +66,14 @@ pub(crate) fn held_by(state: &Path, node: &str) -> io::Result<BTreeSet<String>> 
     Ok(claims.map(|claim| claim.resource).collect())
 }
 
+/// Whether a node has ended its tenure itself, by a clean shutdown.
+pub(crate) fn has_shut_down(state: &Path, node: &str) -> io::Result<bool> {
+    let mut holders = Session::open(state)?.list()?.holders.into_iter();
+    Ok(holders.any(|it| {
+        it.name.eq_ignore_ascii_case(node) && matches!(it.tenure, Some((State::Closed, _)))
+    }))
+}
+
 /// As `claims release --force`.
 pub(crate) fn release(state: &Path, resource: &str, node: &str) -> io::Result<()> {
     Session::open(state)?.release(resource, node, true)

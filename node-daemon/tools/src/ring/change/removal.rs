@@ -236,11 +236,12 @@ fn lost_resources(cluster: &Cluster, leaving: &[Node]) -> Result<Vec<String>, Ch
 
 fn shut_down(ring: &Ring, cluster: &Cluster, Node { id, name, .. }: &Node) -> Result<(), String> {
     println!("Shutting down {name}; its resources move away.");
-    match calls::ask(&ring.state, &ring.name(*id), &Retire, CALL_TIMEOUT) {
-        // The shutdown may overtake the answer.
-        Ok(()) | Err(CallError::NotAMember) => {}
+    let has_answered = match calls::ask(&ring.state, &ring.name(*id), &Retire, CALL_TIMEOUT) {
+        Ok(()) => true,
+        // Either the shutdown has overtaken the answer, or the node has failed.
+        Err(CallError::NotAMember) => false,
         Err(error) => return Err(format!("node {name}: {error}")),
-    }
+    };
     let deadline = Instant::now() + SHUTDOWN_TIMEOUT;
     loop {
         let report = report_socket::look(&ring.state).map_err(|error| error.to_string())?;
@@ -251,6 +252,14 @@ fn shut_down(ring: &Ring, cluster: &Cluster, Node { id, name, .. }: &Node) -> Re
             return Err(format!("node {name} has not shut down in time"));
         }
         std::thread::sleep(POLL);
+    }
+    if !has_answered
+        && !claims::has_shut_down(&ring.state, &ring.name(*id))
+            .map_err(|error| error.to_string())?
+    {
+        return Err(format!(
+            "node {name} is unclean: it failed, and may still have its corosync.conf"
+        ));
     }
     let clean = cluster.wait_until(IDLE_TIMEOUT, |status| check_node(status, name, false).is_ok());
     clean.map(drop).map_err(|error| format!("node {name} has not stopped cleanly: {error}"))
