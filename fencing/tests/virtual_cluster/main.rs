@@ -2,6 +2,7 @@
 #![allow(missing_docs, reason = "a test program has no users")]
 
 mod cluster;
+mod exhaustive;
 mod invariant;
 #[cfg(feature = "planted-faults")]
 mod planted_faults;

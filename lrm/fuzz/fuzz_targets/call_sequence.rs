@@ -3,7 +3,7 @@
 
 use libfuzzer_sys::fuzz_target;
 
-#[path = "../../tests/call_sequence/mod.rs"]
+#[path = "../../tests/suite/call_sequences/call_sequence.rs"]
 mod call_sequence;
 
 fuzz_target!(|bytes: &[u8]| call_sequence::play(bytes));

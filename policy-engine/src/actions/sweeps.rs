@@ -5,7 +5,7 @@
 //! row per node and a column per resource.
 //!
 //! Without the table, scheduling a new cluster of 32 nodes and 1000 resources takes 2.3 times the instructions.
-//! `tests/random` checks that the transition is the same either way.
+//! `tests/suite/random` checks that the transition is the same either way.
 
 use crate::actions::action::Action;
 use crate::actions::order::Order;

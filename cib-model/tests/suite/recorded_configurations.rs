@@ -1,7 +1,7 @@
 //! Recorded configurations all parse, and all but those that claim `none` are brought to the newest schema, to which
 //! they then conform.
 
-#[path = "../../policy-engine/tests/recorded/sample.rs"]
+#[path = "../../../policy-engine/tests/suite/recorded/sample.rs"]
 mod sample;
 
 use std::path::{Path, PathBuf};

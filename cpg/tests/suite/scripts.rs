@@ -1,7 +1,7 @@
 //! Protocol stories in plain text, one file each under `tests/scripts`.
 //!
 //! A file holds steps separated by blank lines: a command, `----`, and what the nodes then report.
-//! `CPG_UPDATE_SCRIPTS=1 cargo test -p cpg --test scripts` writes what is reported now into the files.
+//! `CPG_UPDATE_SCRIPTS=1 cargo test -p cpg --test suite scripts` writes what is reported now into the files.
 #![allow(clippy::disallowed_methods)]
 
 use cpg::group::{Event, Member, View};

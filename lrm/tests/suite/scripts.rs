@@ -1,7 +1,7 @@
 //! Plays the files in `tests/scripts`: commands to the executor core, and what comes out.
 //!
 //! A block is a few commands, a line `----`, and the outputs of those commands, up to an empty line.
-//! `UPDATE_SCRIPTS=1 cargo test -p lrm --test scripts` writes the outputs anew, to be read over.
+//! `UPDATE_SCRIPTS=1 cargo test -p lrm --test suite scripts` writes the outputs anew, to be read over.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
 use std::fmt::Write as _;

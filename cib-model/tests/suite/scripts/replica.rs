@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use crate::script::{self, Command};
+use super::script::{self, Command};
 use cib_model::operation::OperationError;
 use cib_model::replica::{Channel, Input, Now, Output, Replica, Settings};
 use cib_model::xpath::XPath;

@@ -1,7 +1,7 @@
 //! Every recorded cluster survives export: planning the file against it finds no change, and the scheduler decides
 //! the same with the file's configuration.
 
-#[path = "../../../policy-engine/tests/recorded/sample.rs"]
+#[path = "../../../../policy-engine/tests/suite/recorded/sample.rs"]
 mod sample;
 
 use std::path::{Path, PathBuf};

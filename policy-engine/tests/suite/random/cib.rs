@@ -1,7 +1,7 @@
 //! A small random CIB: every kind of resource and constraint, nodes in every state, and histories
 //! that need not make sense. Attributes and name/value pairs are written as words `NAME=VALUE`.
 
-use crate::dice::Dice;
+use super::dice::Dice;
 use cib_model::{Document, ElementId};
 
 /// Epoch seconds at which the clusters are planned for.

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use crate::script::{self, Command};
+use super::script::{self, Command};
 use cib_model::attribute_table::{
     Answer, AttributeManager, ElectionState, Input, Message, Output, Settings, SyncPoint, Task,
     Token, Update, WriteFailure,

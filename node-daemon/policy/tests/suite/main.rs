@@ -1,0 +1,4 @@
+//! Integration tests that share one executable, which builds and runs faster than several.
+
+mod apply;
+mod recorded;

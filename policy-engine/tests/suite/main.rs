@@ -1,0 +1,12 @@
+//! Integration tests that share one executable, which builds and runs faster than several.
+
+mod advice;
+mod answers;
+mod damaged;
+mod explain;
+mod layers;
+mod policy;
+mod properties;
+mod random;
+mod recorded;
+mod small_clusters;
