@@ -1,13 +1,10 @@
 //! Explanations against what the plan reports: every score is the sum of its contributions, every action of
 //! the transition has a cause.
 
-#![expect(clippy::disallowed_methods, reason = "fixtures are files")]
-
 use cib_model::{DateTime, Document, Score};
 use policy_engine::explain::{ActionStory, Decision, Kind, Loss, Outcome, Placement};
 use policy_engine::{Options, Plan, ScoreLine, plan};
 use std::collections::BTreeMap;
-use std::path::Path;
 
 /// Time of inputs that do not say when they were recorded.
 const NOW: i64 = 1_790_000_000;
@@ -151,8 +148,8 @@ fn check_action(action: &ActionStory, out: &mut Vec<String>) {
     }
 }
 
-fn read(path: &Path) -> Option<Document> {
-    let mut document = Document::parse(&std::fs::read_to_string(path).ok()?).ok()?;
+fn read(xml: &[u8]) -> Option<Document> {
+    let mut document = Document::parse_bytes(xml).ok()?;
     if document.root().child("status").is_none() {
         let root = document.root_id();
         document.append_element(root, "status");
@@ -161,36 +158,22 @@ fn read(path: &Path) -> Option<Document> {
     Some(document)
 }
 
-/// Recorded inputs beside the checkout, where there are any, and our own.
-fn inputs() -> Vec<std::path::PathBuf> {
-    let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let shared = std::env::var_os("RECORDED_CASES")
-        .map_or_else(|| here.join("../../shared/cts"), std::path::PathBuf::from);
-    let mut out = Vec::new();
-    let mut directories = vec![here.join("tests/cibs"), shared];
-    while let Some(directory) = directories.pop() {
-        for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
-            let path = entry.path();
-            if path.is_dir() {
-                directories.push(path);
-            } else if path.extension().is_some_and(|e| e == "xml") {
-                out.push(path);
-            }
-        }
-    }
-    out.sort();
-    out
+/// Our own example and the recorded inputs, without the files that are not valid CIBs.
+fn inputs() -> impl Iterator<Item = (String, Document)> {
+    let cibs = crate::recorded::sample::cibs().into_iter();
+    let mut recorded = cibs.filter_map(|(name, xml)| Some((name, read(&xml)?))).peekable();
+    assert!(recorded.peek().is_some(), "no recorded input is a valid CIB");
+    let shop = read(include_bytes!("../cibs/shop.xml")).unwrap();
+    std::iter::once(("shop".to_owned(), shop)).chain(recorded)
 }
 
 #[test]
 fn every_score_and_every_action_is_explained() {
     let mut wrong = Vec::new();
     let mut count = 0;
-    for path in inputs() {
-        let Some(document) = read(&path) else { continue };
+    for (name, document) in inputs() {
         let plan = explained(&document);
         count += 1;
-        let name = path.file_stem().and_then(|n| n.to_str()).unwrap_or_default().to_owned();
         wrong.extend(complaints(&plan).into_iter().map(|c| format!("{name}: {c}")));
         // Who explains nothing keeps less about probes, and comes to the same.
         let alone = planned(&document, Options::default());
@@ -199,20 +182,18 @@ fn every_score_and_every_action_is_explained() {
             wrong.push(format!("{name}: another plan without explanations"));
         }
     }
-    assert!(count > 0, "no fixture was found");
     assert!(wrong.is_empty(), "{} of {count} inputs, first:\n{}", wrong.len(), wrong.join("\n"));
 }
 
 #[test]
 fn recording_changes_nothing() {
-    for path in inputs().into_iter().take(60) {
-        let Some(document) = read(&path) else { continue };
+    for (name, document) in inputs().take(60) {
         let recorded = explained(&document);
         let options = Options { scores: true, sanitized: true, ..Options::default() };
         let now = document.root().attribute("execution-date").and_then(|d| d.parse().ok());
         let plain = plan(&document, DateTime::from_epoch(now.unwrap_or(NOW), 0), &options);
-        assert_eq!(plain.transition, recorded.transition, "{}", path.display());
-        assert_eq!(plain.scores, recorded.scores, "{}", path.display());
+        assert_eq!(plain.transition, recorded.transition, "{name}");
+        assert_eq!(plain.scores, recorded.scores, "{name}");
         assert!(plain.record.is_none());
     }
 }

@@ -12,7 +12,8 @@ pub fn run_all<S>(
     fresh: fn() -> S,
     step: fn(&mut S, &Command<'_>) -> Vec<String>,
 ) {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/suite/scripts").join(directory);
+    let directory =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/suite/scripts").join(directory);
     let mut scripts: Vec<_> =
         std::fs::read_dir(&directory).unwrap().map(|entry| entry.unwrap().path()).collect();
     scripts.sort();

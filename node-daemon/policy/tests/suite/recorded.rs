@@ -4,8 +4,6 @@
 #[path = "../../../../policy-engine/tests/suite/recorded/sample.rs"]
 mod sample;
 
-use std::path::{Path, PathBuf};
-
 use cib_model::configuration::trial::{Census, Instances, Trial};
 use cib_model::configuration::{Configuration, ExportOptions};
 use cib_model::patch::{AttributeOrder, Patch};
@@ -66,27 +64,8 @@ fn check(xml: &[u8]) -> Result<(), Box<dyn std::error::Error>> {
 }
 
 #[test]
-fn the_sample_survives_export() {
-    for (name, xml) in sample::inputs(&sample::files()) {
-        check(xml.as_bytes()).unwrap_or_else(|error| panic!("{name}: {error}"));
+fn recorded_clusters_survive_export() {
+    for (name, xml) in sample::cibs() {
+        check(&xml).unwrap_or_else(|error| panic!("{name}: {error}"));
     }
-}
-
-#[test]
-#[ignore = "a minute; checks the recorded clusters beside the project, if there are any"]
-fn all_recorded_clusters_survive_export() {
-    let beside = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/cts");
-    let directories: Vec<PathBuf> = match std::env::var_os("CIB_MODEL_RECORDED") {
-        Some(named) => std::env::split_paths(&named).collect(),
-        None if beside.is_dir() => vec![beside.join("scheduler/xml"), beside.join("generated/xml")],
-        None => Vec::new(),
-    };
-    let entries = directories.iter().flat_map(|directory| std::fs::read_dir(directory).unwrap());
-    let files: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
-    let failure = |file: &PathBuf| {
-        Some(format!("{}: {}", file.display(), check(&std::fs::read(file).unwrap()).err()?))
-    };
-    let failures: Vec<String> = files.iter().filter_map(failure).collect();
-    println!("{} of {} clusters", files.len() - failures.len(), files.len());
-    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }

@@ -1,6 +1,6 @@
 //! The scheduler against recorded results of Pacemaker's `crm_simulate`, for randomly generated clusters.
 
-mod sample;
+pub mod sample;
 
 use cib_model::{DateTime, Document, schema};
 use policy_engine::simulate::{Request, run};

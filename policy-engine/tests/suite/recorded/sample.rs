@@ -26,3 +26,25 @@ pub fn inputs(files: &BTreeMap<String, String>) -> Vec<(&str, &str)> {
     assert_eq!(inputs.len(), CASES, "the sample is incomplete");
     inputs
 }
+
+/// The names and contents of the XML files in the directories of `RECORDED_CASES` (separated by ':'), or of the
+/// sample's inputs if that variable is not set.
+#[allow(clippy::disallowed_methods, reason = "fixtures are files")]
+pub fn cibs() -> Vec<(String, Vec<u8>)> {
+    let Some(directories) = std::env::var_os("RECORDED_CASES") else {
+        return inputs(&files()).into_iter().map(|(name, xml)| (name.into(), xml.into())).collect();
+    };
+    let mut cibs = Vec::new();
+    for directory in std::env::split_paths(&directories) {
+        let before = cibs.len();
+        for entry in directory.read_dir().unwrap_or_else(|e| panic!("{directory:?}: {e}")) {
+            let path = entry.unwrap().path();
+            if path.extension().is_some_and(|extension| extension == "xml") {
+                cibs.push((path.display().to_string(), std::fs::read(path).unwrap()));
+            }
+        }
+        assert!(cibs.len() > before, "{directory:?} has no XML file");
+    }
+    cibs.sort();
+    cibs
+}
