@@ -33,8 +33,8 @@ fn a_cib_that_cannot_work_is_refused() {
         let [own, _others @ ..] = sockets;
         drop(own);
         let directory = tempfile::tempdir().unwrap();
-        let cib =
-            Document::parse(&include_str!("../../examples/failover.xml").replace(old, new)).unwrap();
+        let cib = Document::parse(&include_str!("../../examples/failover.xml").replace(old, new))
+            .unwrap();
         let started = SharedCib::start(&cluster, 1, directory.path(), cib);
         let error =
             started.and_then(|cib| Agents::new(&cib, DriverConfig::default())).err().unwrap();
