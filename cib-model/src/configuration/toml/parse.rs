@@ -17,6 +17,7 @@ impl Configuration {
     ///
     /// # Errors
     /// When the text is not TOML or not a valid configuration. The error has a line and a column.
+    #[inline] // Moves the large, rarely used deserializer to the caller, which is optimised less than this crate.
     pub fn from_toml(text: &str) -> Result<Configuration, Error> {
         let positions = Positions::new(text)?;
         let mut table = positions.table.clone();
