@@ -215,10 +215,12 @@ fn scores_and_attributes_decide_the_promotion() {
 }
 
 fn with_fault(fault: &str) -> String {
+    // A panic may take longer than a second to print its backtrace.
+    let timeout = if fault == "hang" { "1s" } else { "60s" };
     format!(
         "<primitive id='{fault}' class='ocf' provider='rust' type='Test'><instance_attributes id='{fault}-a'>\
          <nvpair id='{fault}-p' name='fault' value='{fault}'/></instance_attributes><operations>\
-         <op id='{fault}-o' name='start' interval='0' timeout='1s'/></operations></primitive>"
+         <op id='{fault}-o' name='start' interval='0' timeout='{timeout}'/></operations></primitive>"
     )
 }
 
