@@ -57,11 +57,14 @@ score() {
     [[ $agent != Service || -z ${OCF_RESKEY_CRM_meta_promoted_max:-} ]] || crm_attribute --promotion "$@" >/dev/null
 }
 update_score() { if [ "$role" = promoted ]; then score -v 10; else score -v 5; fi; }
+# check_overlap LIMIT ROLE NODE: counts the service's instances with that role on that node; empty means any.
 # Called after the own state is written: of two concurrent calls, at least one sees the other.
 check_overlap() {
-    local copies=("$lab"/active/*@"$service"@*)
-    [ -z "$anonymous" ] || copies=("$lab"/active/*@"$service@$node")
-    [ ${#copies[@]} -le 1 ] || event overlap "$@"
+    local copy found count=0
+    for copy in "$lab"/active/*@"$service"@*"$3"; do
+        if read -r found _ <"$copy" && [[ $found = "$2"* && -e $lab/${copy##*@}/powered ]]; then count=$((count + 1)); fi
+    done 2>/dev/null
+    [ "$count" -le "$1" ] || event overlap
 }
 
 pause_while hold
@@ -85,7 +88,7 @@ start)
         set_role started
         until runs; do sleep 0.01; done
         event start
-        check_overlap "$node"
+        check_overlap 1 '' "${anonymous:+$node}"
     fi
     update_score
     ;;
@@ -104,8 +107,7 @@ promote)
     runs || finish 7
     set_role promoted
     event promote
-    promoted=$(cat "$lab"/active/*@"$service"@* </dev/null | grep -c promoted)
-    [ "$promoted" -le "${OCF_RESKEY_CRM_meta_promoted_max:-1}" ] || event overlap
+    check_overlap "${OCF_RESKEY_CRM_meta_promoted_max:-1}" promoted ''
     update_score
     ;;
 demote)
@@ -120,7 +122,7 @@ migrate_to)
     if [[ $agent = Service || ! -e $lab/$target/powered ]] || ! mv "$state" "${state%@*}@$target"; then finish 1; fi
     event stop
     event start "$target"
-    check_overlap "$target"
+    check_overlap 1 '' "${anonymous:+$target}"
     ;;
 migrate_from) runs || finish 1 ;;
 monitor)

@@ -163,11 +163,14 @@ impl Machine {
 
     fn halt(&self, boot: &mut Option<Boot>) {
         let Some(boot) = boot.take() else { return };
+        // First, because a takeover can be faster than this function, and would then look like an overlap.
+        let memory = self.folder().join("unpowered");
+        fs::rename(self.folder().join("powered"), &memory).unwrap();
         if self.kind != Kind::Loopback {
             boot.launcher.kill();
         }
         drop(boot);
-        fs::remove_dir_all(self.folder().join("powered")).unwrap();
+        fs::remove_dir_all(memory).unwrap();
         self.shared.agents.power_lost(&self.name);
         if self.kind != Kind::Loopback {
             // Closing sockets keep the network namespace alive, and it would answer for its addresses.

@@ -114,6 +114,9 @@ impl Player {
             }
             Action::PowerOff(names) => {
                 let machines = names.iter().map(|name| cluster.machine(name));
+                // The host's kernel would report closed ports, and a node could react before its own power is cut.
+                let nodes = machines.clone().filter(|machine| !cluster.is_remote(machine));
+                crate::in_parallel(nodes, |node| node.set_links(false));
                 crate::in_parallel(machines, |machine| machine.power_off());
             }
             Action::Partition(names) => {
