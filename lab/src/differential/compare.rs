@@ -42,6 +42,8 @@ pub fn compare(scenario: &Scenario, binary: &Path, mut replays: usize) -> Compar
     let stacks = [Stack::Understudy(binary.into()), Stack::Pacemaker];
     let mut players = in_parallel(&stacks, |stack| Player::new(scenario, stack));
     let mut result = Comparison::default();
+    // A monitor keeps its variables, so an explained difference in them comes again with each step.
+    let mut lasting = BTreeSet::new();
     for (index, step) in scenario.steps.iter().enumerate() {
         let history = Scenario { steps: scenario.steps[..=index].to_vec(), ..scenario.clone() };
         let (mut begun, logged) = (SystemTime::now(), log_lines(&players[0]));
@@ -54,7 +56,9 @@ pub fn compare(scenario: &Scenario, binary: &Path, mut replays: usize) -> Compar
         context
             .extend((&log_lines(&players[0]) - &logged).iter().map(|line| format!("log {line}")));
         loop {
-            let mut facts = differing(&seen[0], &seen[1]);
+            let all = differing(&seen[0], &seen[1]);
+            let mut facts = all.clone();
+            facts.retain(|fact| !lasting.contains(fact));
             let mut context = [&context[..], &facts].concat();
             let diverged = !seen.iter().all(Observation::has_settled)
                 || facts.iter().any(|fact| ["runs", "down", "monitor"].contains(&kind(fact)));
@@ -67,6 +71,7 @@ pub fn compare(scenario: &Scenario, binary: &Path, mut replays: usize) -> Compar
                 listed.extend(explain(&mut facts, &context));
             }
             if facts.is_empty() {
+                lasting.extend(all.into_iter().filter(|fact| fact.contains(".monitor ")));
                 result.listed.extend(listed);
                 result.steps += 1;
                 if diverged {
@@ -110,7 +115,11 @@ fn differing(ours: &Observation, theirs: &Observation) -> Vec<String> {
     let place = |fact: &str| fact.split(' ').nth(1).map(str::to_owned);
     let subjects: Vec<_> = facts.iter().map(|fact| (kind(fact).to_owned(), place(fact))).collect();
     facts.retain(|fact| {
-        let call = if fact.contains(".monitor ") { "monitor" } else { "calls" };
+        let call = match fact.split(' ').nth(2).unwrap_or_default() {
+            label if label.ends_with(".monitor") => "monitor",
+            label if label.contains(".pre-") || label.contains(".post-") => "notified",
+            _ => "calls",
+        };
         kind(fact) != "variable" || !subjects.contains(&(call.into(), place(fact)))
     });
     facts.sort_by_key(|fact| (kind(fact).to_owned(), place(fact)));

@@ -29,13 +29,14 @@ impl Observation {
 
     /// Recurring monitors count if they ran since `settled`; earlier ones race with the step.
     pub(super) fn add_calls(&mut self, calls: &[Call], settled: u128) {
-        let mut sequences = BTreeMap::<String, Vec<String>>::new();
+        let mut sequences = BTreeMap::<(&str, String), Vec<String>>::new();
         for call in calls {
             let place = format!("{}@{}", call.resource, call.node);
             let status = call.status.map_or("killed".into(), |status| status.to_string());
             let label = if !call.is_recurring() {
+                let kind = if call.action == "notify" { "notified" } else { "calls" };
                 let (sequence, action) =
-                    (sequences.entry(place.clone()).or_default(), action(call));
+                    (sequences.entry((kind, place.clone())).or_default(), action(call));
                 sequence.push(format!("{}.{action}={status}", call.agent));
                 format!("{}.{action}", sequence.len())
             } else if call.at >= settled && call.status.is_some() {
@@ -49,8 +50,8 @@ impl Observation {
                 self.add(format!("variable {place} {label} {name}={value}"));
             }
         }
-        for (place, sequence) in sequences {
-            self.add(format!("calls {place} {}", sequence.join(" ")));
+        for ((kind, place), sequence) in sequences {
+            self.add(format!("{kind} {place} {}", sequence.join(" ")));
         }
     }
 }

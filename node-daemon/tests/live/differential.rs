@@ -44,7 +44,7 @@ tests! {
     agent_change_restart: holds(&read("agent-change-restart")),
     cleanup: agrees(&read("cleanup")),
     failover: agrees(&read("failover")),
-    seed_3: agrees(&generate(3, STEPS)),
+    seed_13: agrees(&generate(13, STEPS)),
     seed_14: agrees(&generate(14, STEPS)),
     seed_18: agrees(&generate(18, STEPS)),
 }
