@@ -8,6 +8,8 @@ use crate::journal::{self, append};
 use crate::lab::install_script;
 use crate::{Call, Event, Machine, now};
 
+pub(crate) const MOCKS: [&str; 3] = ["Service", "App", "Vm"];
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
     /// The action exits with this status, without effect.
@@ -43,7 +45,7 @@ impl Agents {
         for folder in ["active", "faults", "delayed"] {
             fs::create_dir(lab.join(folder)).unwrap();
         }
-        for agent in ["Service", "App", "Vm"] {
+        for agent in MOCKS {
             let path = format!("ocf/resource.d/lab/{agent}");
             install_script(lab, &path, include_str!("../files/resource-agent.sh"));
         }

@@ -2,17 +2,18 @@
 
 use std::io::Write;
 use std::num::NonZeroUsize;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use clap::{Parser, Subcommand};
 use cluster_lab::Stack;
-use cluster_lab::differential::{compare, generate, shrink};
+use cluster_lab::differential::{Comparison, compare, generate, shrink};
 use cluster_lab::scenario::{Player, Scenario};
 
-/// Plays scenarios on Understudy and on the installed Pacemaker. Exits with 1 after an error or an unlisted
-/// difference, and with 2 if it could not start.
+/// Plays scenarios on Understudy and on the installed Pacemaker. Exits with 1 after an unlisted difference, or
+/// after an error or a rejected edit in a scenario file; with 2 if it could not start.
 #[derive(Parser)]
 struct Options {
     #[command(subcommand)]
@@ -94,15 +95,19 @@ fn run(Options { command, binary }: Options) -> Result<bool, String> {
     }
     let binary =
         binary.unwrap_or_else(|| std::env::current_exe().unwrap().with_file_name("node-daemon"));
-    let found = binary.canonicalize().ok().filter(|path| path.is_file());
-    let binary = found.ok_or(format!("{} is no file; run `cargo build`", binary.display()));
+    let found = binary.canonicalize().ok().filter(|path| is_understudy(path));
+    let binary =
+        found.ok_or(format!("{} is missing, or is not Understudy's binary", binary.display()));
     Ok(match command {
         Command::Play { file, pacemaker, variables } => {
             let stack = if pacemaker { Stack::Pacemaker } else { Stack::Understudy(binary?) };
             play(&read(&file)?, &stack, variables)
         }
         Command::Compare { file, search } => {
-            search.check(&file.to_string_lossy(), &read(&file)?, &binary?, search.jobs.get())
+            let result =
+                search.check(&file.to_string_lossy(), &read(&file)?, &binary?, search.jobs.get());
+            result.rejected.iter().for_each(|step| println!("# {step}: the edit was rejected"));
+            result.difference.is_none() && result.errors.is_empty() && result.rejected.is_empty()
         }
         Command::Seeds { first, count, length, search } => {
             search.seeds(first, count, &length, &binary?)
@@ -111,6 +116,11 @@ fn run(Options { command, binary }: Options) -> Result<bool, String> {
             write!(std::io::stdout(), "{}", generate(seed.into(), length.steps.into())).is_ok()
         }
     })
+}
+
+fn is_understudy(binary: &Path) -> bool {
+    let version = std::process::Command::new(binary).arg0("node-daemon").arg("--version").output();
+    version.is_ok_and(|output| output.stdout.starts_with(b"node-daemon "))
 }
 
 fn read(file: &Path) -> Result<Scenario, String> {
@@ -127,20 +137,19 @@ fn play(scenario: &Scenario, stack: &Stack, variables: bool) -> bool {
         seen.output.lines().for_each(|line| println!("    > {line}"));
         let facts = seen.facts.iter().filter(|fact| variables || !fact.starts_with("variable "));
         facts.for_each(|fact| println!("    {fact}"));
-        passed &= seen.errors().next().is_none();
+        passed &= seen.errors().next().is_none() && !seen.has_rejected_edit;
     }
     passed
 }
 
 impl Search {
-    fn check(&self, title: &str, scenario: &Scenario, binary: &Path, jobs: usize) -> bool {
+    fn check(&self, title: &str, scenario: &Scenario, binary: &Path, jobs: usize) -> Comparison {
         let comparison = compare(scenario, binary, self.replays);
         println!("# {title}, {} steps: {comparison}", scenario.steps.len());
-        let Some(difference) = comparison.difference else { return true };
-        if self.shrink {
+        if let Some(difference) = comparison.difference.clone().filter(|_| self.shrink) {
             println!("# {title}, shrunk:\n{}", shrink(difference, binary, jobs));
         }
-        false
+        comparison
     }
 
     fn seeds(&self, first: u32, count: u64, length: &Length, binary: &Path) -> bool {
@@ -153,7 +162,11 @@ impl Search {
             {
                 let (title, scenario) =
                     (format!("seed {seed}"), generate(seed, length.steps.into()));
-                let check = || self.check(&title, &scenario, binary, self.jobs.get() / workers);
+                let check = || {
+                    self.check(&title, &scenario, binary, self.jobs.get() / workers)
+                        .difference
+                        .is_none()
+                };
                 match std::panic::catch_unwind(check) {
                     Ok(agreed) => drop(passed.fetch_add(agreed.into(), Ordering::Relaxed)),
                     Err(_) => println!("# {title} could not be played"),

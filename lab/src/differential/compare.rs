@@ -21,11 +21,13 @@ pub struct Comparison {
     pub listed: BTreeSet<&'static str>,
     /// The `error` facts of Understudy, also if Pacemaker has the same.
     pub errors: Vec<String>,
+    /// The steps with an edit that was not committed. Random histories have them on purpose.
+    pub rejected: Vec<String>,
     pub difference: Option<Difference>,
 }
 
 /// The first difference that neither list explains.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Difference {
     /// Up to the step that differs.
     pub scenario: Scenario,
@@ -49,6 +51,7 @@ pub fn compare(scenario: &Scenario, binary: &Path, mut replays: usize) -> Compar
         let (mut begun, logged) = (SystemTime::now(), log_lines(&players[0]));
         let mut seen = in_parallel(&mut players, |player| player.step(step));
         result.errors.extend(seen[0].errors().map(|error| format!("{step}: {error}")));
+        result.rejected.extend(seen[0].has_rejected_edit.then(|| step.to_string()));
         let mut context: Vec<String> =
             history.to_string().lines().map(|line| format!("history {line}")).collect();
         context.push(format!("step {step}"));
@@ -152,7 +155,7 @@ impl Display for Difference {
 
 impl Display for Comparison {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{} steps agree", self.steps)?;
+        write!(out, "{} compared", self.steps)?;
         if !self.listed.is_empty() {
             write!(out, " (listed: {})", Vec::from_iter(self.listed.iter().copied()).join(", "))?;
         }

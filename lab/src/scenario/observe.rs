@@ -12,6 +12,7 @@ pub struct Observation {
     pub facts: BTreeSet<String>,
     /// What the commands have printed, which is not compared.
     pub output: String,
+    pub has_rejected_edit: bool,
 }
 
 impl Observation {

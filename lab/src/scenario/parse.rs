@@ -4,6 +4,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use super::{Action, Edit, Pairs, Scenario, Shape, Step};
+use crate::agents::MOCKS;
 use crate::stack::SUBSYSTEMS;
 use crate::{FenceMode, node_name};
 
@@ -84,7 +85,8 @@ impl Shape {
 
     fn node(&self, name: &str) -> Result<String, String> {
         let found = self.machines().into_iter().find(|known| known == name);
-        found.ok_or_else(|| format!("`{name}` is none of {}", self.machines().join(", ")))
+        found
+            .ok_or_else(|| format!("unknown node `{name}` (known: {})", self.machines().join(", ")))
     }
 
     fn all(&self, names: &[&str]) -> Result<Vec<String>, String> {
@@ -112,7 +114,10 @@ fn action(text: &str, shape: &Shape) -> Result<Action, String> {
         ["kill", node, subsystem] => {
             let known = SUBSYSTEMS.map(|(name, _)| name);
             if !known.contains(&subsystem) {
-                return Err(format!("`{subsystem}` is none of {}", known.join(", ")));
+                return Err(format!(
+                    "unknown subsystem `{subsystem}` (known: {})",
+                    known.join(", ")
+                ));
             }
             Action::Kill { node: shape.node(node)?, subsystem: subsystem.into() }
         }
@@ -146,6 +151,9 @@ fn edit(words: &[&str], shape: &Shape) -> Result<Edit, String> {
         Ok::<_, String>(Edit::Values { id: id.into(), set, values: pairs(words)? })
     };
     Ok(match *words {
+        ["primitive", _, agent] if !agent.contains(':') && !MOCKS.contains(&agent) => {
+            return Err(format!("unknown mock agent `{agent}` (known: {})", MOCKS.join(", ")));
+        }
         ["primitive", id, agent] => Edit::Primitive { id: id.into(), agent: agent.into() },
         ["connect", node] => Edit::Connect(shape.node(node)?),
         ["group", id, _, ..] | ["clone", id, _] => {

@@ -95,7 +95,11 @@ impl Player {
     fn perform(&mut self, batch: &[(String, Action)], seen: &mut Observation) -> Option<String> {
         let (cluster, agents) = (&self.cluster, self.cluster.agents());
         match &batch[0].1 {
-            Action::Edit(_) => return Some(self.commit(batch, seen)),
+            Action::Edit(_) => {
+                let status = self.commit(batch, seen);
+                seen.has_rejected_edit |= status != "0";
+                return Some(status);
+            }
             Action::Run { node, command } => {
                 let node =
                     node.as_ref().map_or_else(|| self.console(), |name| cluster.machine(name));

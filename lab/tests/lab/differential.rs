@@ -44,7 +44,8 @@ fn a_mistake_in_a_scenario_is_reported_with_its_line() {
     for (text, error) in [
         ("off node1", "line 1: a scenario starts with `cluster"),
         ("cluster 2", "line 1: no step follows"),
-        ("\u{feff}cluster 2\r\n\r\noff node3\r\n", "line 3: `node3` is none of node1, node2"),
+        ("\u{feff}cluster 2\r\n\r\noff node3\r\n", "line 3: unknown node `node3`"),
+        ("cluster 1\nprimitive web Ap", "line 2: unknown mock agent `Ap`"),
         ("cluster 2\nheal; meta web stopped", "line 2: `stopped` is not NAME=VALUE"),
         ("cluster 2\nreboot node1", "line 2: `reboot node1`: unknown action"),
     ] {
