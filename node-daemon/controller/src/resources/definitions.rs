@@ -60,10 +60,10 @@ impl Definitions {
         let task = Task::named(&operation.action);
         let is_probe = task == Task::Monitor && operation.interval_ms == 0;
         let mut used = definition(&operation.agent, &operation.parameters);
-        if matches!(task, Task::Start | Task::MigrateFrom) {
+        let is_start = matches!(task, Task::Start | Task::MigrateFrom);
+        if is_start {
             // Not only on success: a failed or interrupted start needs a stop too.
-            self.set(cx, place, &operation.resource, Some(used));
-            return None;
+            self.set(cx, place, &operation.resource, Some(used.clone()));
         }
         let former = self.get(place, &operation.resource).filter(|it| !is_same(it, &used));
         if let Some(former) = former
@@ -76,7 +76,7 @@ impl Definitions {
             operation.agent.clone_from(&used.agent);
         }
         let on_fail = operation.parameters.get("CRM_meta_on_fail");
-        (is_probe || matches!(task, Task::Stop | Task::Reload)).then(|| Attempt {
+        (is_start || is_probe || matches!(task, Task::Stop | Task::Reload)).then(|| Attempt {
             key: operation.key.clone(),
             used,
             is_redefined: former.is_some(),
@@ -85,12 +85,13 @@ impl Definitions {
     }
 
     /// Takes a result. Returns true for a probe that has ruled out only one of two definitions; the next probe uses
-    /// the other.
+    /// the other. `last_working` is the definition with which the resource last ran, also if it has stopped since.
     pub fn completed(
         &mut self,
         cx: &mut Context,
         place: &ExecutorPlace,
         attempt: Attempt,
+        last_working: &mut Option<Definition>,
         end: &OperationEnd,
     ) -> bool {
         use OcfExit::{InvalidParameter, NotInstalled, NotRunning, Ok, Promoted};
@@ -103,7 +104,13 @@ impl Definitions {
         let (next, is_inconclusive) = match Task::named(&end.action) {
             Task::Stop if has_succeeded || attempt.ignores_failure => (None, false),
             Task::Stop => (started.map(|it| Definition { has_failed_stop: true, ..it }), false),
-            _ if has_succeeded => (Some(attempt.used), false),
+            _ if has_succeeded => (Some(last_working.insert(attempt.used).clone()), false),
+            // As in Pacemaker: parameters that have failed the start could fail the stop, and get the node fenced.
+            Task::Start
+                if last_working.as_ref().is_some_and(|it| it.agent == attempt.used.agent) =>
+            {
+                (last_working.clone(), false)
+            }
             Task::Monitor if is_absent || is_broken => {
                 let untried = started.filter(|it| !is_same(it, &attempt.used));
                 (untried.map(|it| Definition { is_cleaned_up: false, ..it }), attempt.is_redefined)

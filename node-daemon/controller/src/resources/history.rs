@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::Document;
-use cluster_mailbox::{Acceptance, AgentName, ExecutorPlace, NodeId};
+use cluster_mailbox::{Acceptance, AgentName, Definition, ExecutorPlace, NodeId};
 
 use super::definitions::Attempt;
 
@@ -24,6 +24,7 @@ pub(crate) type Entry = Vec<(String, String)>;
 pub(crate) struct Known {
     pub agent: AgentName,
     pub attempt: Option<Attempt>,
+    pub last_working: Option<Definition>,
     pub last: Option<Entry>,
     pub last_failure: Option<Entry>,
     pub recurring: BTreeMap<(String, u32), Entry>,
@@ -43,6 +44,7 @@ impl Known {
         Known {
             agent,
             attempt: None,
+            last_working: None,
             last: None,
             last_failure: None,
             recurring: BTreeMap::new(),

@@ -166,8 +166,7 @@ impl Resources {
         let known = known.or_insert_with(|| Known::new(agent.clone()));
         known.agent.clone_from(agent);
         known.lock = action.shutdown_lock;
-        // A late result must not remove the definition of a newer start.
-        if attempt.is_some() || matches!(task, Task::Start | Task::MigrateFrom) {
+        if attempt.is_some() {
             known.attempt = attempt;
         }
         let once = interval == 0;

@@ -101,11 +101,12 @@ impl Resources {
         let expected = lrm::history::expected_exit(&end.key);
         log_result(cx.name_at(place), &end, expected);
         alerts::resource(cx, place, &end, expected);
-        let known = self.places.known(place, &end.resource);
-        if let Some(attempt) = known.and_then(|it| it.attempt.take_if(|it| it.key == end.key)) {
+        if let Some(known) = self.places.known(place, &end.resource)
+            && let Some(attempt) = known.attempt.take_if(|it| it.key == end.key)
+        {
             // The executor normalises the name, which the scheduler would take for another agent.
             end.agent.clone_from(&attempt.used.agent);
-            if self.definitions.completed(cx, place, attempt, &end) {
+            if self.definitions.completed(cx, place, attempt, &mut known.last_working, &end) {
                 self.delete_resource(cx, place, &end.resource);
                 let void = OperationEnd { status: INVALID, exit: 1, entries: Vec::new(), ..end };
                 return acknowledge::end(cx, place, &void);
