@@ -32,7 +32,7 @@ impl Cluster {
     fn start(test: u16) -> Cluster {
         let directory = tempfile::tempdir().unwrap();
         let port = 20_000 + (std::process::id() % 750) as u16 * 16 + test * 4;
-        let text = include_str!("../../examples/failover.xml").replace("7171", &port.to_string());
+        let text = include_str!("../examples/failover.xml").replace("7171", &port.to_string());
         fs::write(directory.path().join("cib.xml"), text).unwrap();
         let mut cluster = Cluster { directory, port, nodes: vec![None, None, None] };
         (1..=3).for_each(|node| cluster.switch_on(node));
