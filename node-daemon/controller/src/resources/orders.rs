@@ -48,12 +48,17 @@ impl Resources {
         );
         let place = cx.place_of(&action.on_node);
         let known = self.places.known(&place, &resource);
+        let is_started = self.definitions.get(&place, &resource).is_some()
+            && known
+                .as_ref()
+                .is_some_and(|it| it.was_active() || it.last.is_none() && it.attempt.is_some());
         let former =
             known.filter(|it| it.has_history() && Some(&it.agent) != action.agent.as_ref());
         match Task::named(&action.operation) {
             Task::Cancel => self.cancel_recurring(cx, from, &place, &action, &resource),
-            // The deletion for one instance of an anonymous clone does not wait for the stops of the others.
-            Task::Delete if former.as_ref().is_some_and(|it| it.was_active()) => {
+            // The deletion for one instance of an anonymous clone does not wait for the stops of the others, nor
+            // that of a deleted resource for its probe.
+            Task::Delete if is_started || former.as_ref().is_some_and(|it| it.was_active()) => {
                 acknowledge::ok(cx, from, &action)
             }
             Task::Delete => {
