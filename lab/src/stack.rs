@@ -63,14 +63,19 @@ impl Stack {
         pacemaker(machine, "pacemakerd", environment)
     }
 
-    /// Starts the daemon of a remote node.
+    /// Starts the daemon of a remote node, and waits until it listens. Pacemaker's first searches for a prime, which
+    /// can take seconds.
     pub fn start_remote(&self, machine: &Machine, environment: &str) -> Daemon {
-        match self {
+        let daemon = match self {
             Stack::Understudy(_) => understudy(machine, "node", "remote", environment),
             Stack::Pacemaker => {
                 pacemaker(machine, &format!("{UNPACKED}/pacemaker-remoted"), environment)
             }
-        }
+        };
+        wait_until("the remote daemon listens", || {
+            !daemon.is_running() || !machine.sh("ss -Hltn sport = 3121").stdout.is_empty()
+        });
+        daemon
     }
 
     /// Shuts a node down cleanly, and returns the exit status of `node`.
