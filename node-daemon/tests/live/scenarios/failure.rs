@@ -103,7 +103,7 @@ fn a_change_while_a_start_is_under_way_wins() {
     cluster.mark();
     cluster.agents().inject("d.start", Fault::Hold);
     cluster.run("crm_resource -r d -m -p target-role -v Started");
-    cluster.wait("the start is under way", || cluster.agents().is_delayed("d.start"));
+    cluster.wait("the start is in flight", || cluster.agents().is_delayed("d.start"));
     cluster.run("crm_resource -r d -m -p target-role -v Stopped");
     cluster.agents().clear("d.start");
     cluster.wait("the start has ended and is undone", || !cluster.did("d", "stop").is_empty());

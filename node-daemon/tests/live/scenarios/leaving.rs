@@ -136,7 +136,7 @@ fn a_second_request_makes_a_node_leave_at_once_and_it_is_fenced_for_what_it_left
     cluster.agents().inject("d.stop", Fault::Hold);
     let daemon = cluster.daemon("node2");
     daemon.signal(Signal::TERM);
-    cluster.wait("the stop is under way", || cluster.agents().is_delayed("d.stop"));
+    cluster.wait("the stop is in flight", || cluster.agents().is_delayed("d.stop"));
     daemon.signal(Signal::TERM);
     let started = cluster.started(|node| node != "node2");
     assert_eq!(cluster.fenced(), ["node2"]);
