@@ -340,6 +340,8 @@ impl Driver {
             self.processes.poll_timeout(),
             self.watcher.poll_timeout(),
             self.sources.poll_timeout(),
+            #[cfg(feature = "dbus")]
+            self.systemd.poll_timeout(),
         ];
         let at = wakes.into_iter().flatten().min()?;
         Some(at.saturating_sub(self.began.elapsed()))

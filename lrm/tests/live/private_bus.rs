@@ -15,17 +15,19 @@ const CONFIG: &str = r#"<!DOCTYPE busconfig PUBLIC
  "http://www.freedesktop.org/standards/dbus/1.0/busconfig.dtd">
 <busconfig><type>session</type><listen>unix:path=DIR/bus</listen><auth>EXTERNAL</auth>
 <policy context="default"><allow send_destination="*" eavesdrop="true"/><allow eavesdrop="true"/>
-<allow own="*"/></policy></busconfig>"#;
+<allow own="*"/></policy><limit name="max_replies_per_connection">REPLIES</limit></busconfig>"#;
 
 impl PrivateBus {
     /// Starts a bus; `None` where there is no dbus-daemon.
-    pub fn start() -> Option<Self> {
+    pub fn start(max_replies: u32) -> Option<Self> {
         if !crate::rig::has_program("dbus-daemon") {
             return None;
         }
         let directory = tempfile::tempdir().unwrap();
         let config = directory.path().join("bus.conf");
-        let text = CONFIG.replace("DIR", &directory.path().display().to_string());
+        let text = CONFIG
+            .replace("REPLIES", &max_replies.to_string())
+            .replace("DIR", &directory.path().display().to_string());
         std::fs::write(&config, text).unwrap();
         let mut daemon = Command::new("dbus-daemon")
             .arg(format!("--config-file={}", config.display()))

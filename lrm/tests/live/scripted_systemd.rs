@@ -57,8 +57,8 @@ const MANAGER: &str = "org.freedesktop.systemd1.Manager";
 
 impl ScriptedSystemd {
     /// Starts a bus and a manager; `None` where there is no dbus-daemon.
-    pub fn start() -> Option<Self> {
-        let bus = PrivateBus::start()?;
+    pub fn start(max_replies: u32) -> Option<Self> {
+        let bus = PrivateBus::start(max_replies)?;
         let mut this =
             Self { address: bus.address.clone(), units: Units::default(), connection: None, bus };
         this.appear();
@@ -79,7 +79,7 @@ impl ScriptedSystemd {
     }
 
     /// The manager takes its name on the bus.
-    fn appear(&mut self) {
+    pub fn appear(&mut self) {
         let link = Arc::new(Mutex::new(None));
         let manager = Manager { units: self.units.clone(), connection: link.clone(), jobs: 0 };
         let connection = Builder::address(self.address.as_str())
@@ -92,6 +92,27 @@ impl ScriptedSystemd {
             .unwrap();
         *link.lock().unwrap() = Some(connection.clone());
         self.connection = Some(connection);
+    }
+
+    /// The manager leaves the bus, as during `daemon-reexec`.
+    pub fn disappear(&mut self) {
+        self.connection.take().unwrap().close().unwrap();
+    }
+
+    /// Another client tells every connection that it is systemd now, and that the first job has failed.
+    pub fn signal_from_another_client(&self) {
+        let other = Builder::address(self.address.as_str()).unwrap().build().unwrap();
+        let bus = zbus::blocking::fdo::DBusProxy::new(&other).unwrap();
+        let owner = ("org.freedesktop.systemd1", "", other.unique_name().unwrap().as_str());
+        let job = OwnedObjectPath::try_from(format!("{MANAGER_PATH}/job/1")).unwrap();
+        let removed = (1_u32, job, "web.service", "failed");
+        for name in bus.list_names().unwrap().iter().filter(|name| name.starts_with(':')) {
+            let (to, interface) = (Some(name.as_str()), "org.freedesktop.DBus");
+            other.emit_signal(to, "/", interface, "NameOwnerChanged", &owner).unwrap();
+            other.emit_signal(to, MANAGER_PATH, MANAGER, "JobRemoved", &removed).unwrap();
+        }
+        // The bus has forwarded the signals when it replies.
+        bus.get_id().unwrap();
     }
 
     /// Ends the bus, as if its daemon had crashed.

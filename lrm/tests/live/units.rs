@@ -22,7 +22,11 @@ pub fn rig_if_there_is_a_bus() -> Option<(Rig, ScriptedSystemd)> {
 
 /// A rig and a systemd with the unit `web`.
 fn rig() -> (Rig, ScriptedSystemd) {
-    let systemd = ScriptedSystemd::start().expect("needs dbus-daemon");
+    rig_with_limit(128)
+}
+
+fn rig_with_limit(max_replies: u32) -> (Rig, ScriptedSystemd) {
+    let systemd = ScriptedSystemd::start(max_replies).expect("needs dbus-daemon");
     systemd.add("web.service", Script::WELL);
     let address = systemd.address.clone();
     let rig = Rig::with(|config, _| config.systemd.address = Some(address));
@@ -118,6 +122,50 @@ fn systemd_stress() {
     for name in &names {
         rig.expect(&format!("{name}_stop_0"), "OK/Done");
     }
+}
+
+#[test]
+#[ignore = "needs dbus-daemon"]
+fn the_limit_of_the_bus_on_pending_replies_fails_no_monitor() {
+    for (max_replies, units) in [(128, 300), (4, 20)] {
+        let (mut rig, systemd) = rig_with_limit(max_replies);
+        for n in 0..units {
+            systemd.add(&format!("u{n}.service"), Script { state: "active", ..Script::WELL });
+            rig.register(&format!("u{n}"), &format!("systemd:u{n}"));
+        }
+        let keys = Vec::from_iter((0..units).map(|n| format!("u{n}_monitor_3600000")));
+        for key in &keys {
+            rig.run(key, &[]);
+        }
+        for key in &keys {
+            rig.expect(key, "OK/Done");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs dbus-daemon"]
+fn an_action_waits_while_systemd_is_off_the_bus() {
+    with_unit("service:web", |rig, systemd| {
+        rig.run_expect("r_monitor_0", &[], "Not running/Done");
+        systemd.disappear();
+        rig.run("r_start_0", &[]);
+        rig.expect_silence("r_start", ms(300));
+        systemd.appear();
+        rig.expect("r_start_0", "OK/Done");
+    });
+}
+
+#[test]
+#[ignore = "needs dbus-daemon"]
+fn signals_count_only_if_systemd_sent_them() {
+    with_unit("systemd:web", |rig, systemd| {
+        systemd.add("web.service", Script { job_time: ms(1000), ..Script::WELL });
+        rig.run("r_start_0", &[]);
+        rig.until("the job is requested", |rig| rig.scratch.path().join("run").exists());
+        systemd.signal_from_another_client();
+        rig.expect("r_start_0", "OK/Done");
+    });
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //! second, so it never blocks, even if the bus hangs.
 
 mod watch;
+mod window;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -20,6 +21,7 @@ use zbus::message::{Message, Type};
 use zbus::zvariant::{OwnedObjectPath, OwnedValue};
 
 use self::watch::Notice;
+use self::window::Window;
 use crate::executor::RunId;
 use crate::outcome::{ExecStatus, OcfExit, Outcome, StartError};
 use crate::systemd::{
@@ -28,6 +30,8 @@ use crate::systemd::{
 };
 use crate::watch::{WatchId, Watcher};
 
+const BUS: &str = "org.freedesktop.DBus";
+const BUS_PATH: &str = "/org/freedesktop/DBus";
 const SYSTEMD: &str = "org.freedesktop.systemd1";
 const MANAGER_PATH: &str = "/org/freedesktop/systemd1";
 const MANAGER: &str = "org.freedesktop.systemd1.Manager";
@@ -54,6 +58,7 @@ impl Default for SystemdConfig {
 enum Heard {
     Unreachable(zbus::Error),
     Answer { serial: u32, reply: Reply },
+    Refused { serial: u32 },
     JobRemoved { job: String, result: String },
     Notice(Notice),
     Closed,
@@ -81,6 +86,7 @@ pub(super) struct Systemd {
     config: SystemdConfig,
     waker: Arc<Waker>,
     link: Option<Link>,
+    window: Window,
     actions: BTreeMap<RunId, UnitAction>,
     calls: BTreeMap<u32, RunId>,
     watched: WatchedUnits,
@@ -90,8 +96,8 @@ pub(super) struct Systemd {
 
 impl Systemd {
     pub(super) fn new(config: SystemdConfig, waker: Arc<Waker>) -> Self {
-        let (actions, calls, watched, queries) = Default::default();
-        Self { config, waker, link: None, actions, calls, watched, queries }
+        let (window, actions, calls, watched, queries) = Default::default();
+        Self { config, waker, link: None, window, actions, calls, watched, queries }
     }
 
     /// Begins an action; its end comes from here or from [`turn`](Self::turn).
@@ -120,7 +126,13 @@ impl Systemd {
     /// Forgets an action; answers to it are ignored.
     pub(super) fn abandon(&mut self, run: RunId) {
         self.actions.remove(&run);
+        let calls = self.calls.iter().filter(|(_, other)| **other == run);
+        calls.for_each(|(serial, _)| self.window.cancel(*serial));
         self.calls.retain(|_, other| *other != run);
+    }
+
+    pub(super) fn poll_timeout(&self) -> Option<Duration> {
+        self.window.paused_until
     }
 
     /// Processes the messages from the reading thread, and returns the actions that completed.
@@ -129,7 +141,9 @@ impl Systemd {
         while let Some(heard) = self.link.as_ref().and_then(|link| link.heard.try_recv().ok()) {
             match heard {
                 Heard::Notice(notice) => self.noticed(now, notice, watcher),
+                Heard::Refused { serial } => self.window.refused(now, serial),
                 Heard::Answer { serial, reply } => {
+                    self.window.answered(serial);
                     if let Some(id) = self.queries.remove(&serial) {
                         if let Some(finding) = self.query_answered(id, reply) {
                             watcher.inspected(now, id, finding);
@@ -172,12 +186,15 @@ impl Systemd {
                 }
             }
         }
+        self.window.paused_until.take_if(|until| *until <= now);
+        self.flush();
         ended
     }
 
     /// The connection is gone: gives up the actions that had to do with it.
     fn unlink(&mut self) -> impl Iterator<Item = (RunId, UnitAction)> + use<> {
         self.link = None;
+        self.window = Window::default();
         self.calls.clear();
         std::mem::take(&mut self.actions).into_iter()
     }
@@ -240,12 +257,20 @@ impl Systemd {
         }
     }
 
-    fn send(&self, message: zbus::Result<Message>) -> zbus::Result<u32> {
-        let link = self.link.as_ref().ok_or(zbus::Error::InvalidReply)?;
-        let message = message?;
-        let serial = message.primary_header().serial_num().get();
-        link.calls.send(message).map_err(|_| zbus::Error::InvalidReply)?;
+    fn send(&mut self, message: zbus::Result<Message>) -> zbus::Result<u32> {
+        self.link.as_ref().ok_or(zbus::Error::InvalidReply)?;
+        let serial = self.window.push(message?);
+        self.flush();
         Ok(serial)
+    }
+
+    fn flush(&mut self) {
+        while let Some(link) = &self.link
+            && let Some(call) = self.window.pop()
+        {
+            // A thread that has exited reports that, which ends all actions.
+            let _ = link.calls.send(call);
+        }
     }
 
     fn write_override(&self, unit: &UnitName) -> io::Result<()> {
@@ -303,11 +328,13 @@ fn talk(
     waker: &Arc<Waker>,
 ) -> zbus::Result<()> {
     let connection = open(config)?;
-    let bus = Some("org.freedesktop.DBus");
     for rule in watch::match_rules() {
-        connection.call_method(bus, "/org/freedesktop/DBus", bus, "AddMatch", &(rule,))?;
+        connection.call_method(Some(BUS), BUS_PATH, Some(BUS), "AddMatch", &(rule,))?;
     }
     let incoming = MessageIterator::from(&connection);
+    let question =
+        Message::method_call(BUS_PATH, "GetNameOwner")?.destination(BUS)?.interface(BUS)?;
+    connection.send(&question.build(&(SYSTEMD,))?)?;
     connection.send(&subscribe()?)?;
     let (sender, waker) = (heard.clone(), waker.clone());
     std::thread::Builder::new()
@@ -367,9 +394,10 @@ fn message(call: &Call) -> zbus::Result<Message> {
 }
 
 fn listen(incoming: MessageIterator, sender: &Sender<Heard>, waker: &Waker) {
+    let mut systemd = None;
     for message in incoming {
         let heard = match message {
-            Ok(message) => match understand(&message) {
+            Ok(message) => match understand(&message, &mut systemd) {
                 Some(heard) => heard,
                 None => continue,
             },
@@ -387,12 +415,37 @@ fn listen(incoming: MessageIterator, sender: &Sender<Heard>, waker: &Waker) {
     let _ = waker.wake();
 }
 
-fn understand(message: &Message) -> Option<Heard> {
+/// `systemd` is the unique name that systemd has, or last had, on the bus.
+fn understand(message: &Message, systemd: &mut Option<String>) -> Option<Heard> {
+    let header = message.header();
+    let serial = header.reply_serial().map(|serial| serial.get());
+    match (header.message_type(), header.sender()?.as_str()) {
+        // The reply to `GetNameOwner`.
+        (Type::MethodReturn, BUS) => {
+            *systemd = Some(message.body().deserialize().ok()?);
+            return None;
+        }
+        (Type::Signal, BUS) if *header.member()? == "NameOwnerChanged" => {
+            let (_, _, owner): (String, String, String) = message.body().deserialize().ok()?;
+            *systemd = Some(Some(owner).filter(|owner| !owner.is_empty())?);
+            return Some(Heard::Notice(Notice::Reexecuted));
+        }
+        // The bus is at a limit, or systemd has left it for a moment. Without systemd, or without permission, a
+        // `service` resource must fall back to its init script.
+        (Type::Error, BUS)
+            if systemd.is_some() && !header.error_name()?.ends_with(".AccessDenied") =>
+        {
+            return Some(Heard::Refused { serial: serial? });
+        }
+        // Match rules filter only broadcasts: any client can address a signal to this connection.
+        (Type::Signal | Type::MethodCall, sender) if Some(sender) != systemd.as_deref() => {
+            return None;
+        }
+        _ => {}
+    }
     if let Some(notice) = watch::notice(message) {
         return Some(Heard::Notice(notice));
     }
-    let header = message.header();
-    let serial = header.reply_serial().map(|serial| serial.get());
     match header.message_type() {
         Type::MethodReturn => {
             let body = message.body();

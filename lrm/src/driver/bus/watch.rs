@@ -6,7 +6,7 @@ use std::time::Duration;
 use zbus::message::Message;
 use zbus::zvariant::{OwnedValue, Value};
 
-use super::{MANAGER, MANAGER_PATH, PROPERTIES, SYSTEMD, Systemd, UNIT, message, subscribe};
+use super::{BUS, MANAGER, MANAGER_PATH, PROPERTIES, SYSTEMD, Systemd, UNIT, message, subscribe};
 use crate::systemd::{Call, Reply, UnitName, UnitState};
 use crate::watch::{Finding, WatchId, Watcher};
 
@@ -25,11 +25,10 @@ pub(super) enum Notice {
 
 /// The signals about jobs, unit states and systemd's own connection.
 pub(super) fn match_rules() -> [String; 3] {
-    let bus = "org.freedesktop.DBus";
     [
         format!("sender='{SYSTEMD}',interface='{MANAGER}',path='{MANAGER_PATH}'"),
         format!("sender='{SYSTEMD}',interface='{PROPERTIES}',arg0='{UNIT}'"),
-        format!("sender='{bus}',member='NameOwnerChanged',arg0='{SYSTEMD}'"),
+        format!("sender='{BUS}',member='NameOwnerChanged',arg0='{SYSTEMD}'"),
     ]
     .map(|rule| format!("type='signal',{rule}"))
 }
@@ -45,10 +44,6 @@ pub(super) fn notice(message: &Message) -> Option<Notice> {
             let (_, changed, _): (String, Properties, Vec<String>) = body.deserialize().ok()?;
             let object = header.path()?.to_string();
             unit_state(&changed)?.is_down().then_some(Notice::Down(object))
-        }
-        "NameOwnerChanged" => {
-            let (_, _, owner): (String, String, String) = body.deserialize().ok()?;
-            (!owner.is_empty()).then_some(Notice::Reexecuted)
         }
         _ => None,
     }
@@ -86,6 +81,8 @@ impl Systemd {
 
     pub(in crate::driver) fn release(&mut self, id: WatchId) {
         self.watched.remove(id);
+        let queries = self.queries.iter().filter(|(_, other)| **other == id);
+        queries.for_each(|(serial, _)| self.window.cancel(*serial));
         self.queries.retain(|_, other| *other != id);
     }
 
@@ -106,6 +103,7 @@ impl Systemd {
     pub(super) fn noticed(&mut self, now: Duration, notice: Notice, watcher: &mut Watcher) {
         match notice {
             Notice::State { serial, state } => {
+                self.window.answered(serial);
                 if let Some(id) = self.queries.remove(&serial) {
                     watcher.inspected(now, id, self.watched.judge(id, state));
                 }
