@@ -13,6 +13,7 @@ use crate::executor::OperationResult;
 use crate::metadata::AgentMetadata;
 use crate::operation::{Parameters, Request};
 use crate::outcome::{ExecStatus, OcfExit, Outcome};
+use crate::watch::SETTING;
 
 /// What stands for the unknown transition of a result without a key.
 const NO_UUID: &str = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
@@ -277,6 +278,10 @@ impl Facts<'_> {
                 attributes.extend(value.map(|value| (attribute, value.into())));
             }
         }
+        if let Some(setting) = self.parameters.get(SETTING) {
+            // The CIB merges an entry with its predecessor. The key shows whether this attribute is left over.
+            attributes.push(("monitor-watch", format!("{transition};{setting}")));
+        }
         self.add_digests(&mut attributes, context);
         attributes
     }
@@ -284,7 +289,12 @@ impl Facts<'_> {
     /// The parameters that make a change of the definition, sorted by name.
     fn digested(&self) -> Vec<(&str, &str)> {
         let recurring = self.interval > 0;
-        let kept = |name| is_digest_parameter(name) || recurring && name == META_TIMEOUT;
+        let kept = |name| match name {
+            META_TIMEOUT => recurring,
+            // The scheduler of an earlier release does not send this flag, and expects the setting in the digest.
+            SETTING => self.parameters.get("CRM_meta_watch_outside_digest").is_none(),
+            _ => is_digest_parameter(name),
+        };
         self.parameters.iter().filter(|(name, _)| kept(name)).collect()
     }
 

@@ -51,6 +51,7 @@ impl CommandLine {
                 if *standard == Standard::Ocf {
                     for (name, value) in parameters.iter() {
                         let name = match name {
+                            crate::watch::LAST_CHANCE => continue,
                             "OCF_CHECK_LEVEL" => name.to_string(),
                             _ => format!("OCF_RESKEY_{name}"),
                         };

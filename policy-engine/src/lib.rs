@@ -51,7 +51,7 @@ pub use fence_devices::fence_devices;
 pub use model::nearest::nearest;
 pub use model::notes::{Level, Message};
 pub use model::score_line::{AssignStage, ScoreLine};
-pub use plan::{Options, Plan, plan};
+pub use plan::{Options, Plan, plan, plan_live};
 pub use simulate::simulate;
 pub use start_rules::{StartRule, StartRules, start_rules};
 pub use survey::survey;

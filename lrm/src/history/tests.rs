@@ -213,3 +213,15 @@ fn agents_that_reload_or_hide_parameters_have_digests_for_it() {
     let stop = with(result("stop", 0, 0, ExecStatus::Done), &parameters);
     assert_eq!(entries(&stop, &context)[0].get("op-secure-digest"), None);
 }
+
+#[test]
+fn monitor_watch_is_in_the_digest_only_for_an_earlier_scheduler() {
+    let parameters = [(SETTING, "false"), ("CRM_meta_watch_outside_digest", "true")];
+    for (given, digested) in [(&parameters[..], &[][..]), (&parameters[..1], &parameters[..1])] {
+        let monitor = with(result("monitor", 10, 0, ExecStatus::Done), given);
+        let entry = &entries(&monitor, &CONTEXT)[0];
+        assert_eq!(entry.get("op-digest").unwrap(), parameter_digest(digested.iter().copied()));
+        let key = entry.get("transition-key").unwrap();
+        assert_eq!(entry.get("monitor-watch").unwrap(), format!("{key};false"));
+    }
+}

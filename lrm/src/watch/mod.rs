@@ -20,3 +20,6 @@ pub(crate) use watcher::{Command, Finding, WatchId, Watcher};
 /// The parameter of a recurring monitor that controls watching: `true` (the default), `false`, or the absolute path of
 /// a pid file. The scheduler sets it from the resource's meta attribute `monitor-watch`.
 pub const SETTING: &str = "CRM_monitor_watch";
+
+/// Set by the scheduler on a monitor whose next failure reaches `migration-threshold`. Agents do not get it.
+pub(crate) const LAST_CHANCE: &str = "CRM_meta_last_chance";

@@ -69,6 +69,8 @@ pub struct Switches {
     pub trace: bool,
     /// The caller inspects individual actions afterwards, so probes must not be stored in a compact table.
     pub all_actions: bool,
+    /// Whether to add hints for the executor, which Pacemaker's transition graphs lack.
+    pub live: bool,
 }
 
 impl Switches {

@@ -102,6 +102,16 @@ impl Plan {
 /// ```
 #[doc(alias = "schedule")]
 pub fn plan(document: &Document, now: DateTime, options: &Options) -> Plan {
+    schedule(document, now, options, false)
+}
+
+/// Like [`plan`], with hints for the executor among the actions' attributes.
+#[doc(hidden)]
+pub fn plan_live(document: &Document, now: DateTime, options: &Options) -> Plan {
+    schedule(document, now, options, true)
+}
+
+fn schedule(document: &Document, now: DateTime, options: &Options, live: bool) -> Plan {
     let generated = crate::cluster::input::generate(document);
     let switches = Switches {
         sanitized: options.sanitized,
@@ -109,6 +119,7 @@ pub fn plan(document: &Document, now: DateTime, options: &Options) -> Plan {
         utilization: options.utilization,
         trace: options.explain,
         all_actions: options.explain || options.dot,
+        live,
     };
     let cluster = Cluster::read(document, &generated, now, switches).for_planning();
     let placement = placement::assign(&cluster);

@@ -366,6 +366,7 @@ fn read<'d>(document: &'d Document, generated: &'d Document, request: &Request) 
         utilization: request.show_utilization,
         trace: false,
         all_actions: request.dot,
+        live: false,
     };
     Cluster::read(document, generated, now, switches)
 }

@@ -113,7 +113,7 @@ fn schedule(
     }
     let options =
         policy_engine::Options { transition_id: number, ..policy_engine::Options::default() };
-    let plan = policy_engine::plan(&cib, now, &options);
+    let plan = policy_engine::plan_live(&cib, now, &options);
     warnings.extend(blocked_shutdown::warnings(&cib, now, &plan));
     decisions.log(&plan, warnings);
     let series = match plan.worst() {

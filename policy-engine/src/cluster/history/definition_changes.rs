@@ -234,7 +234,14 @@ impl<'s, 'd, S: Situation<'d>> Comparison<'s, 'd, S> {
             let start_pending =
                 cluster.resource(r).flags.start_pending || self.replaced.contains(&r);
             let remedy = match self.verdict(r, node, entry) {
-                Verdict::Match => return,
+                Verdict::Match => {
+                    if recurring
+                        && self.digests.is_watch_outdated(self.at, r, node, entry, &mut self.notes)
+                    {
+                        self.add(r, node, entry.element, Remedy::Reschedule);
+                    }
+                    return;
+                }
                 _ if self.is_masked(r, node, entry) => return,
                 Verdict::Restart => Remedy::Repeat,
                 _ if recurring => Remedy::Reschedule,

@@ -34,6 +34,8 @@ pub struct Digests {
     pub all: Rc<str>,
     /// The digest of the parameters whose change requires a restart; only for agents that support reload.
     pub restart: Option<Rc<str>>,
+    /// The digest of all parameters and `monitor-watch`, if that is set. An earlier release records it instead of `all`.
+    with_watch: Option<Rc<str>>,
     /// The history entry for which the digests were computed; it lists the secret parameters.
     first: ElementId,
     /// The operation's definition has parameters of its own.
@@ -67,7 +69,10 @@ impl<'d> Cache<'d> {
         let restart_digest = recorded_restart_digest(at.cluster(), entry);
 
         let all = sources.parameters();
+        let watch = at.cluster().watch_parameter(r, entry.task, entry.interval_ms);
         let digests = Rc::new(Digests {
+            with_watch: watch
+                .map(|watch| self.hash(&ParameterSet::new(all.iter().chain([watch]), true))),
             all: self.hash(&all),
             restart: restart_digest.map(|_| self.hash(&all.for_restart(entry.force_restart()))),
             first: entry.element.id(),
@@ -96,9 +101,34 @@ impl<'d> Cache<'d> {
         match entry.digest() {
             None => Verdict::Unknown,
             Some(recorded) if recorded == &*digests.all => Verdict::Match,
+            recorded if recorded == digests.with_watch.as_deref() => Verdict::Match,
             Some(_) if entry.interval_ms == 0 && digests.own_parameters => Verdict::Restart,
             Some(_) => Verdict::Mismatch,
         }
+    }
+
+    /// Whether a monitor whose digest matches must be rescheduled for `monitor-watch`: the setting has changed, or it is
+    /// in the digest, which Pacemaker's tools take for a pending change, and the node can now record it separately.
+    pub(super) fn is_watch_outdated(
+        &mut self,
+        at: &impl Situation<'d>,
+        r: ResourceId,
+        node: NodeId,
+        entry: &Entry<'d>,
+        notes: &mut Notes,
+    ) -> bool {
+        let wanted = at.cluster().watch_parameter(r, entry.task, entry.interval_ms);
+        let (wanted, recorded) = (wanted.map(|(_, value)| value), entry.monitor_watch());
+        if wanted.or(recorded).is_none() || entry.is_last_failure() {
+            return false;
+        }
+        if entry.digest() != Some(&*self.compute(at, r, node, entry, notes).all) {
+            return recorded.is_some();
+        }
+        // A configured parameter of that name overrides the meta attribute.
+        let sources = Sources::of(at, r, entry.task, entry.interval_ms, node, notes);
+        recorded != wanted
+            && sources.parameters().iter().all(|(name, _)| name != Cluster::WATCH_PARAMETER)
     }
 
     /// Whether the recorded operation differs from the configuration only in private (secret) parameters.

@@ -140,6 +140,12 @@ impl<'d> Entry<'d> {
         LrmRscOp(self.element).last_rc_change().get()
     }
 
+    /// The `monitor-watch` with which the operation ran. It is recorded as `TRANSITION-KEY;VALUE`.
+    pub(super) fn monitor_watch(&self) -> Option<&'d str> {
+        let (key, value) = self.element.attribute("monitor-watch")?.split_once(';')?;
+        (LrmRscOp(self.element).transition_key().text() == Some(key)).then_some(value)
+    }
+
     /// All entries of an `lrm_resource`, in document order.
     pub fn all(lrm_resource: Element<'d>) -> Entries<'d> {
         LrmResource(lrm_resource).entries().map(|op| Entry::read(*op)).collect()

@@ -304,27 +304,45 @@ fn changed_parameters_restart_reload_or_reschedule() {
 #[test]
 fn setting_monitor_watch_reschedules_only_the_monitor() {
     let timeout = ("CRM_meta_timeout", "20000");
-    let watch = ("CRM_monitor_watch", "false");
-    for (parameters, wanted) in
-        [(&[timeout][..], &[Remedy::Reschedule][..]), (&[timeout, watch], &[])]
-    {
-        let digest = cib_text::digest::parameter_digest(parameters.iter().copied());
+    // The configured value, that in the digest, the recorded attribute, and whether the monitor is rescheduled.
+    for case @ (configured, digested, attribute, is_rescheduled) in [
+        (Some("false"), None, "", true),
+        (Some("false"), None, "KEY;false", false),
+        (Some("false"), None, "KEY;/p", true),
+        (None, None, "KEY;false", true),
+        (None, None, "earlier;false", false),
+        // On a node of the earlier release.
+        (Some("false"), Some("false"), "", false),
+        (Some("false"), Some("/p"), "", true),
+        (None, Some("false"), "", true),
+        // Requested by a DC of the earlier release.
+        (Some("false"), Some("false"), "KEY;false", true),
+    ] {
+        let watch = digested.map(|value| ("CRM_monitor_watch", value));
+        let digest = cib_text::digest::parameter_digest([timeout].into_iter().chain(watch));
+        let more = format!("op-digest='{digest}' monitor-watch='{attribute}'");
+        let monitor = op("r", "monitor 10000 2 0 0", &more);
+        let element = cib_model::Document::parse(&monitor).unwrap();
         let operations = [
             op("r", "start 0 1 0 0", &format!("op-digest='{EMPTY}'")),
-            op("r", "monitor 10000 2 0 0", &format!("op-digest='{digest}'")),
+            monitor.replace("KEY", element.root().attribute("transition-key").unwrap()),
         ];
+        let pair =
+            configured.map(|it| format!("<nvpair id='w' name='monitor-watch' value='{it}'/>"));
         let example = Example {
             options: NO_FENCING,
-            resources: "<primitive id='r' class='ocf' provider='pacemaker' type='Dummy'>\
-                        <meta_attributes id='m'><nvpair id='w' name='monitor-watch' value='false'/>\
-                        </meta_attributes><operations><op id='o1' name='monitor' interval='10s'/>\
-                        </operations></primitive>",
+            resources: &format!(
+                "<primitive id='r' class='ocf' provider='pacemaker' type='Dummy'>\
+                 <meta_attributes id='m'>{}</meta_attributes><operations>\
+                 <op id='o1' name='monitor' interval='10s'/></operations></primitive>",
+                pair.unwrap_or_default()
+            ),
             histories: [("n1", recorded("r", &operations)), ("n2", String::new())],
         };
         example.read(|c| {
             definition_changes::find(c);
             let found: Vec<_> = c.redefinitions.iter().map(|found| found.remedy).collect();
-            assert_eq!(found, wanted);
+            assert_eq!(found, is_rescheduled.then_some(Remedy::Reschedule).as_slice(), "{case:?}");
         });
     }
 }

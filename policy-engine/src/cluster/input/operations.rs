@@ -7,9 +7,10 @@ use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Notes;
 use crate::model::task::Key;
 use cib_model::nvpair::NameValues;
-use std::borrow::Cow;
 
 impl<'d> Cluster<'d> {
+    pub(crate) const WATCH_PARAMETER: &'static str = "CRM_monitor_watch";
+
     /// The first configured operation of that name and interval. A migration without definition of
     /// its own takes that of the legacy name `migrate`.
     pub fn operation(
@@ -37,9 +38,6 @@ impl<'d> Cluster<'d> {
     }
 
     /// Instance attributes of an operation's definition, evaluated for a node.
-    ///
-    /// A recurring monitor also gets the resource's `monitor-watch`. As a parameter it is part of the monitor's digest in
-    /// every release, so a change reschedules the monitor and leaves the resource running.
     pub fn operation_parameters(
         &self,
         resource: ResourceId,
@@ -59,15 +57,25 @@ impl<'d> Cluster<'d> {
                 notes,
             );
         }
-        let r = self.resource(resource);
-        if name == "monitor"
-            && interval_ms > 0
-            && let Some(Cow::Borrowed(setting)) = r.meta.get("monitor-watch")
-            && !(r.flags.fence_device || r.flags.remote_connection)
-        {
-            values.insert_if_absent("CRM_monitor_watch", setting);
-        }
         values
+    }
+
+    /// The parameter that passes the resource's `monitor-watch` to the executor, if this operation gets it.
+    pub(crate) fn watch_parameter(
+        &self,
+        resource: ResourceId,
+        name: &str,
+        interval_ms: u64,
+    ) -> Option<(&'static str, &str)> {
+        let r = self.resource(resource);
+        if name != "monitor"
+            || interval_ms == 0
+            || r.flags.fence_device
+            || r.flags.remote_connection
+        {
+            return None;
+        }
+        Some((Self::WATCH_PARAMETER, r.meta("monitor-watch")?))
     }
 
     /// Records when a date-based rule of an operation next changes its result, so that the scheduler runs again at that

@@ -182,7 +182,7 @@ impl<'d> CommonAttributes<'d> {
         let place = a.node.filter(|node| {
             shows_node && a.meta.is_empty() && !common.fixes_place && !graph.cluster.is_guest(*node)
         });
-        let place = place.map(|node| (node, a.target_rc));
+        let place = place.filter(|_| !is_last_chance(graph, a)).map(|node| (node, a.target_rc));
         let own = match place.and_then(|place| self.places.get(&place)) {
             Some(known) => Arc::clone(known),
             None => {
@@ -230,6 +230,9 @@ fn own(
     if let Some(rc) = a.target_rc {
         set("CRM_meta_op_target_rc".into(), rc.to_string().into());
     }
+    if is_last_chance(graph, a) {
+        set("CRM_meta_last_chance".into(), "true".into());
+    }
     for (name, value) in &a.meta {
         let hidden = shows_node && matches!(&**name, "on_node" | "on_node_uuid");
         let ignored = a.task == Task::LrmDelete && name == "on-fail";
@@ -247,6 +250,20 @@ fn own(
         }
     }
     out
+}
+
+/// Whether the executor must know that the next failure of this monitor reaches `migration-threshold`.
+fn is_last_chance(graph: &Graph<'_, '_>, a: &Action<'_>) -> bool {
+    let cluster = &graph.cluster;
+    let is_monitor = cluster.switches.live && a.task == Task::Monitor && a.key.interval_ms() > 0;
+    is_monitor
+        && a.resource.zip(a.node).is_some_and(|(r, node)| {
+            let threshold = cluster.resource(r).migration_threshold;
+            !threshold.is_infinity()
+                && cluster.has_migration_threshold(r)
+                && !cluster.resource(r).flags.fence_device
+                && cluster.counted_failures(r, node).value() + 1 >= threshold.value()
+        })
 }
 
 /// The node of an action, if parameters of the resource or operation may depend on it.
@@ -309,6 +326,12 @@ fn add_parameters(
                 _ => add(name, value),
             }
         }
+    }
+    if let Some((name, value)) = graph.cluster.watch_parameter(r, &task, interval_ms)
+        && out.get(name).is_none()
+    {
+        out.set(name, value);
+        out.set("CRM_meta_watch_outside_digest", "true");
     }
 }
 
@@ -475,14 +498,15 @@ mod tests {
     }
 
     #[test]
-    fn only_the_recurring_monitor_of_a_resource_with_monitor_watch_gets_it() {
+    fn only_the_recurring_monitor_gets_the_settings_for_early_monitors() {
         let primitive = |id: &str, meta: &str| {
             format!(
                 "<primitive id='{id}' class='ocf' provider='p' type='t'>{meta}<operations>
                  <op id='{id}-m' name='monitor' interval='10s'/></operations></primitive>"
             )
         };
-        let meta = "<meta_attributes id='m'><nvpair id='w' name='monitor-watch' value='/p'/></meta_attributes>";
+        let meta = "<meta_attributes id='m'><nvpair id='w' name='monitor-watch' value='/p'/>
+            <nvpair id='t' name='migration-threshold' value='1'/></meta_attributes>";
         let text = format!(
             "<cib validate-with='pacemaker-4.0' have-quorum='1'><configuration><crm_config>
              <cluster_property_set id='o'><nvpair id='f' name='fencing-enabled' value='false'/></cluster_property_set>
@@ -494,13 +518,17 @@ mod tests {
             primitive("c", ""),
         );
         let document = Document::parse(&text).unwrap();
-        let plan = plan(&document, DateTime::from_epoch(1_790_000_000, 0), &Options::default());
-        let actions = plan.transition.synapses().iter().map(|step| &step.action);
-        let watched: Vec<_> = actions
-            .filter_map(|it| {
-                Some((&*it.head.operation_key, it.attributes.get("CRM_monitor_watch")?))
-            })
-            .collect();
-        assert_eq!(watched, [("b_monitor_10000", "/p")]);
+        let now = DateTime::from_epoch(1_790_000_000, 0);
+        let plan = crate::plan_live(&document, now, &Options::default());
+        for (name, value) in [
+            ("CRM_monitor_watch", "/p"),
+            ("CRM_meta_watch_outside_digest", "true"),
+            ("CRM_meta_last_chance", "true"),
+        ] {
+            let actions = plan.transition.synapses().iter().map(|step| &step.action);
+            let found =
+                actions.filter_map(|it| Some((&*it.head.operation_key, it.attributes.get(name)?)));
+            assert_eq!(Vec::from_iter(found), [("b_monitor_10000", value)], "{name}");
+        }
     }
 }
