@@ -59,7 +59,6 @@ impl Executor {
     /// the waiting lists, and examines the resource afterwards.
     pub(super) fn conclude(&mut self, now: Now, op: usize, mut ending: Ending) {
         self.remember_device(op, &ending.outcome);
-        self.note_result(op, &ending.outcome);
         let operation = &mut self.operations[op];
         let key = operation.registration;
         self.timers.set(Owner::Operation(op), None);
@@ -67,10 +66,16 @@ impl Executor {
         if registration.active == Some(op) {
             registration.active = None;
         }
+        let gone = registration.gone;
+        let regular_run = operation.regular_run.take().filter(|at| *at > now.monotonic);
+        if !gone && self.withhold(now, op, &ending.outcome, regular_run) {
+            return self.note_monitor_change(key);
+        }
+        self.note_result(op, &ending.outcome, regular_run);
         if ending.outcome.status == ExecStatus::Pending {
-            if registration.gone {
+            if gone {
                 // There is nothing left to look at again for.
-                ending = Ending::plain(Outcome::cancelled(operation.exit));
+                ending = Ending::plain(Outcome::cancelled(self.operations[op].exit));
             } else if self.postponed(now, op, &mut ending) {
                 return;
             }
@@ -87,12 +92,11 @@ impl Executor {
         self.report(now, op, ending);
 
         let operation = &mut self.operations[op];
-        let gone = self.registrations[key].gone;
         if operation.request.interval.recurs() && !cancelled && !gone {
             operation.phase = Phase::Resting;
             operation.time_left = None;
             operation.clock.reset();
-            let at = now.monotonic + operation.request.interval.duration();
+            let at = regular_run.unwrap_or(now.monotonic + operation.request.interval.duration());
             // It may have failed before its first run.
             let registration = &mut self.registrations[key];
             if !registration.recurring.contains(&op) {

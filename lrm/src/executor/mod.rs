@@ -415,6 +415,7 @@ impl Executor {
             clock: Clock { queued: Some(now.monotonic), ..Clock::default() },
             exit: OcfExit::Ok,
             health: Health::Unchecked,
+            regular_run: None,
             told: None,
             time_left: None,
         });

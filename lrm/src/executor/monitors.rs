@@ -1,14 +1,22 @@
 //! Selects the recurring monitor that may run early, and brings it forward.
+//!
+//! Polling misses a fault that is over before the regular run. Until then, an early run may therefore lead to a restart
+//! in place, but results that would ban the resource or fence the node are withheld.
 #![cfg_attr(not(feature = "driver"), allow(dead_code))]
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::Executor;
 use super::output::Now;
 use super::task::{Operation, Phase};
+use super::timers::Owner;
 use crate::agent::AgentSpec;
 use crate::operation::{Parameters, Request, ResourceId};
 use crate::outcome::{ExecStatus, OcfExit, Outcome};
+
+/// Keeps retries below systemd's default limit of five starts in 10 s.
+const RETRY_PAUSE: Duration = Duration::from_secs(3);
 
 /// The latest result of a recurring monitor since the resource last changed its state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,9 +73,58 @@ impl Executor {
         if let Some((key, op)) = self.current_monitor(id)
             && self.is_ready(key, op)
         {
+            self.operations[op].regular_run = self.timers.get(Owner::Operation(op));
             self.repeat(now, op);
             self.examine(now, key);
         }
+    }
+
+    /// Schedules the operation again if this result must not be reported yet.
+    pub(super) fn withhold(
+        &mut self,
+        now: Now,
+        op: usize,
+        outcome: &Outcome,
+        regular_run: Option<Duration>,
+    ) -> bool {
+        // Exit codes 2 to 6 are the hard and fatal errors.
+        let bans = (2..=6).contains(&outcome.exit.code());
+        match outcome.status {
+            ExecStatus::Cancelled => false,
+            status if regular_run.is_some() && (bans || status == ExecStatus::Pending) => {
+                self.operations[op].phase = Phase::Resting;
+                self.timers.set(Owner::Operation(op), regular_run);
+                true
+            }
+            ExecStatus::Pending => false,
+            _ => !outcome.is_ok() && self.retry(now, op, outcome).is_some(),
+        }
+    }
+
+    /// Queues a failed start or stop again. All attempts share one timeout, because the caller waits no longer.
+    fn retry(&mut self, now: Now, op: usize, outcome: &Outcome) -> Option<()> {
+        let Operation { request, registration, clock, phase, .. } = &self.operations[op];
+        let registration = &self.registrations[*registration];
+        let Phase::Running(attempt) = phase else { return None };
+        let pause = registration.retry_until?.saturating_sub(now.monotonic).min(RETRY_PAUSE);
+        let left =
+            request.timeout.saturating_sub((now.monotonic + pause).saturating_sub(clock.started?));
+        let has_time =
+            !pause.is_zero() && left > RETRY_PAUSE.max(now.monotonic.saturating_sub(attempt.since));
+        let recovers = request.action.is("start") || request.action.is("stop");
+        // The retry would run after the operations that are queued, and could undo them.
+        if !recovers || !has_time || !registration.pending.is_empty() {
+            return None;
+        }
+        log::warn!(
+            resource = request.resource.as_str(), operation = request.action.as_str();
+            "{} of {} failed after an early monitor: {}; retrying, because the regular monitor is not due yet",
+            request.action,
+            request.resource,
+            outcome.reason.as_deref().unwrap_or(outcome.exit.text())
+        );
+        self.follow_up(now, op, pause, left);
+        Some(())
     }
 
     fn is_ready(&self, key: usize, op: usize) -> bool {
@@ -106,7 +163,12 @@ impl Executor {
         self.note_monitor_change(key);
     }
 
-    pub(super) fn note_result(&mut self, op: usize, outcome: &Outcome) {
+    pub(super) fn note_result(
+        &mut self,
+        op: usize,
+        outcome: &Outcome,
+        regular_run: Option<Duration>,
+    ) {
         use OcfExit::{Degraded, DegradedPromoted, Ok, Promoted};
         let operation = &mut self.operations[op];
         operation.health = match (outcome.status, outcome.exit) {
@@ -115,6 +177,15 @@ impl Executor {
             _ => Health::NotActive,
         };
         let key = operation.registration;
+        match operation.health {
+            Health::NotActive if regular_run.is_some() => {
+                self.registrations[key].retry_until = regular_run
+            }
+            Health::Active if operation.request.action.is("start") => {
+                self.registrations[key].retry_until = None
+            }
+            _ => {}
+        }
         self.note_monitor_change(key);
     }
 

@@ -247,6 +247,7 @@ impl Executor {
         operation.call = call;
         operation.request.user_data = request.user_data.clone();
         operation.told = None;
+        operation.regular_run = None;
         if matches!(operation.phase, Phase::Resting) {
             self.repeat(now, op);
         }

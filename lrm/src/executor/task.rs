@@ -26,6 +26,8 @@ pub(super) struct Registration {
     pub(super) gone: bool,
     /// What a fence device's probe is answered from.
     pub(super) device: DeviceMemory,
+    /// During the recovery from a failed early monitor, the time at which the regular run was due.
+    pub(super) retry_until: Option<Duration>,
 }
 
 impl Registration {
@@ -38,6 +40,7 @@ impl Registration {
             active: None,
             gone: false,
             device: DeviceMemory::Unregistered,
+            retry_until: None,
         }
     }
 }
@@ -54,6 +57,8 @@ pub(super) struct Operation {
     /// Exit code of the latest run.
     pub(super) exit: OcfExit,
     pub(super) health: Health,
+    /// While a monitor runs early, the time at which its regular run is due.
+    pub(super) regular_run: Option<Duration>,
     /// Last exit and execution status that clients were told, since the latest request.
     pub(super) told: Option<(OcfExit, ExecStatus)>,
     /// Time left for a conclusive answer, when an earlier one was not.

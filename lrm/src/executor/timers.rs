@@ -30,6 +30,10 @@ impl Timers {
         }
     }
 
+    pub(super) fn get(&self, owner: Owner) -> Option<Duration> {
+        self.by_owner.get(&owner).copied()
+    }
+
     pub(super) fn next(&self) -> Option<Duration> {
         self.by_time.first().map(|(at, _)| *at)
     }

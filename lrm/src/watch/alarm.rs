@@ -5,12 +5,11 @@ use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use crate::operation::ResourceId;
+use super::LAST_CHANCE;
+use crate::operation::{Parameters, ResourceId};
 
 /// A daemon that removed its pid file has shut down cleanly, and may be restarting, as with `pg_ctl restart`.
 const RESTART_GRACE: Duration = Duration::from_secs(1);
-/// A link may be down for this long while it renegotiates.
-const LINK_GRACE: Duration = Duration::from_secs(5);
 /// The pauses between monitors that still succeed after a process has exited. An agent takes a zombie for a running
 /// process, and workers may outlive their parent.
 const FOLLOW_UPS: [Duration; 4] = [
@@ -41,8 +40,25 @@ pub(crate) enum Loss {
         state: String,
     },
     Address(IpAddr),
+    /// The address's link is down, deleted or no longer configured.
     Link(String),
     Mount(String),
+}
+
+impl Loss {
+    /// Whether the monitor with these parameters runs early. If its failure leads to more than a restart in place, it
+    /// does so only for a crash: an administrator may undo any other loss before the regular run.
+    pub(super) fn calls_for(&self, monitor: &Parameters) -> bool {
+        let is_crash = match self {
+            // No restart can succeed until the link is back.
+            Self::Link(_) => return false,
+            Self::Process(_) | Self::Daemon(_) => true,
+            Self::Unit { state, .. } => state == "failed",
+            Self::PidFile(_) | Self::Address(_) | Self::Mount(_) => false,
+        };
+        let on_fail = monitor.get("CRM_meta_on_fail").unwrap_or("restart");
+        is_crash || on_fail.eq_ignore_ascii_case("restart") && monitor.get(LAST_CHANCE).is_none()
+    }
 }
 
 impl fmt::Display for Loss {
@@ -71,7 +87,6 @@ impl Alarm {
     pub(super) fn new(now: Duration, loss: Loss) -> Self {
         let grace = match loss {
             Loss::PidFile(_) => RESTART_GRACE,
-            Loss::Link(_) => LINK_GRACE,
             _ => Duration::ZERO,
         };
         Self { loss, due: now + grace, monitors: 0 }

@@ -3,7 +3,9 @@ use std::time::Duration;
 
 use super::target::Setting;
 use super::*;
-use crate::executor::{Config, Executor, Input, Now, Output, RunEnd, RunId, Started, Task};
+use crate::executor::{
+    Config, EventKind, Executor, Input, Now, Output, RunEnd, RunId, Started, Task,
+};
 use crate::operation::{Action, ClientId, Interval, Parameters, Request, Resource, ResourceId};
 use crate::outcome::{ExecStatus, OcfExit, Outcome};
 
@@ -25,6 +27,8 @@ struct Harness {
     running: Option<RunId>,
     /// The start time in milliseconds and the key of each run.
     runs: Vec<(u128, String)>,
+    /// The exit code of the latest reported result.
+    reported: Option<OcfExit>,
 }
 
 impl Harness {
@@ -48,6 +52,7 @@ impl Harness {
             inspections: Vec::new(),
             running: None,
             runs: Vec::new(),
+            reported: None,
         };
         this.executor.track_monitors();
         let agent = Arc::new(agent.parse().unwrap());
@@ -64,7 +69,7 @@ impl Harness {
     }
 
     fn request(&mut self, action: &str, interval: u32) {
-        let request = Request::once(id(), Action::new(action).unwrap(), Duration::ZERO);
+        let request = Request::once(id(), Action::new(action).unwrap(), Duration::from_secs(20));
         let request = request.every(Interval::from_millis(interval)).with(self.parameters.clone());
         self.executor.execute(self.clock(), ClientId(1), request).unwrap();
         self.drain();
@@ -91,10 +96,14 @@ impl Harness {
 
     /// Lets time pass, in which every run succeeds immediately.
     fn wait(&mut self, ms: u64) {
+        self.wait_with(ms, OcfExit::Ok);
+    }
+
+    fn wait_with(&mut self, ms: u64, exit: OcfExit) {
         let end = self.now + Duration::from_millis(ms);
         loop {
             while self.running.is_some() {
-                self.finish(OcfExit::Ok);
+                self.finish(exit);
             }
             let timers = [self.watcher.poll_timeout(), self.executor.poll_timeout()];
             let Some(at) = timers.into_iter().flatten().min().filter(|at| *at <= end) else {
@@ -119,6 +128,11 @@ impl Harness {
     fn drain(&mut self) {
         loop {
             if let Some(output) = self.executor.poll_output() {
+                if let Output::Event(event) = &output
+                    && let EventKind::Completed(result) = &event.kind
+                {
+                    self.reported = Some(result.outcome.exit);
+                }
                 let Output::Start(start) = output else { continue };
                 let Task::Resource { key, .. } = start.task else { continue };
                 self.runs.push((self.now.as_millis(), key.to_string()));
@@ -172,7 +186,7 @@ fn an_exit_that_the_agent_does_not_see_gets_a_bounded_number_of_monitors() {
         let mut it = Harness::new(agent, &[]);
         it.kill(afterwards);
         it.wait(u64::from(HOUR) + 60_000);
-        assert_eq!(it.times(), [0, 100, 400, 1400, 4400, 3_604_400], "{agent}");
+        assert_eq!(it.times(), [0, 100, 400, 1400, 4400, 3_600_000], "{agent}");
     }
 }
 
@@ -205,19 +219,101 @@ fn a_successor_and_unrelated_events_cause_no_monitor() {
 }
 
 #[test]
-fn a_clean_exit_and_a_link_that_is_down_count_only_if_they_last() {
-    let link = Finding::Lost(Loss::Link("eth0".into()));
-    for (finding, grace) in [(no_pid_file(), 1000), (link, 5000)] {
-        let mut it = Harness::with_pid_file();
-        it.change(finding.clone());
-        it.wait(grace - 1);
-        it.finding = Finding::Present;
-        it.wait(10_001);
-        assert_eq!(it.times(), []);
-        it.change(finding);
-        it.wait(60_000);
-        assert_eq!(it.times(), [u128::from(10_000 + 2 * grace)]);
+fn a_clean_exit_counts_only_if_it_lasts() {
+    let mut it = Harness::with_pid_file();
+    it.change(no_pid_file());
+    it.wait(999);
+    it.finding = Finding::Present;
+    it.wait(10_001);
+    assert_eq!(it.times(), []);
+    it.change(no_pid_file());
+    it.wait(60_000);
+    assert_eq!(it.times(), [12_000]);
+}
+
+#[test]
+fn only_a_crash_runs_a_monitor_early_whose_failure_is_more_than_a_restart() {
+    let unit = |state: &str| Loss::Unit { name: "u".into(), state: state.into() };
+    let policies =
+        [("CRM_meta_on_fail", "restart"), ("CRM_meta_on_fail", "fence"), (LAST_CHANCE, "true")];
+    for (loss, expected) in [
+        (Loss::Process(7), [true; 3]),
+        (unit("failed"), [true; 3]),
+        (unit("inactive"), [true, false, false]),
+        (Loss::PidFile("gone".into()), [true, false, false]),
+        (Loss::Mount("/m".into()), [true, false, false]),
+        (Loss::Address([192, 0, 2, 1].into()), [true, false, false]),
+        (Loss::Link("eth0".into()), [false; 3]),
+    ] {
+        let ran = policies.map(|policy| {
+            let mut it = Harness::new("ocf:p:T", &[("pid", "/p"), policy]);
+            it.change(Finding::Lost(loss.clone()));
+            it.wait(60_000);
+            !it.runs.is_empty()
+        });
+        assert_eq!(ran, expected, "{loss}");
     }
+}
+
+#[test]
+fn only_the_regular_monitor_reports_a_hard_error() {
+    for exit in [OcfExit::InvalidParameter, OcfExit::NotInstalled, OcfExit::NotConfigured] {
+        let mut it = Harness::with_pid_file();
+        it.kill(dead());
+        it.wait_with(u64::from(HOUR) - 1, exit);
+        assert_eq!((it.runs.len(), it.reported), (5, Some(OcfExit::Ok)));
+        it.wait_with(1, exit);
+        assert_eq!(it.reported, Some(exit));
+    }
+}
+
+/// An early monitor has failed `lead` milliseconds before the regular one, and `action` is running.
+fn recovering(lead: u32, action: &str) -> Harness {
+    let mut it = Harness::with_pid_file();
+    it.wait((HOUR - lead).into());
+    it.kill(dead());
+    it.finish(OcfExit::NotRunning);
+    it.request("stop", 0);
+    if action != "stop" {
+        it.finish(OcfExit::Ok);
+        it.request(action, 0);
+    }
+    it.reported = None;
+    it
+}
+
+#[test]
+fn an_early_recovery_fails_only_when_the_regular_monitor_is_due_or_its_time_is_up() {
+    for action in ["start", "stop"] {
+        for (lead, fails_after) in [(7000, 7000), (HOUR, 15_000)] {
+            let mut it = recovering(lead, action);
+            it.wait_with(fails_after - 1, OcfExit::Error);
+            assert_eq!(it.reported, None, "{action}");
+            it.wait_with(1, OcfExit::Error);
+            assert_eq!(it.reported, Some(OcfExit::Error), "{action}");
+        }
+    }
+}
+
+#[test]
+fn retries_end_with_a_successful_start() {
+    let mut it = recovering(HOUR, "start");
+    it.finish(OcfExit::NotInstalled);
+    it.wait(3000);
+    assert_eq!(it.reported, Some(OcfExit::Ok));
+    it.request("stop", 0);
+    it.finish(OcfExit::Error);
+    assert_eq!(it.reported, Some(OcfExit::Error));
+}
+
+#[test]
+fn a_start_is_not_retried_after_a_later_stop() {
+    let mut it = recovering(HOUR, "start");
+    it.finish(OcfExit::Error);
+    it.request("stop", 0);
+    it.wait_with(3000, OcfExit::Error);
+    it.wait(60_000);
+    assert_eq!(it.keys()[2..], ["r_start_0", "r_start_0", "r_stop_0", "r_stop_0"]);
 }
 
 #[test]

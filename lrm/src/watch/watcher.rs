@@ -162,7 +162,9 @@ impl Watcher {
             }
             Finding::Lost(loss) | Finding::Missing(loss) => {
                 if watch.state != State::Lost(loss.clone()) {
-                    watch.alarm = Some(Alarm::new(now, loss.clone()));
+                    watch.alarm = loss
+                        .calls_for(&watch.monitored.parameters)
+                        .then(|| Alarm::new(now, loss.clone()));
                     watch.state = State::Lost(loss);
                 }
                 true

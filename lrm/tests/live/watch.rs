@@ -165,12 +165,38 @@ fn an_address_is_watched_and_others_are_not() {
     rig.until("the link is seen to be down", |rig| !rig.driver.is_watching(&id("r")));
     shell("ip link set v0 up");
     rig.until_watched();
-    // Only a host that stalled for the whole grace period has run a monitor.
-    rig.pass(ms(200));
-    assert!(rig.results_of(MONITOR).iter().all(|result| result.contains("exit: Ok")));
+    rig.expect_no_monitor();
 
     shell("ip addr del 10.9.8.7/24 dev v0");
     rig.expect_failure();
+}
+
+#[test]
+#[ignore = "needs root and Debian's resource agents"]
+fn an_address_that_went_with_its_network_is_monitored_when_that_is_back() {
+    if !is_on_machine(Kind::Light) {
+        return;
+    }
+    let create = "ip link add v0 type veth peer name v1; ip link set v0 up; ip link set v1 up";
+    let configure = "ip addr add 10.9.8.1/24 dev v0";
+    shell(&format!("{create}; {configure}"));
+    let mut rig = crate::debian::rig(&["heartbeat/IPaddr2"], &["ip"]);
+    let parameters = [("ip", "10.9.8.7"), ("iflabel", "r"), ("arp_count", "1")];
+    rig.register("r", "ocf:heartbeat:IPaddr2");
+    for steps in [
+        &["ip addr flush dev v0", configure][..],
+        &["ip link set v0 down; ip addr flush dev v0", configure, "ip link set v0 up"],
+        &["ip link del v0", create, configure],
+    ] {
+        rig.run_expect("r_start_0", &parameters, "OK/Done");
+        rig.watch(&parameters);
+        for step in steps {
+            rig.expect_no_monitor();
+            assert_eq!(rig.driver.processes(), 0, "before {step}");
+            shell(step);
+        }
+        rig.expect(MONITOR, "Not running/Done");
+    }
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Reads the current state of addresses, mounts, pid files and daemons. Every function here may block.
 
 use std::cell::LazyCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Read};
 use std::net::IpAddr;
@@ -43,6 +43,7 @@ pub(super) struct Survey {
     addresses: Degradation,
     mounts: Degradation,
     daemons: Degradation,
+    homes: BTreeMap<IpAddr, Home>,
 }
 
 impl Survey {
@@ -56,7 +57,7 @@ impl Survey {
         let daemons = LazyCell::new(daemons::scan);
         let mut answer = |question| match question {
             Question::Address(address) => Answer::Found(match &*addresses {
-                Ok(all) => find_address(all, address),
+                Ok(all) => find_address(all, address, &mut self.homes),
                 Err(error) => self.addresses.report("addresses", error),
             }),
             Question::Mount(path) => Answer::Found(match &*mounts {
@@ -75,30 +76,55 @@ impl Survey {
     }
 }
 
+/// The link on which an address was last seen.
+#[derive(Debug)]
+struct Home {
+    link: String,
+    had_others: bool,
+}
+
 struct Assigned {
-    address: IpAddr,
+    /// `None` in the entry for the link itself.
+    address: Option<IpAddr>,
     link: String,
     is_up: bool,
 }
 
 fn addresses() -> nix::Result<Vec<Assigned>> {
-    let assigned = nix::ifaddrs::getifaddrs()?.filter_map(|entry| {
-        let socket = entry.address?;
-        let v4 = socket.as_sockaddr_in().map(|it| IpAddr::V4(it.ip()));
-        Some(Assigned {
-            address: v4.or(socket.as_sockaddr_in6().map(|it| IpAddr::V6(it.ip())))?,
-            link: entry.interface_name,
-            is_up: entry.flags.contains(InterfaceFlags::IFF_UP | InterfaceFlags::IFF_RUNNING),
-        })
+    let assigned = nix::ifaddrs::getifaddrs()?.map(|entry| Assigned {
+        address: entry.address.and_then(|socket| {
+            let v4 = socket.as_sockaddr_in().map(|it| IpAddr::V4(it.ip()));
+            v4.or(socket.as_sockaddr_in6().map(|it| IpAddr::V6(it.ip())))
+        }),
+        // An address with a label is listed as `eth0:label`.
+        link: entry.interface_name.split(':').next().unwrap_or_default().to_owned(),
+        is_up: entry.flags.contains(InterfaceFlags::IFF_UP | InterfaceFlags::IFF_RUNNING),
     });
     Ok(assigned.collect())
 }
 
-fn find_address(all: &[Assigned], address: IpAddr) -> Finding {
-    match all.iter().filter(|it| it.address == address).max_by_key(|it| it.is_up) {
-        Some(found) if found.is_up => Finding::Present,
+fn find_address(all: &[Assigned], address: IpAddr, homes: &mut BTreeMap<IpAddr, Home>) -> Finding {
+    // Agents find the link by the route that comes with the host's own address.
+    let is_other = |other: IpAddr| {
+        let is_automatic = matches!(other, IpAddr::V6(it) if it.is_unicast_link_local());
+        other != address && other.is_ipv4() == address.is_ipv4() && !is_automatic
+    };
+    let has_others =
+        |link: &str| all.iter().any(|it| it.link == link && it.address.is_some_and(is_other));
+    let is_back = |home: &Home| {
+        all.iter().any(|it| it.link == home.link && it.is_up)
+            && (!home.had_others || has_others(&home.link))
+    };
+    match all.iter().filter(|it| it.address == Some(address)).max_by_key(|it| it.is_up) {
+        Some(Assigned { link, is_up: true, .. }) => {
+            homes.insert(address, Home { link: link.clone(), had_others: has_others(link) });
+            Finding::Present
+        }
         Some(found) => Finding::Lost(Loss::Link(found.link.clone())),
-        None => Finding::Lost(Loss::Address(address)),
+        None => Finding::Lost(match homes.get(&address) {
+            Some(home) if !is_back(home) => Loss::Link(home.link.clone()),
+            _ => Loss::Address(address),
+        }),
     }
 }
 
