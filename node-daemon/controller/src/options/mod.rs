@@ -8,7 +8,7 @@ use cib_model::document::References;
 use cib_model::nvpair::{BOOTSTRAP_OPTIONS, Blocks, NameValues};
 use cib_model::rule::{NextChange, RuleInput};
 use cib_model::scalar::{parse_boolean, parse_interval_ms};
-use cib_model::{DateTime, Document, Element};
+use cib_model::{DateTime, Document, Element, Score};
 
 /// The validated cluster options that the controller uses.
 #[derive(Debug, Clone, PartialEq)]
@@ -39,7 +39,7 @@ pub struct Options {
     pub panic_without_quorum: bool,
     /// The maximum number of concurrent actions per node.
     pub node_action_limit: u32,
-    /// The fraction of CPU capacity above which actions are throttled, up to 1; 0 disables throttling.
+    /// The fraction of CPU capacity above which actions are throttled; it may exceed 1, and 0 disables throttling.
     pub load_threshold: f64,
     /// The configured alert agents and their recipients.
     pub alerts: Vec<alerts::Alert>,
@@ -93,8 +93,10 @@ impl Options {
             millis.map_or(default, Duration::from_millis)
         };
         let number = |names: &[&str], default: u32| {
-            given(names).and_then(|text| text.parse().ok()).unwrap_or(default)
+            let score = given(names).and_then(|text| Score::parse(text).ok());
+            score.and_then(|score| score.value().try_into().ok()).unwrap_or(default)
         };
+        let word = |names: &[&str]| given(names).unwrap_or_default().to_ascii_lowercase();
         options.dc_deadtime = time(&["dc-deadtime"], options.dc_deadtime);
         options.election_timeout = time(&["election-timeout"], options.election_timeout);
         options.integration_timeout = time(
@@ -113,13 +115,14 @@ impl Options {
         options.node_pending_timeout = time(&["node-pending-timeout"], Duration::ZERO);
         options.fencing_max_attempts =
             number(&["fencing-max-attempts", "stonith-max-attempts"], options.fencing_max_attempts);
-        options.panic_when_fenced = given(&["fencing-reaction", "fence-reaction"]) == Some("panic");
-        options.panic_without_quorum =
-            matches!(given(&["no-quorum-policy"]), Some("fence" | "suicide"));
+        options.panic_when_fenced = word(&["fencing-reaction", "fence-reaction"]) == "panic";
+        options.panic_without_quorum = matches!(&*word(&["no-quorum-policy"]), "fence" | "suicide");
         options.node_action_limit = number(&["node-action-limit"], 0);
         let percent = given(&["load-threshold"]).map(|text| text.trim().trim_end_matches('%'));
-        if let Some(percent) = percent.and_then(|text| text.parse::<u8>().ok()) {
-            options.load_threshold = f64::from(percent) / 100.0;
+        if let Some(percent) = percent.and_then(|text| text.parse::<f64>().ok())
+            && percent >= 0.0
+        {
+            options.load_threshold = percent / 100.0;
         }
         options.read_written(crm_config);
         options
@@ -143,4 +146,27 @@ impl Options {
 /// Whether a string is a boolean true.
 pub fn is_true(text: &str) -> bool {
     parse_boolean(text).unwrap_or(false)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_that_verify_accepts_take_effect() {
+        let read = |name: &str, value: &str| {
+            let text = format!(
+                "<configuration><crm_config><cluster_property_set id='s'><nvpair id='p' name='{name}' value='{value}'/>
+                 </cluster_property_set></crm_config></configuration>"
+            );
+            Options::read(&Document::parse(&text).unwrap(), DateTime::from_epoch(0, 0))
+        };
+        for (value, fraction) in [("10000%", 100.0), ("62.5%", 0.625), ("0", 0.0), ("NaN", 0.8)] {
+            assert_eq!(read("load-threshold", value).load_threshold, fraction, "{value}");
+        }
+        assert_eq!(read("stonith-max-attempts", "INFINITY").fencing_max_attempts, 1_000_000);
+        assert_eq!(read("node-action-limit", "99999999999").node_action_limit, 1_000_000);
+        assert!(read("fence-reaction", "Panic").panic_when_fenced);
+        assert!(read("no-quorum-policy", "Suicide").panic_without_quorum);
+    }
 }
