@@ -25,7 +25,9 @@ impl Clients {
         }
         if let Some(remote) = &session.remote {
             let host = document.root().attribute("attr_host").filter(|host| !host.is_empty());
-            if host.is_none_or(|host| host.eq_ignore_ascii_case(remote)) {
+            let is_own = |host: &str| host == "localhost" || host.eq_ignore_ascii_case(remote);
+            // A query without a host is for all nodes.
+            if host.map_or(task != "query", is_own) {
                 document.set_attribute(root, "attr_host", remote);
                 document.set_attribute(root, "attr_is_remote", "1");
             }

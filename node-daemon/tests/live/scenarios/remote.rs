@@ -55,6 +55,10 @@ fn what_runs_on_a_remote_node_outlives_the_node_that_is_connected_with_it() {
         let read = format!("attrd_updater -n colour -Q -N {MACHINE}");
         cluster.nodes().iter().all(|node| node.sh(&read).stdout.contains("blue"))
     });
+    cluster.run("attrd_updater -n colour -U red -N node1 --wait cluster");
+    let [own, all] = ["-Q", "-A"].map(|it| machine.run(&format!("attrd_updater -n colour {it}")));
+    assert!(own.contains("blue") && !own.contains("red"), "{own}");
+    assert!(all.contains("blue") && all.contains("red"), "{all}");
     assert!(machine.run("cibadmin -Q -o resources").contains("r-monitor"));
     load_balancer::serve_health(&machine);
     cluster.wait("load balancers find it", || load_balancer::is(&machine, "r", "up"));
