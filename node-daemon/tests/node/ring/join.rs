@@ -154,6 +154,11 @@ fn three_hosts_form_a_cluster_with_the_right_votes_at_each_step() {
     let tokens = hosts.init(&links(1));
     hosts.expect_votes(1, (1, 1, false));
     assert_fails(hosts.set_up(1, "init --name lab"), "already a running cluster node");
+    let again = |options| hosts.set_up(1, &format!("init {options} {}", links(1)));
+    assert!(again("--name lab").unwrap().contains("nothing was changed"));
+    for other in ["--name shop", "--name lab --port 1", "--name lab --node other"] {
+        assert_fails(again(other), "already a running cluster node");
+    }
     let extra = ["remote-key", "state/secrets/db/password"];
     fs::create_dir_all(hosts.path(1, "state/secrets/db")).unwrap();
     extra.iter().for_each(|name| fs::write(hosts.path(1, name), name).unwrap());
@@ -172,6 +177,9 @@ fn three_hosts_form_a_cluster_with_the_right_votes_at_each_step() {
 
     hosts.join(2, 1, &format!("{} {}", tokens[0], links(2))).unwrap();
     hosts.expect_votes(2, (2, 2, true));
+    let again = |member| hosts.join(2, member, &format!("{} {}", tokens[0], links(2)));
+    assert!(again(1).unwrap().contains("nothing was changed"));
+    assert_fails(again(9), "already a running cluster node");
     assert_fails(hosts.join(3, 1, &format!("{} {}", tokens[0], links(3))), "already been used");
     assert_eq!(hosts.run(1, "token --revoke").unwrap(), "Revoked 1 token(s).\n");
     assert!(TcpStream::connect((hosts.address(1), PORT)).is_err(), "the port is closed");

@@ -102,11 +102,22 @@ impl Host {
         directory.read_dir().ok()?.next().map(|_| directory)
     }
 
+    /// The settings of the node that runs here, if it has the requested name and addresses.
+    pub fn running_node(&self) -> Option<NodeSettings> {
+        let report = report_socket::look(&self.state).ok()?;
+        let is_named = report.nodes.iter().any(|it| it.node == report.node && it.name == self.node);
+        self.settings().ok().filter(|settings| {
+            let addresses = settings.cluster().local_node().addresses.values();
+            is_named && (self.addresses.is_empty() || addresses.eq(&self.addresses))
+        })
+    }
+
     /// Refuses a host that has or had a cluster: its CIB could replace that of the cluster which it joins.
     pub fn check_vacant(&self) -> Result<(), String> {
         if report_socket::look(&self.state).is_ok() {
             return Err(format!(
-                "this host is already a running cluster node; `{} token` adds others to its cluster",
+                "this host is already a running cluster node, of another cluster or with other \
+                 options; `{} token` adds others to its cluster",
                 program::name()
             ));
         }

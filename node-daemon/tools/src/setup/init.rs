@@ -40,6 +40,14 @@ fn run(arguments: &InitArguments) -> Result<(), String> {
     if let Some(journal) = Journal::resume(&host.state)? {
         discard(&host, journal)?;
     }
+    if let Some(settings) = host.running_node() {
+        let (cluster, name) = (settings.cluster(), &arguments.name);
+        let port = cluster.interfaces.values().next().map(|link| link.port);
+        if cluster.cluster_name.as_ref() == Some(name) && arguments.port.or(port) == port {
+            println!("Node {} is already in cluster {name}; nothing was changed.", host.node);
+            return Ok(());
+        }
+    }
     host.check_vacant()?;
     let addresses = match &host.addresses[..] {
         [] => vec![addresses::first()?],

@@ -1,6 +1,6 @@
 //! `join`: the new node's side of a join.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, ToSocketAddrs};
 use std::process::ExitCode;
 
 use anstream::println;
@@ -8,7 +8,7 @@ use clap::Args;
 use cluster_configuration::edit::{Document, Edit};
 use cluster_configuration::settings::secrets_of;
 use cluster_configuration::staged::Vote;
-use cluster_configuration::{command_name, program};
+use cluster_configuration::{NodeSettings, command_name, program};
 use cluster_join::{Channel, Kind, Token};
 use cluster_messaging::report_socket::look;
 
@@ -50,6 +50,11 @@ fn run(arguments: &JoinArguments) -> Result<(), String> {
         runner::stop_messaging(&host)?;
         journal.undo()?;
     }
+    let (node, member) = (&host.node, &arguments.member);
+    if host.running_node().is_some_and(|settings| has_node(&settings, member)) {
+        println!("Node {node} is already in the cluster of {member}; nothing was changed.");
+        return Ok(());
+    }
     host.check_vacant()?;
     let (mut channel, offer) = apply(&host, &arguments.member, &token)?;
     let mut journal = Journal::create(&host.state)?;
@@ -67,6 +72,17 @@ fn run(arguments: &JoinArguments) -> Result<(), String> {
             program::name()
         )),
     }
+}
+
+/// Whether this host name or address is that of a configured node.
+fn has_node(settings: &NodeSettings, host: &str) -> bool {
+    let nodes = &settings.cluster().nodes;
+    let is_listed =
+        |address| nodes.iter().flat_map(|it| it.addresses.values()).any(|it| *it == address);
+    nodes.iter().any(|node| node.name.as_deref() == Some(host))
+        || (host.trim_matches(['[', ']']), 0)
+            .to_socket_addrs()
+            .is_ok_and(|mut all| all.any(|it| is_listed(it.ip())))
 }
 
 /// The part of the exchange that changes nothing on either side.
