@@ -69,8 +69,12 @@ impl Cleanup {
             node.is_none_or(|node| node.eq_ignore_ascii_case(on))
                 && primitives.as_ref().is_none_or(|ids| ids.contains(&without_number(resource)))
         };
-        let covered: Vec<_> =
-            histories(before.cib()).filter(|h| covers(h.resource, h.node)).collect();
+        // As in Pacemaker, only a request that names the node lifts a shutdown lock.
+        let keeps_lock =
+            |h: History<'_>| node.is_none() && h.has_shutdown_lock() && !is_online(&before, h.node);
+        let covered: Vec<_> = histories(before.cib())
+            .filter(|h| covers(h.resource, h.node) && !keeps_lock(*h))
+            .collect();
         let erased: Vec<_> = covered.iter().copied().filter(|h| self.erases(*h)).collect();
         let mut pause = SchedulerPause::begin(cluster)?;
         // Histories go first, for a DC that does not pause. A reset lets the resource start, and erasing

@@ -77,6 +77,10 @@ impl<'d> History<'d> {
         text(self.element, "provider") == "pacemaker" && text(self.element, "type") == "remote"
     }
 
+    pub fn has_shutdown_lock(self) -> bool {
+        !matches!(text(self.element, "shutdown-lock"), "" | "0")
+    }
+
     /// Sends `lrm_delete` or `lrm_fail` for the resource to the node's controller.
     pub fn request(self, controller: &mut Controller, task: &str) -> Result<()> {
         let payload = self.payload();

@@ -12,6 +12,7 @@ use cluster_mailbox::{
 use crate::context::Context;
 use crate::resources::Resources;
 use crate::state::State;
+use crate::status::delete_all;
 
 /// Requests passed on to other nodes, with the client, its token and the node that was asked.
 #[derive(Debug, Default)]
@@ -79,6 +80,16 @@ impl Clients {
             ControllerRequest::ListNodes { token } => {
                 let nodes = cx.peers.iter().filter_map(|(node, _)| listing(cx, node)).collect();
                 cx.out.reply(from, ControllerAnswer::Nodes { token, nodes });
+            }
+            ControllerRequest::CleanUp { token, node, resource, .. }
+                if cx.options.shutdown_lock && is_offline(cx, &node) =>
+            {
+                // Only a locked resource is known to be stopped, so any other history stays.
+                cx.change_history(delete_all(format!(
+                    "/cib/status/node_state[@uname='{node}']//lrm_resource[@id='{resource}'][@shutdown-lock!='0']"
+                )));
+                self.refresh.request(cx);
+                done(cx, from, token, Ok(()));
             }
             ControllerRequest::CleanUp { token, ref node, ref resource, .. } => {
                 if pass_on(cx, &from, token, node, &request) {
@@ -192,6 +203,15 @@ fn remote_listing(cx: &Context, name: &str) -> Option<PeerListing> {
     Some(PeerListing { id: name.clone(), name, member, online: false, is_remote: true })
 }
 
+/// The cluster node whose controller acts for a cluster node or remote node.
+fn host_of(cx: &Context, node: &str) -> Option<NodeId> {
+    cx.peers.by_name(node).or_else(|| cx.remotes.host(node))
+}
+
+fn is_offline(cx: &Context, node: &str) -> bool {
+    host_of(cx, node).is_none_or(|host| host != cx.me && !cx.peers.is_active(host))
+}
+
 /// Sends a request on to the node it is for. False if it is for this one.
 fn pass_on(
     cx: &mut Context,
@@ -203,7 +223,7 @@ fn pass_on(
     if node.eq_ignore_ascii_case(&cx.name) || from.room == Room::Controller {
         return false;
     }
-    let host = cx.peers.by_name(node).or_else(|| cx.remotes.host(node));
+    let host = host_of(cx, node);
     if host == Some(cx.me) {
         return false;
     }
