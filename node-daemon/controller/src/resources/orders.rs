@@ -33,7 +33,7 @@ impl Resources {
             return acknowledge::refuse(cx, from, &action, "Controller does not follow the sender");
         }
         cx.ordered_by = Some(from);
-        let Some((resource, _)) = action.resource.clone() else {
+        let Some((resource, long_id)) = action.resource.clone() else {
             return log::warn!(
                 "controller: ignoring a {} action that names no resource",
                 action.operation
@@ -47,6 +47,11 @@ impl Resources {
             action.transition_key
         );
         let place = cx.place_of(&action.on_node);
+        // An instance of a clone that was globally unique keeps its numbered history. Results under the plain id would
+        // never change that, and the scheduler would repeat the action.
+        let resource = long_id
+            .filter(|id| !self.is_registered(&place, &resource) && self.is_registered(&place, id))
+            .unwrap_or(resource);
         let known = self.places.known(&place, &resource);
         let is_started = self.definitions.get(&place, &resource).is_some()
             && known
@@ -108,6 +113,12 @@ impl Resources {
                 }
             }
         }
+    }
+
+    /// After a remote node's connection has moved, only the definition shows this.
+    fn is_registered(&mut self, place: &ExecutorPlace, resource: &str) -> bool {
+        self.places.known(place, resource).is_some()
+            || self.definitions.get(place, resource).is_some_and(|it| !it.is_cleaned_up)
     }
 
     /// Probes a resource that this node has started, but that has neither a history nor a configuration any more.
