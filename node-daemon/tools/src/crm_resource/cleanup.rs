@@ -9,7 +9,7 @@ use policy_engine::report::snapshot::PrimitiveStatus;
 
 use super::changes::known_node;
 use super::{Work, failed, queries, why};
-use crate::commands::text;
+use crate::commands::{given, text};
 use crate::output::Output;
 use crate::{exit, node};
 
@@ -38,7 +38,8 @@ pub fn run(
         return exit::OK;
     }
     let is_refresh = command == "refresh";
-    let mut cleanup = resource.map_or_else(Cleanup::all, Cleanup::resource);
+    let whole = resource.filter(|_| !given(matches, "force")).and_then(|id| work.top(id)?.xml_id());
+    let mut cleanup = whole.or(resource).map_or_else(Cleanup::all, Cleanup::resource);
     if let Some(node) = &node {
         cleanup = cleanup.on(node);
     }

@@ -154,8 +154,7 @@ fn parameters(work: &Work, resource: &str) -> Vec<(String, String)> {
     let here = local(work).unwrap_or_default();
     let found = digests(&work.current, source::now(), resource, &here, &[]);
     let mut parameters = found.map(|found| found.all.parameters).unwrap_or_default();
-    let meta = meta_attributes(&work.current, source::now(), resource);
-    let meta = meta.into_iter().chain([("on_node".to_owned(), here)]);
+    let meta = meta_attributes(&work.current, source::now(), resource).into_iter();
     parameters
         .extend(meta.map(|(name, value)| (format!("CRM_meta_{}", name.replace('-', "_")), value)));
     parameters
