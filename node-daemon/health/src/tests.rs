@@ -278,16 +278,26 @@ fn nodes_votes_and_links() {
             c.leave(1, LOST);
             c.facts.fencing = Probe::Known(vec![fenced("bert", FenceState::Failed(Some("no route".into())))]);
         }, &[(Critical, NodeUnclean), (Critical, ResourceStopped), (Warning, QuorumAtRisk)],
-            &["no route", "$ stonith_admin --confirm bert", "web was running on the lost node bert"]),
+            &["no route", "$ stonith_admin --confirm bert", "web was running on the lost node bert", "once bert is fenced. $ \n"]),
         ("being fenced", |c| { c.leave(2, LOST); c.facts.fencing = Probe::Known(vec![fenced("cleo", FenceState::Pending)]) },
             &[(Critical, NodeUnclean), (Warning, QuorumAtRisk)], &["in progress. $ stonith_admin --history cleo"]),
+        ("lost, and fencing has not begun", |c| c.leave(2, LOST),
+            &[(Critical, NodeUnclean), (Warning, QuorumAtRisk)], &["is fenced. $ stonith_admin --history cleo"]),
+        ("lost, and no quorum", |c| { c.root = r#"have-quorum="0" dc-uuid="1""#; c.leave(1, DOWN); c.leave(2, LOST) },
+            &[(Critical, NoQuorum), (Critical, NodeUnclean), (Critical, ResourceStopped), (Warning, NodeOffline)],
+            &["run `understudy ring expected 1`, then `stonith_admin --confirm NODE` for each", "no quorum. $ corosync-quorumtool -s"]),
+        ("controller lost without fencing", |c| {
+            c.options.push(("stonith-enabled", "false"));
+            c.states[2] = r#"in_ccm="true" crmd="offline" join="down" expected="member""#;
+        }, &[(Critical, NodeUnclean), (Warning, FencingDisabled)], &["may still be running resources. $ journalctl"]),
         ("no quorum", |c| { c.root = r#"have-quorum="0" dc-uuid="1""#; c.leave(1, DOWN); c.leave(2, DOWN) },
             &[(Critical, NoQuorum), (Critical, ResourceStopped), (Warning, NodeOffline), (Warning, NodeOffline)],
             &["1 of 3 votes, and needs 2. Absent: bert, cleo", "the partition has no quorum"]),
         ("no quorum in a file", |c| (c.root, c.facts.membership) = (r#"have-quorum="0" dc-uuid="1""#, Probe::Skipped),
             &[(Critical, NoQuorum)], &[]),
         ("wait_for_all", |c| { c.pair().needed = 1; c.leave(1, DOWN); c.ring().quorate = false; c.ring().wait_for_all = true },
-            &[(Critical, NoQuorum), (Warning, NodeOffline)], &["wait_for_all"]),
+            &[(Critical, NoQuorum), (Warning, NodeOffline)],
+            &["wait_for_all", "run `understudy ring cancel-wait-for-all`, then `stonith_admin --confirm bert`."]),
         ("two nodes", |c| { c.pair(); }, &[(Warning, QuorumAtRisk)], &[]),
         ("two_node", |c| c.pair().needed = 1, &[], &[]),
         ("tie-breaker", |c| c.pair().tie_breaker = true, &[], &["may lose quorum"]),

@@ -5,10 +5,13 @@
 
 #![allow(missing_docs, reason = "fields are documented where the name does not suffice")]
 
+use std::collections::BTreeSet;
+
 use cluster_mailbox::Outputs;
 use serde::{Deserialize, Serialize};
 
 use crate::exchange::Message;
+use crate::refusal::RefusedAction;
 
 /// An event with its origin and position.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,7 +90,11 @@ pub enum Event {
     /// The DC is about to execute a transition.
     Decision(Decision),
     Operation(Operation),
-    /// An operation used more than half of its timeout, and did not time out.
+    /// The DC has learnt of a refusal. Its retries are not recorded.
+    Refused(RefusedAction),
+    /// The action has run or is no longer scheduled, or its obstacle has changed.
+    RefusalEnded(RefusedAction),
+    /// An operation used more than half of its timeout and did not time out, or a notification timed out.
     SlowOperation(SlowOperation),
     /// A client asked this node's fencer. `client` is `None` for the DC.
     FenceRequested {
@@ -187,7 +194,10 @@ pub enum Trigger {
     Cleanup {
         node: String,
     },
-    Ticket,
+    Ticket {
+        #[serde(default)]
+        tickets: BTreeSet<String>,
+    },
     /// More triggers than fit into the list, or one of a later release.
     #[serde(other)]
     Other,

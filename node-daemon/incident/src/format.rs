@@ -38,7 +38,7 @@ pub fn decode(text: &str) -> impl Iterator<Item = Entry> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::Event;
+    use crate::event::{Event, Trigger};
 
     const FORMAT_1: &str = r#"{"node":"anna","run":7,"serial":2,"position":{"ring":{"sequence":8,"representative":1},"packet":3},"uptime_ms":5,"wall_ms":6,"event":{"type":"stalled","duration_ms":4200,"token_ms":3000}}"#;
 
@@ -58,6 +58,12 @@ mod tests {
     fn an_event_of_a_later_release_is_unknown() {
         let later = line(&FORMAT_1.replace("stalled", "overheated"));
         assert_eq!(decode(&later).next().unwrap().event, Event::Unknown);
+    }
+
+    #[test]
+    fn a_ticket_trigger_without_names_is_read() {
+        let trigger: Trigger = serde_json::from_str(r#"{"type":"ticket"}"#).unwrap();
+        assert_eq!(trigger, Trigger::Ticket { tickets: [].into() });
     }
 
     #[test]

@@ -20,6 +20,7 @@ pub mod exchange;
 pub mod files;
 pub mod format;
 pub mod journal;
+pub mod refusal;
 pub mod report;
 pub mod ring_watch;
 mod wording;

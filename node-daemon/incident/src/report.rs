@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use crate::event::{ConfigurationChange, Event, Failure};
 use crate::exchange::Missing;
+use crate::refusal::RefusedAction;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Report {
@@ -17,6 +18,8 @@ pub struct Report {
     pub incidents: Vec<Incident>,
     /// How many more the records hold.
     pub earlier_incidents: usize,
+    /// The actions that the start gate still refuses.
+    pub refusals: Vec<RefusedAction>,
     pub near_misses: Vec<NearMiss>,
     /// The nodes whose records were read.
     pub records: Vec<String>,
@@ -145,7 +148,11 @@ pub enum Cause {
     Cleanup {
         node: String,
     },
-    Ticket,
+    /// Records of older releases name no tickets.
+    Ticket {
+        tickets: Vec<String>,
+    },
+    Refused(RefusedAction),
     NodeJoined {
         node: String,
     },

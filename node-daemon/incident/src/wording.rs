@@ -79,7 +79,13 @@ impl Display for Cause {
             Cause::Configuration(change) => change.fmt(f),
             Cause::Attribute { node, name } => write!(f, "node attribute {name} changed on {node}"),
             Cause::Cleanup { node } => write!(f, "a fail count on {node} was cleared"),
-            Cause::Ticket => write!(f, "a ticket was granted or revoked"),
+            Cause::Ticket { tickets } if tickets.is_empty() => {
+                write!(f, "a ticket was granted or revoked")
+            }
+            Cause::Ticket { tickets } => {
+                write!(f, "ticket {} was granted or revoked", tickets.join(" or "))
+            }
+            Cause::Refused(refused) => refused.fmt(f),
             Cause::NodeJoined { node } => write!(f, "{node} joined the cluster"),
             Cause::QuorumLost => write!(f, "the partition lost quorum"),
             Cause::Unknown { candidates } if candidates.is_empty() => {
@@ -172,6 +178,10 @@ impl Display for Entry {
             Event::ShutdownRequested { node } => write!(f, "{node} requested its shutdown"),
             Event::Decision(decision) => write!(f, "{me} (DC) {decision}"),
             Event::Operation(operation) => operation.fmt(f),
+            Event::Refused(refused) => refused.fmt(f),
+            Event::RefusalEnded(ended) => {
+                write!(f, "{} of {} is no longer refused", ended.action, ended.resource)
+            }
             Event::SlowOperation(slow) => {
                 write!(f, "{} of {} took {}", slow.action, slow.resource, Time(slow.duration_ms))
             }

@@ -384,6 +384,20 @@ fn near_misses_are_counted_and_are_no_incidents() {
 }
 
 #[test]
+fn a_notification_that_times_out_is_a_near_miss() {
+    let mut scene = cluster(3, 1);
+    let notify = "<clone id='s-clone'><meta_attributes id='n'><nvpair id='n-n' name='notify' value='true'/>\
+                  </meta_attributes></clone>";
+    scene.world.modify(id(1), 0, "resources", notify);
+    scene.settle();
+    scene.world.fault(Fault::Endless(id(1), "s".to_owned(), "notify".to_owned()));
+    scene.world.fault(Fault::Standby(id(3), true));
+    scene.run(30.0);
+    let misses = explain(&scene.world.records(id(2)), "s", 1).near_misses;
+    assert_eq!(misses[0].to_string(), "notify of s on node1: 1 (worst 20.0 s, timeout 20.0 s)");
+}
+
+#[test]
 fn a_crashed_subsystem_is_named_and_not_its_dependants() {
     let mut scene = cluster(3, 1);
     scene.world.fault(Fault::Crash(id(3), Room::Executor));

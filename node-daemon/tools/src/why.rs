@@ -179,6 +179,11 @@ fn lines(report: &Report) -> Vec<String> {
             report.earlier_incidents
         ));
     }
+    for refused in &report.refusals {
+        let (advice, command) = refused.remedy(cluster_configuration::program::name());
+        lines.push(format!("Still blocked: {refused}"));
+        lines.push(format!("  {advice}: {}", command.join(" ")));
+    }
     let none = if report.near_misses.is_empty() { " none" } else { "" };
     lines.push(format!("Near misses (more than half of a timeout):{none}"));
     lines.extend(report.near_misses.iter().map(|miss| format!("  {miss}")));

@@ -10,6 +10,7 @@ use cluster_mailbox::{
 use super::Controller;
 use crate::context::Call;
 use crate::options::Options;
+use crate::recorder::refusals;
 use crate::remote::Presence;
 use crate::resources::Confirmation;
 use crate::role::Role;
@@ -81,6 +82,7 @@ impl Controller {
                 self.invoked(from.node, action, Some(terms));
             }
             (Room::Controller, Extension::ActionRefused { key, refusal }) => {
+                self.as_leader(|_, cx| refusals::publish(cx, &key, &refusal));
                 self.as_leader(|leader, cx| leader.action_refused(cx, &key, refusal));
             }
             (Room::Controller, Extension::Reprobe { probe, may_run }) => {
@@ -230,7 +232,9 @@ impl Controller {
                 }
             }
             (Call::Plan { number }, Ok(Some(cib))) => {
-                self.as_leader(|leader, cx| leader.plan(cx, number, cib.into_document()));
+                let cib = cib.into_document();
+                self.as_leader(|_, cx| refusals::remove_inherited(cx, &cib));
+                self.as_leader(|leader, cx| leader.plan(cx, number, cib));
             }
             (Call::Trial, Ok(Some(cib))) => self.as_leader(|leader, cx| leader.end_trial(cx, &cib)),
             (Call::Plan { .. } | Call::Trial, _) => {}

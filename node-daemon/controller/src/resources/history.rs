@@ -14,6 +14,7 @@ pub(crate) const RESENT: &str = "build_active_RAs";
 // Execution statuses of operations.
 pub(crate) const DONE: i32 = 0;
 pub(crate) const CANCELLED: i32 = 1;
+pub(crate) const TIMED_OUT: i32 = 2;
 pub(crate) const INVALID: i32 = 9;
 
 /// The attributes of a history entry.

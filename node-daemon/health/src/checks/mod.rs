@@ -37,7 +37,7 @@ pub fn assess(facts: &Facts) -> Assessment {
         status: monitor(cib, facts.now, &Display::monitor()),
     });
     if let Some(membership) = facts.membership.known() {
-        quorum::check(membership, &mut findings);
+        quorum::check(membership, facts.program, &mut findings);
     }
     // The status section is only maintained by a DC.
     let current = cluster.as_ref().filter(|cluster| cluster.status.facts.dc.is_some());

@@ -2,7 +2,7 @@
 
 use policy_engine::report::snapshot::NodeStatus;
 
-use super::{Cluster, JOURNAL, counted};
+use super::{Cluster, JOURNAL, counted, fencing, quorum};
 use crate::Severity::{Critical, Warning};
 use crate::{Code, Facts, FenceState, Finding};
 
@@ -64,6 +64,14 @@ fn membership(cluster: &Cluster<'_>, node: &NodeStatus) -> Option<Finding> {
 }
 
 fn unclean(cluster: &Cluster<'_>, name: &str) -> Finding {
+    let facts = &cluster.status.facts;
+    let finding = |reason: &str| {
+        Finding::new(Critical, Code::NodeUnclean, name, format!("Node {name} is unclean"), reason)
+    };
+    if !facts.fencing_enabled {
+        return finding("Fencing is disabled, so it may still be running resources.")
+            .fix(format!("Read the log on {name}"), &JOURNAL);
+    }
     let history = cluster.facts.fencing.known().into_iter().flatten();
     let own = history.filter(|op| op.target.eq_ignore_ascii_case(name) && op.action != "on");
     let (pending, completed): (Vec<_>, Vec<_>) =
@@ -75,19 +83,22 @@ fn unclean(cluster: &Cluster<'_>, name: &str) -> Finding {
         Some(FenceState::Failed(None)) => Some(" The last attempt failed.".to_owned()),
         _ => None,
     };
-    let progress = match (pending.is_empty(), cluster.status.facts.quorate) {
+    let needs_quorum = !facts.quorate && facts.no_quorum_policy != "ignore";
+    let progress = match (pending.is_empty(), needs_quorum) {
         (false, _) => " Fencing is in progress.",
-        (true, false) => " This partition has no quorum.",
-        (true, true) => "",
+        (true, true) => " This partition has no quorum.",
+        (true, false) => "",
     };
     let reason = format!(
         "Its resources cannot be recovered until it is fenced.{progress}{}",
         failure.as_deref().unwrap_or_default()
     );
-    let finding =
-        Finding::new(Critical, Code::NodeUnclean, name, format!("Node {name} is unclean"), reason);
-    if !pending.is_empty() && failure.is_none() {
-        return finding.fix("Follow it", &["stonith_admin", "--history", name]);
+    let finding = finding(&reason);
+    if pending.is_empty() && needs_quorum {
+        return finding.fix("Restore quorum first. Show the votes", &quorum::VOTES);
+    }
+    if failure.is_none() && !fencing::has_no_means(cluster) {
+        return finding.fix("Follow its fencing", &["stonith_admin", "--history", name]);
     }
     let advice = format!(
         "Repair fencing. As a last resort, after you have verified that {name} is powered off"

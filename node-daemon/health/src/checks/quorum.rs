@@ -4,16 +4,20 @@ use super::{Cluster, JOURNAL, counted, listed};
 use crate::Severity::{Critical, Note, Unknown, Warning};
 use crate::{Code, Finding, Link, Membership};
 
-const VOTES: [&str; 2] = ["corosync-quorumtool", "-s"];
+pub(super) const VOTES: [&str; 2] = ["corosync-quorumtool", "-s"];
 
-pub(super) fn check(membership: &Membership, out: &mut Vec<Finding>) {
+pub(super) fn check(membership: &Membership, program: &str, out: &mut Vec<Finding>) {
     if membership.forming {
         let reason = "A node joined or was lost. Votes and members may be out of date.";
         let title = "A new membership is forming";
         let finding = Finding::new(Unknown, Code::MembershipForming, "quorum", title, reason);
         out.push(finding.fix("If this lasts, check the links", &["corosync-cfgtool", "-s"]));
     }
-    out.extend(if membership.quorate { at_risk(membership) } else { Some(lost(membership)) });
+    out.extend(if membership.quorate {
+        at_risk(membership)
+    } else {
+        Some(lost(membership, program))
+    });
     if membership.device.as_ref().is_some_and(|device| !device.casts) {
         let reason = "It is unreachable, its heuristics fail, or it has chosen another partition.";
         let title = "The quorum device does not vote for this partition";
@@ -39,7 +43,7 @@ fn no_quorum(reason: String) -> Finding {
     Finding::new(Critical, Code::NoQuorum, "quorum", "This partition has no quorum", reason)
 }
 
-fn lost(membership: &Membership) -> Finding {
+fn lost(membership: &Membership, program: &str) -> Finding {
     let Membership { votes, needed, expected, .. } = *membership;
     let absent = membership.nodes.iter().filter(|node| node.votes.is_none());
     let absent: Vec<&str> = absent.map(|node| node.name.as_str()).collect();
@@ -51,8 +55,29 @@ fn lost(membership: &Membership) -> Finding {
     if absent.is_empty() {
         return no_quorum(cause).fix("Show the votes", &VOTES);
     }
-    no_quorum(format!("{cause} Absent: {}.", listed(&absent)))
-        .fix("Repair the network, or start the absent nodes", &["systemctl", "start", "understudy"])
+    let steps = without_absent(membership, &absent, program).unwrap_or_default();
+    let repair = if steps.is_empty() { "Repair" } else { "Otherwise repair" };
+    no_quorum(format!("{cause} Absent: {}.{steps}", listed(&absent))).fix(
+        format!("{repair} the network, or start the absent nodes"),
+        &["systemctl", "start", "understudy"],
+    )
+}
+
+/// The steps to go on without the absent nodes. They are not the finding's fix, because they cause a split brain if
+/// those nodes are running.
+fn without_absent(membership: &Membership, absent: &[&str], program: &str) -> Option<String> {
+    let Membership { votes, needed, wait_for_all, .. } = *membership;
+    let steps = [
+        wait_for_all.then(|| format!("`{program} ring cancel-wait-for-all`")),
+        (votes < needed).then(|| format!("`{program} ring expected {votes}`")),
+    ];
+    let steps =
+        steps.into_iter().flatten().reduce(|first, next| format!("{first}, then {next}"))?;
+    let (node, each) = if let [node] = absent { (*node, "") } else { ("NODE", " for each") };
+    Some(format!(
+        " To go on without the absent nodes, verify that they are powered off and run {steps}, then \
+         `stonith_admin --confirm {node}`{each}."
+    ))
 }
 
 /// The loss of the only member is no matter of quorum, so it is not reported.

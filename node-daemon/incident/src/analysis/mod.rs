@@ -7,6 +7,7 @@ mod links;
 mod loss;
 mod near_misses;
 mod nodes;
+mod refusals;
 mod resources;
 mod timeline;
 mod triggers;
@@ -17,7 +18,7 @@ use self::cases::{Case, Cases};
 use self::timeline::Timeline;
 use crate::event::Event;
 use crate::exchange::Records;
-use crate::report::{Incident, Outage, Report, Step};
+use crate::report::{Cause, Incident, Outage, Report, Step};
 
 /// The last `count` incidents of a node or resource.
 pub fn explain(records: &Records, subject: &str, count: usize) -> Report {
@@ -36,6 +37,7 @@ pub fn explain(records: &Records, subject: &str, count: usize) -> Report {
         is_known: is_node || is_resource || !concerning.is_empty(),
         incidents: latest.map(|case| incident(&timeline, &cases, case, only)).collect(),
         earlier_incidents: concerning.len().saturating_sub(count),
+        refusals: refusals::current(&timeline, subject),
         near_misses: near_misses::count(&timeline, subject, is_node),
         records: records.records.iter().map(|record| record.node.clone()).collect(),
         missing: records.missing.clone(),
@@ -73,6 +75,7 @@ fn names_resource(event: &Event, subject: &str) -> bool {
 fn concerns(cases: &Cases, case: &Case, subject: &str) -> bool {
     let mut outages = case.outages.iter().map(|outage| &cases.outages[*outage]);
     case.nodes.iter().any(|node| node == subject)
+        || matches!(&case.cause, Cause::Refused(it) if is_instance_of(&it.resource, subject))
         || outages.any(|outage| {
             outage.node == subject
                 || outage.of.resource().is_some_and(|id| is_instance_of(id, subject))

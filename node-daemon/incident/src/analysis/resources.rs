@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::cases::Cases;
 use super::timeline::Timeline;
 use crate::event::{Event, Operation, PlannedFencing, Trigger};
+use crate::refusal::RefusedAction;
 use crate::report::{Cause, Unavailable};
 
 #[derive(Default)]
@@ -60,6 +61,22 @@ impl Cases {
             // A recurring monitor has the key of the transition that once started it.
             let decision = decision.filter(|_| operation.action != "monitor");
             self.outages[outage].steps.extend(decision.into_iter().chain([index]));
+        }
+    }
+
+    /// A refusal prolongs an outage, but begins none: the holder may be running the resource.
+    pub(super) fn refused(&mut self, index: usize, refused: &RefusedAction) {
+        let resource = refused.resource.clone();
+        let of = match refused.action.as_str() {
+            "promote" => Unavailable::PromotedRole { resource },
+            _ => Unavailable::Resource { resource },
+        };
+        match self.open_outage(&of, None) {
+            Some(outage) => self.outages[outage].steps.push(index),
+            None => {
+                let case = self.rooted_at(index, Cause::Refused(refused.clone()));
+                self.all[case].nodes.push(refused.node.clone());
+            }
         }
     }
 

@@ -113,7 +113,9 @@ impl Cases {
             Trigger::QuorumLost => plain(Cause::QuorumLost),
             Trigger::Attribute { node, name } => plain(Cause::Attribute { node, name }),
             Trigger::Cleanup { node } => plain(Cause::Cleanup { node }),
-            Trigger::Ticket => plain(Cause::Ticket),
+            Trigger::Ticket { tickets } => {
+                plain(Cause::Ticket { tickets: Vec::from_iter(tickets) })
+            }
             Trigger::Other => Vec::new(),
         }
     }

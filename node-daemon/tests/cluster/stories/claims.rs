@@ -1,5 +1,8 @@
 //! The start gate where the history in the CIB is wrong, and what the cluster does after a refusal.
 
+use cib_model::DateTime;
+use cluster_health::{Facts, Probe, assess};
+use cluster_incident::analysis::explain;
 use node_daemon::subsystem::tenure::TenureRequest;
 use node_daemon::subsystem::{CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope};
 
@@ -15,6 +18,22 @@ fn holders(scene: &Scene, viewer: NodeId) -> Vec<String> {
     let mut holders = scene.world.nodes[&viewer].claims().holders;
     holders.retain(|holder| holder.claims.iter().any(|claim| claim.resource == "d"));
     holders.into_iter().map(|holder| holder.name).collect()
+}
+
+/// The commands that `status` and `why` suggest on a node for a refused start of `d`.
+fn remedies(scene: &mut Scene, viewer: NodeId) -> Vec<String> {
+    let cib = Probe::Known(scene.world.nodes[&viewer].cib.document().clone());
+    let facts = Facts::of_cib(cib, DateTime::from_epoch(1_700_000_000, 0), "understudy");
+    let mut findings = assess(&facts).findings;
+    findings.retain(|finding| finding.subject == "d" && finding.reason.contains("was refused"));
+    let refusals = explain(&scene.world.records(viewer), "d", 1).refusals;
+    let of_why = refusals.iter().map(|refused| refused.remedy("understudy").1.join(" "));
+    findings.into_iter().map(|finding| finding.fix.unwrap().command).chain(of_why).collect()
+}
+
+fn assert_no_refusal_is_shown(scene: &mut Scene) {
+    assert_eq!(remedies(scene, id(1)), [""; 0]);
+    assert_eq!(scene.select("//understudy-refusal[starts-with(@id, 'd_')]", "id"), [""; 0]);
 }
 
 fn shut_down(scene: &mut Scene, node: NodeId) {
@@ -38,6 +57,7 @@ fn forgotten_and_moved(seed: u64, is_running: bool) -> Scene {
     scene.finish();
     assert!(was_refused(&scene));
     assert_eq!((scene.places("d"), scene.fenced()), (vec![id(1)], vec![]));
+    assert_no_refusal_is_shown(&mut scene);
     scene
 }
 
@@ -78,6 +98,7 @@ fn an_absent_holder_is_fenced() {
         scene.finish();
         assert!(was_refused(&scene));
         assert_eq!((scene.places("d").len(), scene.fenced()), (1, vec![name(id(2))]));
+        assert_no_refusal_is_shown(&mut scene);
     });
 }
 
@@ -89,6 +110,12 @@ fn an_administrator_releases_the_claims_of_a_node_that_cannot_be_fenced() {
         scene.set_option("maintenance-mode", "false");
         scene.run(20.0);
         assert_eq!(scene.places("d"), [id(2)]);
+        for viewer in [id(1), id(3)] {
+            assert_eq!(
+                remedies(&mut scene, viewer),
+                ["understudy claims release d node2 --force"; 2]
+            );
+        }
         for resource in ["d", "s"] {
             scene.reality().dies(id(2), resource);
             let request = TenureRequest::Revoke { node: name(id(2)), resource: resource.into() };
@@ -98,6 +125,28 @@ fn an_administrator_releases_the_claims_of_a_node_that_cannot_be_fenced() {
         scene.finish();
         assert_eq!((scene.places("d").len(), scene.promoted().len()), (1, 1));
         assert!(scene.fenced().is_empty());
+        assert_no_refusal_is_shown(&mut scene);
+    });
+}
+
+#[test]
+fn a_refusal_is_not_shown_once_the_start_is_no_longer_wanted() {
+    each_seed(|seed| {
+        for loses_dc in [false, true] {
+            let mut scene = left_running(seed);
+            scene.reality().fencing = FenceMode::Fails;
+            scene.set_option("maintenance-mode", "false");
+            scene.run(20.0);
+            assert_eq!(remedies(&mut scene, id(1)).len(), 2);
+            if loses_dc {
+                scene.world.fault(Fault::Crash(scene.dc(), Room::Controller));
+            }
+            let ban = "<rsc_location id='nowhere' rsc='d'><rule id='all' score='-INFINITY'>\
+                       <expression id='any' attribute='#uname' operation='defined'/></rule></rsc_location>";
+            scene.world.modify(id(1), 0, "constraints", ban);
+            scene.run(30.0);
+            assert_no_refusal_is_shown(&mut scene);
+        }
     });
 }
 

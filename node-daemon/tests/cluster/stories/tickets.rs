@@ -1,5 +1,6 @@
 //! Tickets that a site is granted and that are taken from it.
 
+use cluster_incident::analysis::explain;
 use node_daemon::subsystem::NodeId;
 
 use crate::scene::{Bed, Scene, each_seed};
@@ -35,6 +36,8 @@ fn what_needs_a_ticket_runs_while_it_is_granted() {
         assert_eq!(scene.place("d"), id(2));
         tell(&mut scene, "granted='false'");
         assert!(scene.places("d").is_empty());
+        let incident = explain(&scene.world.records(id(1)), "d", 1).incidents.remove(0);
+        assert_eq!(incident.summary, "ticket site was granted or revoked");
         tell(&mut scene, "granted='true'");
         assert_eq!(scene.place("d"), id(2));
         tell(&mut scene, "standby='true'");

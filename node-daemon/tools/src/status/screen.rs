@@ -66,9 +66,15 @@ impl Lines {
     }
 
     fn paragraph(&mut self, (mut label, colour): (&str, Style), text: &str, style: Style) {
+        const NO_BREAK: &str = "\u{a0}";
         let options = textwrap::Options::new(self.columns - MARGIN)
             .word_splitter(textwrap::WordSplitter::NoHyphenation);
-        for line in textwrap::wrap(&printable(text), options) {
+        // A command between backticks stays on one line.
+        let text = printable(text);
+        let parts = text.split('`').zip([" ", NO_BREAK].into_iter().cycle());
+        let parts: Vec<String> = parts.map(|(part, space)| part.replace(' ', space)).collect();
+        for line in textwrap::wrap(&parts.join("`"), options) {
+            let line = line.replace(NO_BREAK, " ");
             self.line((&format!("{:MARGIN$}", std::mem::take(&mut label)), colour), &line, style);
         }
     }

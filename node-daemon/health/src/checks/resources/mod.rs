@@ -1,6 +1,7 @@
 //! Resources that do not run as configured, with the scheduler's deciding reason.
 
 mod history;
+mod refusals;
 mod state;
 
 use std::cell::OnceCell;
@@ -8,6 +9,7 @@ use std::collections::BTreeSet;
 
 use cluster_client::edit::location;
 use cluster_client::{leaves, without_number};
+use cluster_incident::refusal::RefusedAction;
 use policy_engine::report::snapshot::{PrimitiveStatus, ResourceFacts};
 use policy_engine::{Options, Plan, plan};
 
@@ -23,14 +25,16 @@ const INDIRECT: &str =
 const WAIT: [&str; 2] = ["crm_resource", "--wait"];
 
 pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
-    let checker = Checker { cluster, explained: OnceCell::new() };
+    let checker =
+        Checker { cluster, explained: OnceCell::new(), refused: refusals::read(cluster.cib) };
     let mut covered = BTreeSet::new();
     for resource in cluster.status.snapshot.resources.iter().map(Resource::of) {
         for (finding, primitive) in checker.faults(&resource) {
             covered.insert(without_number(&primitive.facts.id));
             out.push(finding);
         }
-        out.extend(checker.shortfall(&resource));
+        let refusal = refusals::finding(&checker.refused, &resource, cluster.facts.program);
+        out.extend(refusal.or_else(|| checker.shortfall(&resource)));
         out.extend(disabled(cluster, &resource));
         out.extend(unmanaged(cluster, &resource));
     }
@@ -42,6 +46,7 @@ struct Checker<'c> {
     cluster: &'c Cluster<'c>,
     /// Recording the reasons is costly, and a healthy cluster needs none.
     explained: OnceCell<Plan>,
+    refused: Vec<RefusedAction>,
 }
 
 impl Checker<'_> {
@@ -150,11 +155,18 @@ impl Checker<'_> {
                 Some((lost, ..)) => format!("It starts on {node} once {lost} is fenced."),
                 None => format!("Its start on {node} is pending."),
             };
-            return Some(finding(&reason).fix("Wait for it", &WAIT));
+            return Some(self.with_wait(finding(&reason), "Wait for it"));
         }
         let needs_quorum =
             !facts.quorate && facts.no_quorum_policy != "ignore" && primitive.facts.managed;
         needs_quorum.then(|| finding("It cannot start because the partition has no quorum."))
+    }
+
+    /// `crm_resource --wait` may never return while an action is refused or a node is unclean. Their findings have
+    /// the remedy.
+    fn with_wait(&self, finding: Finding, advice: &str) -> Finding {
+        let is_clean = self.cluster.status.snapshot.nodes.iter().all(|node| !node.unclean);
+        if is_clean && self.refused.is_empty() { finding.fix(advice, &WAIT) } else { finding }
     }
 
     /// Chooses the command by the ids that the deciding reason names.
@@ -194,7 +206,7 @@ impl Checker<'_> {
         let title = format!("{} pending", counted(changes.len(), "resource action"));
         let finding =
             Finding::new(Note, Code::Transition, "cluster", title, listed(&changes) + ".");
-        (!changes.is_empty()).then(|| finding.fix("Wait for them", &WAIT))
+        (!changes.is_empty()).then(|| self.with_wait(finding, "Wait for them"))
     }
 }
 

@@ -1,6 +1,8 @@
 //! Writes the controller's entries in the node's event log: operation results, and the DC's decisions with their
 //! triggers.
 
+pub(crate) mod refusals;
+
 use std::collections::BTreeSet;
 
 use cib_model::patch::{Change, Content};
@@ -15,7 +17,7 @@ use policy_engine::transition::{ActionKind, GraphAction, Transition};
 
 use crate::context::Context;
 use crate::leader::{node_name, quoted};
-use crate::resources::history::{CANCELLED, DONE, INVALID};
+use crate::resources::history::{CANCELLED, DONE, INVALID, TIMED_OUT};
 
 /// With more, the cause is not known anyway.
 const MAX_TRIGGERS: usize = 16;
@@ -32,6 +34,7 @@ pub(crate) struct Recorder {
     newcomers: BTreeSet<NodeId>,
     /// Resources, with their node, whose last recorded result is a failure.
     failing: BTreeSet<(String, String)>,
+    refusals: refusals::Refusals,
 }
 
 impl Recorder {
@@ -42,12 +45,21 @@ impl Recorder {
         }
     }
 
+    /// All tickets share one trigger, so that they count as one cause.
+    fn add_tickets(&mut self, changed: BTreeSet<String>) {
+        match self.triggers.iter_mut().find(|known| matches!(known, Trigger::Ticket { .. })) {
+            Some(Trigger::Ticket { tickets }) => tickets.extend(changed),
+            _ => self.add(Trigger::Ticket { tickets: changed }),
+        }
+    }
+
     /// Discards the collected transition triggers when the controller becomes idle, so that they are not attributed to
     /// a later decision.
     pub fn idle(&mut self, is_dc: bool) {
         self.triggers.clear();
         if !is_dc {
             self.newcomers.clear();
+            self.refusals = refusals::Refusals::default();
         }
     }
 }
@@ -63,7 +75,6 @@ pub(crate) fn observe(cx: &mut Context, envelope: &Envelope) {
             news: RemoteNews::Executor(ExecutorEvent::Ended(end)),
         }) => {
             executed(cx, node.clone(), end);
-            slow_on_remote_node(cx, end);
         }
         Body::CibChanged(changed) => cib_changed(cx, changed),
         Body::GroupView(view) => {
@@ -94,6 +105,7 @@ pub(crate) fn observe(cx: &mut Context, envelope: &Envelope) {
 }
 
 fn executed(cx: &mut Context, node: String, end: &OperationEnd) {
+    near_miss(cx, node != cx.name, end);
     let operation = Operation {
         resource: end.resource.clone(),
         node,
@@ -106,10 +118,12 @@ fn executed(cx: &mut Context, node: String, end: &OperationEnd) {
     result(cx, operation, end.interval_ms > 0, Failure { exit: end.exit, status: end.status });
 }
 
-/// The executor reports those of this node.
-fn slow_on_remote_node(cx: &mut Context, end: &OperationEnd) {
+/// The executor reports the slow operations of this node. A notification that times out is no failure, so it would
+/// otherwise leave no record.
+fn near_miss(cx: &mut Context, is_remote: bool, end: &OperationEnd) {
     let OperationEnd { exec_ms: duration_ms, timeout_ms, .. } = *end;
-    if end.status == DONE && timeout_ms > 0 && duration_ms > timeout_ms / 2 {
+    let is_slow = end.status == DONE && timeout_ms > 0 && duration_ms > timeout_ms / 2;
+    if is_remote && is_slow || end.action == "notify" && end.status == TIMED_OUT {
         let (resource, action) = (end.resource.clone(), end.action.clone());
         Event::SlowOperation(SlowOperation { resource, action, duration_ms, timeout_ms })
             .record(&mut cx.out);
@@ -146,6 +160,7 @@ fn result(cx: &mut Context, mut operation: Operation, recurs: bool, outcome: Fai
     if matches!(outcome.status, CANCELLED | INVALID) || operation.action == "notify" {
         return;
     }
+    refusals::completed(cx, &operation.key);
     let exit = match outcome.exit {
         190 => 0,
         191 => 8,
@@ -195,7 +210,7 @@ fn cib_changed(cx: &mut Context, CibChanged { origin, patch }: &CibChanged) {
         cx.recorder.add(trigger.unwrap_or(Trigger::Other));
     }
     if patch.touches("/cib/status/tickets") {
-        cx.recorder.add(Trigger::Ticket);
+        cx.recorder.add_tickets(patch.changes.iter().flat_map(changed_tickets).collect());
     }
     for change in &patch.changes {
         let Some(id) = quoted(change.path(), "node_state") else { continue };
@@ -214,6 +229,15 @@ fn cib_changed(cx: &mut Context, CibChanged { origin, patch }: &CibChanged) {
             });
         }
     }
+}
+
+fn changed_tickets(change: &Change) -> Vec<String> {
+    let mut ids = Vec::from_iter(quoted(change.path(), "ticket_state"));
+    if let Change::Create { content: Content::Element(content), .. } = change {
+        let states = content.elements().filter(|element| element.name() == "ticket_state");
+        ids.extend(states.filter_map(|state| state.xml_id()));
+    }
+    ids.into_iter().map(str::to_owned).collect()
 }
 
 /// The names of the transient attributes that a change sets or deletes, and whether it deletes them.
@@ -239,6 +263,7 @@ fn changed_attributes<'c>(change: &'c Change, node_id: &str) -> Vec<(&'c str, bo
 
 /// The DC is about to execute a transition.
 pub(crate) fn decided(cx: &mut Context, transition: &Transition, input: Option<&str>) {
+    refusals::scheduled(cx, transition);
     let actions = || transition.synapses().iter().map(|step| &step.action);
     let fences = |action: &&GraphAction| {
         action.head.kind == ActionKind::Cluster
