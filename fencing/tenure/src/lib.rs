@@ -42,12 +42,18 @@
 #![forbid(unsafe_code)]
 
 mod claim;
+#[doc(hidden)]
+pub mod evidence;
 mod message;
+#[doc(hidden)]
+pub mod remedy;
 mod replica;
 #[doc(hidden)]
 pub mod rule;
 mod summary;
 mod table;
+#[doc(hidden)]
+pub mod terms;
 
 pub use claim::{Claim, Holder, Refusal, Request, Requires, Role};
 pub use cluster_types::NodeId;

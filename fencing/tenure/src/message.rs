@@ -1,6 +1,8 @@
 //! The messages with which nodes replicate the table of resource claims. Variants are encoded by position, so new
 //! variants must be appended.
 
+use std::time::Duration;
+
 use cluster_types::NodeId;
 use serde::{Deserialize, Serialize};
 
@@ -30,6 +32,8 @@ pub(crate) enum Content {
         entries: Vec<(Holder, Entry)>,
     },
     Change(Change),
+    /// When the sender entered the last view before its restart. Release 0.2.0 ignores it.
+    Forgotten(Duration),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]

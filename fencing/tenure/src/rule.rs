@@ -54,6 +54,20 @@ pub enum Rule {
     TargetAccepts,
     /// When the target node accepts a live migration, the resource is granted to the source and the target again.
     GrantOnAccept,
+    /// A failed probe releases no claim.
+    FailureProvesNothing,
+    /// Purging a configured node closes its tenure only if the node is known to run nothing.
+    PurgeKeepsClaims,
+    /// A tenure that ended before quorum stays ended only if the node cannot have run since without one of the members.
+    DepartureNeedsWitness,
+    /// A tenure that ended before quorum stays ended only if no member has forgotten a view since.
+    WitnessesRemember,
+    /// Without quorum, resources start only on nodes that the quorate partition has to fence.
+    FrozenNeedsCurrent,
+    /// Without quorum, a remote node gets only the claims that it had with quorum.
+    FrozenRemoteClaims,
+    /// Without quorum, a remote node gets no claim through a new connection.
+    FrozenConnections,
 }
 
 #[cfg(feature = "mutations")]
@@ -63,7 +77,7 @@ thread_local! {
 
 impl Rule {
     /// All rules.
-    pub const ALL: [Rule; 20] = [
+    pub const ALL: [Rule; 27] = [
         Rule::Barrier,
         Rule::UnknownIsOpen,
         Rule::Exclusion,
@@ -84,6 +98,13 @@ impl Rule {
         Rule::KeepInbound,
         Rule::TargetAccepts,
         Rule::GrantOnAccept,
+        Rule::FailureProvesNothing,
+        Rule::PurgeKeepsClaims,
+        Rule::DepartureNeedsWitness,
+        Rule::WitnessesRemember,
+        Rule::FrozenNeedsCurrent,
+        Rule::FrozenRemoteClaims,
+        Rule::FrozenConnections,
     ];
 
     /// Disables one safety rule on the calling thread; `None` enables all rules again.

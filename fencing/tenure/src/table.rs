@@ -241,6 +241,26 @@ impl Table {
         self.entries.get(holder)?.claims.get(claim)
     }
 
+    pub(crate) fn is_idle(&self, node: NodeId) -> bool {
+        self.entries.get(&Holder::Node(node)).is_none_or(|entry| entry.claims.is_empty())
+    }
+
+    pub(crate) fn remote_claims(&self) -> impl Iterator<Item = (&Holder, &Claim, &Held)> {
+        let entries = self.entries.range(Holder::Remote(String::new())..);
+        entries.flat_map(|(holder, entry)| {
+            entry.claims.iter().map(move |(claim, held)| (holder, claim, held))
+        })
+    }
+
+    /// Whether the holder is one of these nodes, or a guest on one.
+    pub(crate) fn runs_on_any(&self, holder: &Holder, nodes: &[NodeId]) -> bool {
+        let machine =
+            self.entries.get(holder).and_then(|it| it.machine.as_ref()).map(Claim::active);
+        nodes.iter().map(|node| Holder::Node(*node)).any(|node| {
+            node == *holder || machine.as_ref().is_some_and(|it| self.held(&node, it).is_some())
+        })
+    }
+
     pub(crate) fn change(&mut self, holder: &Holder) -> &mut Entry {
         self.clock.change += 1;
         let entry = self.entries.entry(holder.clone()).or_default();

@@ -20,6 +20,7 @@ impl Replica {
         }
         match message.content {
             Content::Hello { is_current, entries } => self.hello(from, is_current, entries),
+            Content::Forgotten(last_view) => self.forgotten_reported(from, last_view),
             Content::Change(change) => {
                 if from == self.me && self.sent > 0 {
                     self.pending.pop_front();
@@ -29,15 +30,19 @@ impl Replica {
             }
         }
         self.check_current();
+        self.restate_departures();
     }
 
     fn apply(&mut self, from: NodeId, change: Change) {
-        let sender = Holder::Node(from);
         match change {
-            Change::Open if self.table.state(from) != State::Open => self.table.open(from),
+            Change::Open if self.table.state(from) != State::Open => {
+                self.interrupted.remove(&from);
+                self.table.open(from);
+            }
             Change::Open => {}
             Change::Close { only_if_idle } => {
-                if !only_if_idle || self.table.claims().all(|(holder, _)| *holder != sender) {
+                if !only_if_idle || self.table.is_idle(from) {
+                    self.interrupted.remove(&from);
                     self.table.close(from);
                 }
             }
@@ -73,7 +78,9 @@ impl Replica {
                 self.finish_migrations();
             }
             Change::Guest { name, machine } => {
-                self.table.change(&Holder::Remote(name)).machine = machine;
+                let remote = Holder::Remote(name);
+                self.table.change(&remote).machine = machine;
+                self.note_connection(remote, from == self.me);
             }
             Change::Vouch { node, is_open } => self.vouched(node, is_open),
             Change::Quorate => self.begin_epoch(),
@@ -92,6 +99,10 @@ impl Replica {
             }
             return;
         }
+        self.is_assumed_current |= request.requires == Requires::FencingOfKnownNodes
+            && self.table.state(self.me) == State::Open
+            && self.has_quorum()
+            && self.check_locally(&request).is_ok();
         let new_claims = self.table.grant(&request);
         let target = match request.target() {
             Some(Holder::Node(node)) if Rule::TargetAccepts.applies() => Some(*node),
@@ -141,9 +152,13 @@ impl Replica {
     }
 
     /// The quorate partition may take a node that is not current for closed or fenced, and start the resource without
-    /// fencing it.
+    /// fencing it. That does no harm to a claim without a limit.
     fn may_run_unnoticed(&self, request: &Request) -> bool {
-        request.requires == Requires::NoKnownClaim && !self.is_current
+        let mut holders = [Some(&request.holder), request.target()].into_iter().flatten();
+        request.requires == Requires::NoKnownClaim
+            && request.limit.is_some()
+            && (!self.misses_no_grant() && Rule::FrozenNeedsCurrent.applies()
+                || !holders.all(|holder| self.is_accounted_for(holder, &request.claim)))
     }
 
     fn decide(&mut self, id: u64, grant: Grant) {
@@ -215,6 +230,7 @@ impl Replica {
             return;
         }
         if !is_open {
+            self.interrupted.remove(&node);
             self.table.close(node);
             self.table.change(&Holder::Node(node)).claims.clear();
             self.finish_migrations();

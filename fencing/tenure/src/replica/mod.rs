@@ -2,6 +2,8 @@
 //! membership changes, and `changes` applies broadcast updates.
 
 mod changes;
+mod departures;
+mod remotes;
 mod views;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -12,8 +14,10 @@ use crate::claim::{Claim, Holder, Refusal, Request};
 use crate::message::{Change, Content, Message};
 use crate::rule::Rule;
 use crate::summary::Summary;
-use crate::table::{Entry, Stamp, StoredClaims, Table, Ticket};
+use crate::table::{Entry, Stamp, State, StoredClaims, Table, Ticket};
 
+use departures::Departures;
+use remotes::Remotes;
 use views::View;
 
 /// An action that the caller must perform for a [`Replica`].
@@ -77,6 +81,12 @@ pub struct Replica {
     /// This node's tenure was open in a quorate view that passed the barrier. No view without this node can pass it
     /// before that tenure ends, so the table misses no grant. Any other replica may have missed a whole tenure.
     is_current: bool,
+    /// The same, if unknown nodes run nothing, as `startup-fencing=false` assumes.
+    is_assumed_current: bool,
+    /// Nodes that restarted with an open tenure and have not opened or closed one since, with their new tenure.
+    interrupted: BTreeMap<NodeId, Stamp>,
+    departures: Departures,
+    remotes: Remotes,
     /// When the view began or last gained quorum. The target of an older ticket may have begun a tenure unseen.
     epoch: Stamp,
     /// This node's undelivered changes, of which the first `sent` were sent in this view.
@@ -107,6 +117,10 @@ impl Replica {
             view: None,
             is_quorate: false,
             is_current: false,
+            is_assumed_current: false,
+            interrupted: BTreeMap::new(),
+            departures: Departures::default(),
+            remotes: Remotes::default(),
             epoch: Stamp::default(),
             pending: VecDeque::new(),
             sent: 0,
@@ -125,14 +139,14 @@ impl Replica {
     }
 
     /// Returns a snapshot of every node's [state](crate::State). Call [`Summary::ticket`] on the snapshot before
-    /// fencing a node.
+    /// fencing a node. A node that has restarted without a clean shutdown still counts as open.
     pub fn summary(&self) -> Summary {
         let members = self.view.as_ref().map(|view| view.members.clone()).unwrap_or_default();
         let mut summary = Summary { members, epoch: self.epoch, ..Summary::default() };
         for (holder, entry) in &self.table.entries {
             match holder {
                 Holder::Node(node) => {
-                    _ = summary.tenures.insert(*node, (entry.state, entry.tenure))
+                    _ = summary.tenures.insert(*node, (self.state_in(*node, entry), entry.tenure))
                 }
                 Holder::Remote(_) => summary.remotes = summary.remotes.max(entry.version),
             }
@@ -245,6 +259,19 @@ impl Replica {
         self.submit(Change::Vouch { node, is_open });
     }
 
+    /// Reports that an administrator has purged an absent node from the CIB. Returns false if the node is still
+    /// configured and may run resources, in which case nothing changes.
+    #[doc(hidden)]
+    pub fn purge(&mut self, node: NodeId) -> bool {
+        let is_idle = self.table.is_idle(node)
+            && (self.is_current && self.has_quorum() || self.table.state(node).has_ended());
+        let is_purged = is_idle || !self.nodes.contains(&node) || !Rule::PurgeKeepsClaims.applies();
+        if is_purged && !(is_idle && self.state(node).has_ended()) {
+            self.vouch(node, false);
+        }
+        is_purged
+    }
+
     /// Returns the next action for the caller to perform, or `None` if there is none.
     pub fn poll_output(&mut self) -> Option<Output> {
         // First, because grants and acceptances rely on it.
@@ -260,9 +287,29 @@ impl Replica {
             return Some(output);
         }
         let view = self.view.as_ref().filter(|_| self.is_merged())?.id;
-        let content = Content::Change(self.pending.get(self.sent)?.clone());
+        let mut change = self.pending.get(self.sent)?.clone();
+        self.restamp(&mut change);
+        let content = Content::Change(change);
         self.sent += 1;
         Some(Output::Send(Message { view, content }))
+    }
+
+    fn state(&self, node: NodeId) -> State {
+        self.table
+            .entries
+            .get(&Holder::Node(node))
+            .map_or(State::Unknown, |entry| self.state_in(node, entry))
+    }
+
+    fn state_in(&self, node: NodeId, entry: &Entry) -> State {
+        match entry.state {
+            State::Closed if self.interrupted.get(&node) == Some(&entry.tenure) => State::Open,
+            state => state,
+        }
+    }
+
+    fn misses_no_grant(&self) -> bool {
+        self.is_current || self.is_assumed_current
     }
 
     fn submit(&mut self, change: Change) {

@@ -43,6 +43,8 @@ impl Replica {
         self.suspend();
         self.refuse_open_requests();
         self.restate_arrivals(&members);
+        self.note_departures(&members);
+        self.carry_remote_claims();
         (self.table.clock, self.epoch, self.sent, self.is_quorate) = (start, start, 0, false);
         if !self.is_current && Rule::ForgetInNewView.applies() {
             self.forget(&[self.me]);
@@ -67,7 +69,7 @@ impl Replica {
         // The other members may deliver the close although this one does not.
         let is_closing = self.pending.iter().any(|change| matches!(change, Change::Close { .. }));
         if is_closing && Rule::PendingCloseEndsCurrent.applies() {
-            self.is_current = false;
+            (self.is_current, self.is_assumed_current) = (false, false);
         }
     }
 
@@ -102,12 +104,16 @@ impl Replica {
         let is_old = ticket.epoch < self.epoch && !self.is_informed();
         let is_void = matches!(ticket.holder, Holder::Node(node)
             if is_old && !self.members().contains(&node) && !self.table.state(node).has_ended());
-        if self.table.fenced(ticket) && is_void && Rule::ForgetTickets.applies() {
+        if !self.table.fenced(ticket) {
+            return;
+        }
+        self.note_fencing(ticket);
+        if is_void && Rule::ForgetTickets.applies() {
             self.table.entries.entry(ticket.holder.clone()).or_default().state = State::Unknown;
         }
     }
 
-    fn is_informed(&self) -> bool {
+    pub(super) fn is_informed(&self) -> bool {
         self.view.as_ref().is_some_and(|view| view.is_informed)
     }
 
@@ -123,6 +129,7 @@ impl Replica {
     }
 
     pub(super) fn hello(&mut self, from: NodeId, is_current: bool, entries: Vec<(Holder, Entry)>) {
+        let was_open = self.state(from) == State::Open;
         let Some(view) = self.view.as_mut().filter(|view| view.awaited.contains(&from)) else {
             return;
         };
@@ -135,6 +142,7 @@ impl Replica {
                     entry.version = view.id.start;
                     if entry.tenure == Stamp::default() {
                         entry.tenure = view.id.start;
+                        self.interrupted.extend(was_open.then_some((node, entry.tenure)));
                     }
                     self.table.entries.insert(holder, entry);
                 }
@@ -143,18 +151,18 @@ impl Replica {
             }
         }
         if view.is_merged() {
-            if Rule::RemoteResultsInView.applies() {
-                self.table.renew_remote_claims();
-            }
+            self.renew_remote_claims();
+            self.report_forgotten();
             self.table.release_stopped_guests();
             self.finish_migrations();
         }
     }
 
     pub(super) fn check_current(&mut self) {
+        self.note_quorum();
         let is_open = self.table.state(self.me) == State::Open;
         if !is_open && Rule::CloseEndsCurrent.applies() {
-            self.is_current = false;
+            (self.is_current, self.is_assumed_current) = (false, false);
         }
         if is_open
             && !self.is_current

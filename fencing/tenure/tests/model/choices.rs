@@ -20,8 +20,9 @@ pub fn choices(world: &World, replicas: &Replicas, budget: Budget) -> Vec<(Step,
         choices.faults(node);
         if let Some(view) = world.view_of(node) {
             choices.transport(node, view);
-            choices.resource(node);
+            choices.resource(node, view);
             choices.fencing(node, view);
+            choices.commands(node, view);
         }
     }
     for (index, fencing) in (0..).zip(&world.fencings) {
@@ -131,17 +132,21 @@ impl Choices<'_> {
         }
     }
 
-    fn resource(&mut self, node: Site) {
+    fn resource(&mut self, node: Site, view: &View) {
         let (state, family) = (self.world.node(node), &self.replicas.family);
         let is_host = family.has_remote && self.world.host == node;
-        let can_request = state.requests.iter().any(Option::is_none);
-        if family.has_remote && !is_host {
+        let is_scheduled = view.is_quorate
+            || view.has_resource
+            || Some(family.role) > family.policy.kept_without_quorum;
+        let can_request = is_scheduled && state.requests.iter().any(Option::is_none);
+        if family.has_remote && !is_host && is_scheduled {
             self.add(Action::Connect(node), &[Cost::Connect]);
         }
         for site in [node].into_iter().chain(is_host.then_some(REMOTE)) {
             if can_request {
                 self.input(node, Action::Request(node, Purpose::Start(site)), &[Cost::Start]);
             }
+            self.input(node, Action::FailProbe(node, site), &[Cost::Failure]);
             let is_running = self.world.is_running(site);
             for is_stop in [false, true] {
                 if state.finding.is_none() && (is_running || !is_stop) {
@@ -158,6 +163,19 @@ impl Choices<'_> {
         for other in (0..family.nodes).filter(|other| *other != node && !is_busy) {
             for purpose in [Purpose::MigrateTo(other), Purpose::MigrateFrom(other)] {
                 self.input(node, Action::Request(node, purpose), &[Cost::Migration]);
+            }
+        }
+    }
+
+    fn commands(&mut self, node: Site, view: &View) {
+        let family = self.replicas.family;
+        for target in (0..family.nodes).chain(family.has_remote.then_some(REMOTE)) {
+            if target != REMOTE && view.id.members >> target & 1 == 0 {
+                self.input(node, Action::Confirm(node, target), &[Cost::Confirm]);
+                self.input(node, Action::Purge(node, target), &[Cost::Command]);
+            }
+            if !self.world.is_running(target) {
+                self.input(node, Action::Revoke(node, target), &[Cost::Command]);
             }
         }
     }

@@ -1,9 +1,11 @@
 //! The bounds of the check.
 
+use cluster_tenure::Role::{Active, Promoted};
+
 use crate::family::Cost::*;
 use crate::family::Family;
 use crate::family::Quorum::{Device, Ignored, Majority, TwoNode};
-use crate::replicas::Purpose;
+use crate::replicas::{Purpose, REMOTE};
 use crate::step::Action::{self, Form};
 use crate::step::{Delay, Step};
 
@@ -23,6 +25,15 @@ const THREE: &[Step] = &[now(Form(0b111))];
 const TWO_RUNNING: &[Step] = &[now(Form(0b11)), now(START_ON_FIRST)];
 const THREE_RUNNING: &[Step] = &[now(Form(0b111)), now(START_ON_FIRST)];
 const FOUR_RUNNING: &[Step] = &[now(Form(0b1111)), now(START_ON_FIRST)];
+const REMOTE_RUNNING: &[Step] =
+    &[now(Form(0b111)), now(Action::Connect(0)), now(Action::Request(0, Purpose::Start(REMOTE)))];
+const REMOTE_FROZEN: &[Step] = &[
+    now(Form(0b111)),
+    now(Action::Connect(0)),
+    now(Action::Request(0, Purpose::Start(REMOTE))),
+    now(Form(0b001)),
+];
+const CONNECTED: &[Step] = &[now(Form(0b111)), now(Action::Connect(0))];
 /// Node 1 has shut down cleanly and booted alone. The others are current, and take it for closed.
 const ONE_RETURNS: &[Step] = &[
     now(Form(0b111)),
@@ -32,7 +43,34 @@ const ONE_RETURNS: &[Step] = &[
     now(Action::PowerLoss(0)),
     now(Form(0b001)),
 ];
-/// Two nodes did so, and are together.
+/// The same without a quorum device.
+const ONE_ALONE: &[Step] = &[
+    now(Form(0b111)),
+    now(close(0)),
+    now(Form(0b110)),
+    now(Action::PowerLoss(0)),
+    now(Form(0b001)),
+];
+/// Then node 2 is confirmed off on node 1.
+const CONFIRMED: &[Step] = &[
+    now(Form(0b111)),
+    now(close(0)),
+    now(Form(0b110)),
+    now(Action::PowerLoss(0)),
+    now(Form(0b001)),
+    now(Action::Confirm(0, 1)),
+];
+/// Nodes 1 and 2 have closed, and node 1 has seen node 2 leave. Node 3 is current.
+const SEEN_CLOSED: &[Step] = &[
+    now(Form(0b111)),
+    now(Action::Vote(0)),
+    now(close(0)),
+    now(close(1)),
+    now(Form(0b100)),
+    now(Form(0b011)),
+    now(Form(0b001)),
+];
+/// Two nodes have shut down cleanly and booted together.
 const TWO_RETURN: &[Step] = &[
     now(Form(0b1111)),
     now(Action::Vote(0)),
@@ -80,6 +118,26 @@ pub const SMALL: &[Family] = &[
         &[(1, Start), (1, View), (1, Restart), (1, Lag), (2, Operation), (1, Migration)]),
     Family::new("remote, three nodes", 3, Majority, THREE,
         &[(2, Start), (2, View), (1, Fence), (1, PowerLoss), (1, Operation), (1, Connect)]).with_remote(),
+    Family::new("commands", 3, Majority, THREE_RUNNING,
+        &[(1, Start), (2, View), (1, Restart), (1, Close), (1, Failure), (1, Command)]),
+    Family::new("confirmation, two nodes", 2, Device, COLD,
+        &[(2, Start), (3, View), (2, Confirm), (2, Vote)]).with_clock(),
+    Family::new("confirmation, majority", 3, Majority, ONE_ALONE,
+        &[(2, Start), (2, View), (1, Confirm), (1, PowerLoss)]).with_clock(),
+    Family::new("freeze", 3, Device, ONE_LEFT,
+        &[(3, Start), (2, View), (1, Fence), (1, Vote), (1, Operation)]).keeping(Promoted),
+    Family::new("freeze, remote", 3, Majority, CONNECTED,
+        &[(3, Start), (2, View), (1, Fence), (1, Operation)]).keeping(Promoted).with_remote(),
+    Family::new("demote", 3, Majority, REMOTE_RUNNING,
+        &[(2, Start), (2, View), (2, Fence), (1, Operation)]).keeping(Active).with_remote(),
+    Family::new("demote, promotion", 3, Majority, CONNECTED,
+        &[(2, Start), (2, View), (1, Fence)]).keeping(Active).promoted().with_remote(),
+    Family::new("no fencing", 3, Majority, THREE,
+        &[(2, Start), (2, View), (1, PowerLoss), (1, Connect)]).without_fencing().with_remote(),
+    Family::new("requires nothing", 2, Ignored, TWO_RUNNING,
+        &[(1, Start), (2, View), (1, Restart), (1, Operation), (1, Migration)]).without_fencing(),
+    Family::new("no startup fencing", 3, Majority, COLD,
+        &[(2, Start), (3, View), (1, Fence)]).without_startup_fencing().keeping(Promoted),
 ];
 
 #[rustfmt::skip]
@@ -122,6 +180,20 @@ pub const LARGE: &[Family] = &[
         &[(2, Start), (3, View), (1, Close), (1, Operation), (1, LateResult), (1, Connect)]).with_remote(),
     Family::new("remote, late fencing", 2, TwoNode, TWO,
         &[(2, Start), (2, View), (1, Fence), (1, SlowFence), (1, PowerLoss), (1, Lag), (1, Connect)]).with_remote(),
+    Family::new("confirmation, device", 3, Device, ONE_RETURNS,
+        &[(2, Start), (2, View), (2, Confirm), (1, Fence), (2, Vote)]).with_clock(),
+    Family::new("confirmation, delays", 3, Majority, CONFIRMED,
+        &[(2, Start), (2, View), (1, Hold)]).with_clock(),
+    Family::new("departures, majority", 3, Majority, ONE_ALONE,
+        &[(2, Start), (2, View), (1, Fence), (1, SlowFence), (1, PowerLoss)]).with_clock(),
+    Family::new("departures, device", 3, Device, SEEN_CLOSED,
+        &[(2, Start), (2, View), (1, Fence), (1, Restart), (1, Vote)]).with_clock(),
+    Family::new("departures, quorum ignored", 2, Ignored, TWO,
+        &[(2, Start), (3, View), (1, Fence), (2, Close)]).with_clock(),
+    Family::new("freeze, delays", 3, Majority, REMOTE_FROZEN,
+        &[(2, Start), (1, View), (1, Fence), (1, Hold), (1, Operation)]).keeping(Promoted).with_remote(),
+    Family::new("freeze, late results", 3, Majority, REMOTE_RUNNING,
+        &[(2, Start), (2, View), (1, Fence), (1, Operation), (1, LateResult), (1, Connect)]).keeping(Promoted).with_remote(),
 ];
 
 /// The family that has a counterexample once the rule is removed.
@@ -140,6 +212,12 @@ pub fn needing(rule: cluster_tenure::rule::Rule) -> &'static str {
         KeepInbound | TargetAccepts | GrantOnAccept => "migration, two nodes",
         Merge => "remote, three nodes",
         RemoteResultsInView => "remote, late results",
+        FailureProvesNothing | PurgeKeepsClaims => "commands",
+        DepartureNeedsWitness => "confirmation, device",
+        WitnessesRemember => "confirmation, majority",
+        FrozenNeedsCurrent => "freeze",
+        FrozenRemoteClaims => "freeze, remote",
+        FrozenConnections => "demote",
         _ => panic!("no family is named for {rule:?}"),
     }
 }

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use cluster_tenure::Role;
+use cluster_tenure::terms::Policy;
 
 use crate::step::Step;
 
@@ -43,9 +44,15 @@ pub enum Cost {
     Migration,
     /// A change of the remote node's host.
     Connect,
+    /// A probe that fails.
+    Failure,
+    /// `stonith_admin --confirm`.
+    Confirm,
+    /// `crm_node --remove` or `claims release`.
+    Command,
 }
 
-const COST_NAMES: [&str; 14] = [
+const COST_NAMES: [&str; 17] = [
     "start",
     "view",
     "fence",
@@ -60,6 +67,9 @@ const COST_NAMES: [&str; 14] = [
     "late result",
     "migration",
     "host change",
+    "failed probe",
+    "confirmation",
+    "purge/release",
 ];
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -101,6 +111,9 @@ pub struct Family {
     pub quorum: Quorum,
     pub role: Role,
     pub has_remote: bool,
+    pub policy: Policy,
+    /// Whether replicas have a wall clock, which multiplies the states.
+    pub has_clock: bool,
     /// The steps from a cold boot to the state where the search begins.
     pub prepare: &'static [Step],
     pub budget: Budget,
@@ -119,7 +132,40 @@ impl Family {
             budget.0[*cost as usize] = *count;
             counts = rest;
         }
-        Family { name, nodes, quorum, role: Role::Active, has_remote: false, prepare, budget }
+        let mut policy = Policy::DEFAULT;
+        policy.needs_quorum = !matches!(quorum, Quorum::Ignored);
+        Family {
+            name,
+            nodes,
+            quorum,
+            role: Role::Active,
+            has_remote: false,
+            policy,
+            has_clock: false,
+            prepare,
+            budget,
+        }
+    }
+
+    pub const fn with_clock(self) -> Family {
+        Family { has_clock: true, ..self }
+    }
+
+    /// `Promoted` for `no-quorum-policy=freeze`, `Active` for `demote`.
+    pub const fn keeping(mut self, role: Role) -> Family {
+        self.policy.kept_without_quorum = Some(role);
+        self
+    }
+
+    /// Fencing is disabled, or `requires=quorum`; with `Quorum::Ignored`, `requires=nothing`.
+    pub const fn without_fencing(mut self) -> Family {
+        self.policy.needs_fencing = false;
+        self
+    }
+
+    pub const fn without_startup_fencing(mut self) -> Family {
+        self.policy.startup_fencing = false;
+        self
     }
 
     pub const fn promoted(self) -> Family {

@@ -14,7 +14,7 @@
 mod choices;
 mod families;
 mod family;
-mod recovery;
+mod progress;
 mod replicas;
 mod search;
 mod step;
@@ -26,20 +26,18 @@ use families::{LARGE, SMALL};
 use family::Family;
 use search::search;
 
-/// Recovery is checked from one in this many states.
-const RECOVERY_SAMPLE: usize = 256;
-
 fn is_selected(variable: &str, name: &str) -> bool {
     std::env::var(variable).ok().is_none_or(|text| name.contains(&text))
 }
 
-fn check(families: &[Family]) {
+/// Progress is checked from one in `sample` states.
+fn check(families: &[Family], sample: usize) {
     let mut failed = Vec::new();
     println!("\n| family | nodes | quorum | budget | states | recoveries | seconds |");
     for family in families.iter().filter(|family| is_selected("FAMILY", family.name)) {
         let Family { name, nodes, quorum, budget, .. } = family;
         let began = Instant::now();
-        match search(*family, Some(RECOVERY_SAMPLE)) {
+        match search(*family, Some(sample)) {
             Ok(search::Explored { states, recoveries }) => {
                 let seconds = began.elapsed().as_secs_f32();
                 println!(
@@ -57,13 +55,13 @@ fn check(families: &[Family]) {
 
 #[test]
 fn small_families_are_safe_and_recover() {
-    check(SMALL);
+    check(SMALL, 16);
 }
 
 #[test]
 #[ignore = "takes minutes"]
 fn large_families_are_safe_and_recover() {
-    check(LARGE);
+    check(LARGE, 128);
 }
 
 #[cfg(feature = "mutations")]

@@ -4,13 +4,15 @@
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hash, Hasher};
 use std::rc::Rc;
+use std::time::Duration;
 
+use cluster_tenure::evidence::{Operation, Outcome};
+use cluster_tenure::terms::{GatedAction, Terms};
 use cluster_tenure::{
-    Claim, Holder, Message, NodeId, Output, Refusal, Replica, Request, Role, Stamp, StoredClaims,
-    Ticket,
+    Claim, Holder, Message, NodeId, Output, Refusal, Replica, Role, Stamp, StoredClaims, Ticket,
 };
 
-use crate::family::{Family, Quorum};
+use crate::family::Family;
 
 /// A cluster node counted from 0, or [`REMOTE`].
 pub type Site = u8;
@@ -104,9 +106,14 @@ pub enum Call {
     Receive { from: Site, message: Id },
     Open,
     Close { only_if_idle: bool },
-    Request { id: u8, purpose: Purpose },
-    Observe(Site),
-    Release { site: Site, began: Id },
+    Request { id: u8, purpose: Purpose, terms: Terms },
+    Result { site: Site, is_stop: bool, outcome: Outcome, began: Id },
+    SetTime(u8),
+    SetForgotten(u8),
+    Connect,
+    Confirm { ticket: Id },
+    Purge(Site),
+    Revoke(Site),
     ReleaseMigrating,
     Fenced { ticket: Id },
 }
@@ -198,20 +205,40 @@ impl Replicas {
             Call::Open => replica.open(),
             Call::Close { only_if_idle: true } => replica.close_if_idle(),
             Call::Close { only_if_idle: false } => replica.close(),
-            Call::Request { id, purpose } => {
-                let on = |site| Request::new(holder(site), self.claim(site));
-                let mut request = match purpose {
-                    Purpose::Start(site) => on(site),
-                    Purpose::MigrateTo(target) => on(me).migrating_to(holder(target)),
-                    Purpose::MigrateFrom(source) => on(me).migrating_from(holder(source)),
+            Call::Request { id, purpose, terms } => {
+                let (site, action) = match purpose {
+                    Purpose::Start(site) if self.family.role == Role::Promoted => {
+                        (site, GatedAction::Promote)
+                    }
+                    Purpose::Start(site) => (site, GatedAction::Start),
+                    Purpose::MigrateTo(target) => (me, GatedAction::MigrateTo(target.to_string())),
+                    Purpose::MigrateFrom(source) => {
+                        (me, GatedAction::MigrateFrom(source.to_string()))
+                    }
                 };
-                request.needs_quorum = self.family.quorum != Quorum::Ignored;
-                replica.request(id.into(), request);
+                let named = |site: &str| site.parse().ok().map(holder);
+                replica.request(
+                    id.into(),
+                    action.request(holder(site), &self.claim(site).resource, terms, named),
+                );
             }
-            Call::Observe(site) => replica.observe(holder(site), self.claim(site)),
-            Call::Release { site, began } => {
-                replica.release(holder(site), self.claim(site), *self.stamps.get(began));
+            Call::Result { site, is_stop, outcome, began } => {
+                let action = if is_stop { "stop" } else { "monitor" };
+                let evidence = Operation::new(action, |_| None, *self.stamps.get(began))
+                    .evidence(action, outcome);
+                if evidence.observed.contains(&self.family.role) {
+                    replica.observe(holder(site), self.claim(site));
+                }
+                if evidence.released.contains(&self.family.role) {
+                    replica.release(holder(site), self.claim(site), evidence.began);
+                }
             }
+            Call::SetTime(time) => replica.set_time(Duration::from_secs(time.into())),
+            Call::SetForgotten(time) => replica.set_forgotten(Duration::from_secs(time.into())),
+            Call::Connect => replica.connect(holder(REMOTE).to_string(), None),
+            Call::Confirm { ticket } => replica.confirm(self.tickets.get(ticket)),
+            Call::Purge(site) => _ = replica.purge(node_id(site)),
+            Call::Revoke(site) => replica.revoke(holder(site), self.claim(site)),
             Call::ReleaseMigrating => {
                 let began = replica.local_stamp();
                 replica.release(holder(me), Claim::new("vm", Role::Migrating), began);

@@ -6,7 +6,8 @@ use std::fmt::Write;
 use std::hash::BuildHasher;
 
 use crate::choices::choices;
-use crate::family::{Budget, Cost, Family, Quorum};
+use crate::family::{Budget, Cost, Family};
+use crate::progress;
 use crate::replicas::{Fold, Purpose, REMOTE, Replicas, holder};
 use crate::step::Step;
 use crate::world::{Run, World};
@@ -68,7 +69,7 @@ pub fn search(family: Family, sample: Option<usize>) -> Result<Explored, Counter
             let is_sampled = sample.is_some_and(|sample| origins.len().is_multiple_of(sample));
             recoveries += usize::from(is_sampled);
             let checked = check_exclusion(&next).and_then(|()| {
-                if is_sampled { check_recovery(&next, &mut replicas) } else { Ok(()) }
+                if is_sampled { progress::check(&next, &mut replicas) } else { Ok(()) }
             });
             if let Err(violation) = checked {
                 return Err(counterexample(&mut replicas, &origins, &violation));
@@ -88,29 +89,13 @@ fn can_run_twice(world: &World, budget: Budget) -> bool {
     world.running.count_ones() + u32::from(budget.left(Cost::Start)) + starts as u32 >= 2
 }
 
-fn check_exclusion(world: &World) -> Result<(), String> {
-    if world.running.count_ones() <= 1 {
+pub fn check_exclusion(world: &World) -> Result<(), String> {
+    if world.running.count_ones() <= 1 || world.is_excused {
         return Ok(());
     }
     let sites = (0..=REMOTE).filter(|site| world.is_running(*site));
     let names: Vec<String> = sites.map(|site| holder(site).to_string()).collect();
     Err(format!("the resource is active on {}", names.join(" and ")))
-}
-
-/// Once with all nodes, and once with the fewest that have quorum.
-fn check_recovery(world: &World, replicas: &mut Replicas) -> Result<(), String> {
-    let Family { nodes, quorum, .. } = replicas.family;
-    let all = (1 << nodes) - 1;
-    let absent = if quorum == Quorum::Majority { (nodes - 1) / 2 } else { nodes - 1 };
-    for members in [all, all >> absent << absent] {
-        let mut run = Run::new(world.clone(), replicas);
-        run.recover(members).map_err(|refusal| format!("view {members:#b} is stuck: {refusal}"))?;
-        if !run.had_no_current_replica {
-            check_exclusion(&run.world)
-                .map_err(|error| format!("view {members:#b} recovers: {error}"))?;
-        }
-    }
-    Ok(())
 }
 
 /// The way to the latest state.

@@ -2,6 +2,10 @@
 
 use std::fmt;
 
+use cluster_tenure::Role;
+use cluster_tenure::evidence::Outcome;
+use cluster_tenure::terms::Terms;
+
 use crate::family::Quorum;
 use crate::replicas::{Call, Purpose, REMOTE, Site, holder, sites};
 use crate::world::{Fencing, Finding, Pending, Run, View, ViewId};
@@ -51,6 +55,14 @@ pub enum Action {
     EndMigration(Site),
     /// The node takes over the connection to the remote node.
     Connect(Site),
+    /// A probe by the node on the second site fails.
+    FailProbe(Site, Site),
+    /// An administrator powers the second site off, and confirms that on the first.
+    Confirm(Site, Site),
+    /// An administrator purges the second site, whatever it runs.
+    Purge(Site, Site),
+    /// An administrator releases the claim of the second site, where the resource is stopped.
+    Revoke(Site, Site),
 }
 
 /// Delays the messages of an action, and all later ones in its view.
@@ -104,12 +116,17 @@ impl Run<'_> {
                 self.node(node).is_closed = false;
                 self.call(node, Call::Open);
             }
-            Action::Request(node, purpose) => {
-                let requests = &mut self.node(node).requests;
-                let id = requests.iter().position(Option::is_none).unwrap();
-                requests[id] = Some(Pending { purpose, is_doomed: false });
-                self.call(node, Call::Request { id: id as u8, purpose });
+            Action::Request(node, purpose) => self.request(node, purpose, self.terms(node)),
+            Action::FailProbe(node, site) => {
+                let began = self.replicas.stamps.add(self.replica(node).local_stamp());
+                self.call(
+                    node,
+                    Call::Result { site, is_stop: false, outcome: Outcome::Failed, began },
+                );
             }
+            Action::Confirm(node, target) => self.confirm(node, target),
+            Action::Purge(node, target) => self.call(node, Call::Purge(target)),
+            Action::Revoke(node, target) => self.call(node, Call::Revoke(target)),
             Action::Operate { node, site, is_stop, is_slow } => {
                 self.operate(node, site, is_stop);
                 if !is_slow {
@@ -117,9 +134,9 @@ impl Run<'_> {
                 }
             }
             Action::Report(node) => {
-                let Finding { site, is_running, began } = self.node(node).finding.take().unwrap();
-                let release = Call::Release { site, began };
-                self.call(node, if is_running { Call::Observe(site) } else { release });
+                let Finding { site, is_stop, outcome, began } =
+                    self.node(node).finding.take().unwrap();
+                self.call(node, Call::Result { site, is_stop, outcome, began });
             }
             Action::Fence { node, target, is_slow } => {
                 let ticket = self.replica(node).summary().ticket(holder(target));
@@ -156,11 +173,38 @@ impl Run<'_> {
             Action::Connect(node) => {
                 self.world.host = node;
                 self.doom(Purpose::Start(REMOTE));
+                self.connect();
             }
         }
     }
 
+    pub fn terms(&self, node: Site) -> Terms {
+        let is_quorate = self.world.view_of(node).is_some_and(|view| view.is_quorate);
+        self.family().policy.terms(self.family().role, is_quorate)
+    }
+
+    pub fn request(&mut self, node: Site, purpose: Purpose, terms: Terms) {
+        let requests = &mut self.node(node).requests;
+        let id = requests.iter().position(Option::is_none).unwrap();
+        requests[id] = Some(Pending { purpose, is_doomed: false });
+        self.call(node, Call::Request { id: id as u8, purpose, terms });
+    }
+
+    fn confirm(&mut self, node: Site, target: Site) {
+        self.node(node).confirmed |= 1 << target;
+        sites(self.node(node).confirmed).for_each(|site| self.cut_power(site));
+        let ticket = self.replica(node).summary().ticket(holder(target));
+        let ticket = self.replicas.tickets.add(ticket);
+        for call in
+            [Call::SetTime(self.world.time + 1), Call::Fenced { ticket }, Call::Confirm { ticket }]
+        {
+            self.call(node, call);
+        }
+    }
+
     fn form(&mut self, members: u8) {
+        self.world.time += u8::from(self.family().has_clock);
+        let time = self.world.time;
         let ring = sites(members).map(|site| self.world.node(site).ring).max().unwrap() + 1;
         let id = ViewId { ring, members };
         let had_quorum =
@@ -174,7 +218,11 @@ impl Run<'_> {
         if is_quorate && self.family().quorum == Quorum::Device {
             self.withdraw_vote();
         }
-        let view = View { id, log: Vec::new(), safe: 0, is_held: false, is_quorate: false };
+        let reached = members | (members >> self.world.host & 1) << REMOTE;
+        let has_resource =
+            self.family().policy.kept_without_quorum.is_some() && self.world.running & reached != 0;
+        let view =
+            View { id, log: Vec::new(), safe: 0, is_held: false, is_quorate: false, has_resource };
         self.world.views.push(view);
         self.world.views.sort_unstable_by_key(|view| view.id);
         for site in sites(members) {
@@ -182,6 +230,8 @@ impl Run<'_> {
             self.call(site, Call::Suspend);
             let node = self.node(site);
             (node.ring, node.view, node.processed, node.is_lagging) = (ring, Some(id), 0, false);
+            (node.last_view, node.confirmed) = (time, node.confirmed & !members);
+            self.call(site, Call::SetTime(time));
             self.call(site, Call::Install { ring, members });
             if is_first {
                 self.call(site, Call::Open);
@@ -232,7 +282,12 @@ impl Run<'_> {
             self.world.running &= !(1 << site);
         }
         let is_running = self.world.is_running(site);
-        self.node(node).finding = Some(Finding { site, is_running, began });
+        let outcome = match is_running {
+            true if self.family().role == Role::Promoted => Outcome::Promoted,
+            false if !is_stop => Outcome::NotRunning,
+            _ => Outcome::Succeeded,
+        };
+        self.node(node).finding = Some(Finding { site, is_stop, outcome, began });
         match &mut self.node(node).migration {
             Some(migration) => migration.can_move &= site != node || is_running,
             None => self.call(node, Call::ReleaseMigrating),
@@ -288,6 +343,14 @@ impl fmt::Display for Step {
             Action::FenceResult(index) => format!("pending fence operation {} reports", index + 1),
             Action::MoveVm(source) => format!("the VM leaves {} for its target", name(source)),
             Action::EndMigration(source) => format!("migrate_to exits on {}", name(source)),
+            Action::FailProbe(_, site) => format!("a probe on {} fails", name(site)),
+            Action::Confirm(node, target) => {
+                format!("{} is confirmed off on {}", name(target), name(node))
+            }
+            Action::Purge(node, target) => format!("{} is purged on {}", name(target), name(node)),
+            Action::Revoke(node, target) => {
+                format!("the claim of {} is released on {}", name(target), name(node))
+            }
             Action::Connect(node) => format!("{} connects to the remote node", name(node)),
         };
         match self.1 {

@@ -4,10 +4,13 @@
 //! one at a time. A *lagging* member has the safe messages but has not processed them. Once a member has left a view,
 //! nothing more becomes safe in it, and the others stay there until they form another.
 
-use cluster_tenure::{Refusal, Replica};
+use cluster_tenure::evidence::Outcome;
+use cluster_tenure::{Refusal, Replica, State};
 
 use crate::family::Family;
-use crate::replicas::{Call, Effect, Id, NOTHING_STORED, Purpose, REMOTE, Replicas, Site, sites};
+use crate::replicas::{
+    Call, Effect, Id, NOTHING_STORED, Purpose, REMOTE, Replicas, Site, node_id, sites,
+};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ViewId {
@@ -24,6 +27,8 @@ pub struct View {
     pub safe: u8,
     pub is_held: bool,
     pub is_quorate: bool,
+    /// Whether the members ran the resource when the view formed. A frozen scheduler starts nothing else.
+    pub has_resource: bool,
 }
 
 #[derive(Clone, Copy, Hash)]
@@ -37,7 +42,8 @@ pub struct Pending {
 #[derive(Clone, Copy, Hash)]
 pub struct Finding {
     pub site: Site,
-    pub is_running: bool,
+    pub is_stop: bool,
+    pub outcome: Outcome,
     pub began: Id,
 }
 
@@ -62,6 +68,10 @@ pub struct Node {
     pub stored: Id,
     /// Survives a power loss, as the ring id does on disk.
     pub ring: u8,
+    /// When the ring id was stored.
+    pub last_view: u8,
+    /// The absent nodes that were confirmed here, one bit each.
+    pub confirmed: u8,
     pub view: Option<ViewId>,
     /// How many messages of the view's log it has processed.
     pub processed: u8,
@@ -81,6 +91,10 @@ pub struct World {
     pub running: u8,
     /// The node that is connected to the remote node.
     pub host: Site,
+    /// Advances with each view, in families with a clock.
+    pub time: u8,
+    /// A start has relied on a waiver's assumption, and that was false.
+    pub is_excused: bool,
 }
 
 impl World {
@@ -181,7 +195,10 @@ impl<'r> Run<'r> {
         let pending = self.node(site).requests[id as usize].take().expect("a second answer");
         if answer.is_ok() && !pending.is_doomed {
             match pending.purpose {
-                Purpose::Start(on) => self.world.running |= 1 << on,
+                Purpose::Start(on) => {
+                    self.world.is_excused |= self.is_waived(site);
+                    self.world.running |= 1 << on;
+                }
                 Purpose::MigrateTo(target) => {
                     let can_move = self.world.is_running(site);
                     self.node(site).migration = Some(Migration { target, can_move });
@@ -196,6 +213,17 @@ impl<'r> Run<'r> {
             });
         }
         self.answer = Some(answer);
+    }
+
+    /// Whether the policy lets this node ignore an absent one that is still active.
+    fn is_waived(&self, site: Site) -> bool {
+        let (world, policy) = (&self.world, self.family().policy);
+        let members = world.view_of(site).map_or(0, |view| view.id.members);
+        sites(!members).any(|other| {
+            let is_unknown = self.replica(site).table().state(node_id(other)) == State::Unknown;
+            let is_ignored = !policy.needs_fencing || !policy.startup_fencing && is_unknown;
+            is_ignored && (world.is_running(other) || world.node(other).view.is_some())
+        })
     }
 
     /// Processes the safe messages that the node has not processed yet.
@@ -239,9 +267,12 @@ impl<'r> Run<'r> {
 
     /// The daemon restarts; resources and agents keep running.
     pub fn restart(&mut self, site: Site) {
-        let Node { stored, ring, migration, .. } = *self.node(site);
+        let Node { stored, ring, last_view, migration, .. } = *self.node(site);
         let replica = self.replicas.boot(site, stored);
-        *self.node(site) = Node { replica, stored, ring, migration, ..Node::default() };
+        *self.node(site) = Node { replica, stored, ring, last_view, migration, ..Node::default() };
+        if self.family().has_clock {
+            self.call(site, Call::SetForgotten(last_view));
+        }
         self.watch_currency();
         for fencing in &mut self.world.fencings {
             fencing.requester = fencing.requester.filter(|requester| *requester != site);
@@ -262,6 +293,15 @@ impl<'r> Run<'r> {
         if site != REMOTE {
             (self.node(site).stored, self.node(site).migration) = (NOTHING_STORED, None);
             self.restart(site);
+        } else {
+            self.connect();
+        }
+    }
+
+    /// Only frozen partitions depend on it, so other families are spared the states.
+    pub fn connect(&mut self) {
+        if self.family().has_remote && self.family().policy.kept_without_quorum.is_some() {
+            self.call(self.world.host, Call::Connect);
         }
     }
 

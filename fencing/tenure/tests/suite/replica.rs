@@ -1,5 +1,4 @@
-//! What the model check leaves out: guests, nodes without a replica, changes of the node list, revocation, and frozen
-//! partitions.
+//! What the model check leaves out: guests, nodes without a replica, and changes of the node list.
 
 use cluster_tenure::{
     Claim, Holder, NodeId, Output, Refusal, Replica, Request, Requires, Role, State, StoredClaims,
