@@ -19,6 +19,7 @@ pub struct StartRule {
     pub needs_quorum: bool,
     /// Whether the resource may start only after lost nodes have been fenced.
     pub needs_fencing: bool,
+    is_promotable: bool,
 }
 
 /// The [`StartRule`] of every resource.
@@ -26,6 +27,7 @@ pub struct StartRule {
 pub struct StartRules {
     by_resource: BTreeMap<String, StartRule>,
     fencing_enabled: bool,
+    fencing_action: String,
     startup_fencing: bool,
     no_quorum_policy: NoQuorumPolicy,
 }
@@ -40,6 +42,7 @@ impl StartRules {
             max_promoted: 1,
             needs_quorum: true,
             needs_fencing: true,
+            is_promotable: false,
         };
         let rule = self.by_resource.get(base).copied().unwrap_or(strictest);
         // A frozen partition goes on managing what it runs, and cannot fence.
@@ -60,6 +63,30 @@ impl StartRules {
     /// Whether a node that was never seen has to be fenced (`startup-fencing`, if fencing is enabled).
     pub fn startup_fencing(&self) -> bool {
         self.startup_fencing
+    }
+}
+
+#[doc(hidden)]
+impl StartRules {
+    /// Whether a primitive of this id is configured.
+    pub fn contains(&self, resource: &str) -> bool {
+        self.by_resource.contains_key(resource)
+    }
+
+    /// Whether a partition without quorum recovers the resource, and if so, whether it also promotes it.
+    pub fn recovery_without_quorum(&self, resource: &str) -> Option<bool> {
+        match self.no_quorum_policy {
+            NoQuorumPolicy::Freeze => Some(true),
+            NoQuorumPolicy::Demote if self.of(resource, true).is_promotable => Some(false),
+            _ => None,
+        }
+    }
+
+    /// The value of `fencing-action`, if a partition with or without quorum may fence a node that it cannot reach.
+    pub fn fencing_action(&self, is_quorate: bool) -> Option<&str> {
+        let may_fence =
+            self.fencing_enabled && (is_quorate || self.no_quorum_policy == NoQuorumPolicy::Ignore);
+        may_fence.then_some(&self.fencing_action)
     }
 }
 
@@ -91,6 +118,7 @@ pub fn start_rules(cib: &Document, now: DateTime) -> StartRules {
     StartRules {
         by_resource,
         fencing_enabled: cluster.options.fencing_enabled,
+        fencing_action: cluster.options.fencing_action.clone(),
         startup_fencing: cluster.options.startup_fencing,
         no_quorum_policy: cluster.options.no_quorum_policy,
     }
@@ -118,6 +146,7 @@ fn rule(cluster: &Cluster<'_>, resource: &Resource<'_>) -> StartRule {
         max_promoted: clone.map_or(1, |clone| clone.promoted_max),
         needs_quorum: resource.requires.quorum || resource.requires.fencing,
         needs_fencing: resource.requires.fencing,
+        is_promotable: resource.flags.promotable,
     }
 }
 

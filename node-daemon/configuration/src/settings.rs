@@ -234,15 +234,12 @@ impl NodeSettings {
         })
     }
 
-    /// Ids and names of all configured nodes.
+    /// Ids and names of all configured nodes. Another node without a name goes by its id.
     pub fn node_names(&self) -> Vec<NodeName> {
         let named = |node: &ConfiguredNode| {
             let own = || (node.id == self.cluster.local_node().id).then(|| self.name.clone());
             let name = name_of(node).or_else(own);
-            NodeName {
-                id: node.id.into(),
-                name: name.unwrap_or_else(|| format!("node{}", node.id)),
-            }
+            NodeName { id: node.id.into(), name: name.unwrap_or_else(|| node.id.to_string()) }
         };
         self.cluster.nodes.iter().map(named).collect()
     }

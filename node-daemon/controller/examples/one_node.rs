@@ -14,8 +14,8 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use cib_model::Document;
 use cluster_controller::Controller;
 use cluster_mailbox::{
-    Address, Body, Envelope, ExecutorEvent, GroupView, Membership, NodeId, NodeName, Now, Outputs,
-    Room, SharedPatch, Stable, Subsystem, Target,
+    Address, Body, Envelope, ExecutorEvent, GateOutput, GroupView, Membership, NodeId, NodeName,
+    Now, Outputs, Room, SharedPatch, Stable, StartGate, Subsystem, Target,
 };
 use cluster_subsystems::attributes::Attributes;
 use cluster_subsystems::cib::{Certificate, CibManager, Loaded, Store};
@@ -53,6 +53,21 @@ impl Store for Memory {
     }
 }
 
+fn serve(gate: &mut StartGate, node: NodeId, mail: &mut VecDeque<Envelope>) -> Result<(), String> {
+    while let Some(output) = gate.poll_output() {
+        match output {
+            GateOutput::Deliver(envelope) => mail.push_back(*envelope),
+            GateOutput::Broadcast(bytes) => gate.receive(node, &bytes),
+            GateOutput::Store(claims) => {
+                println!("the gate stores {} bytes of claims", claims.len())
+            }
+            GateOutput::Failed(reason) => return Err(reason),
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
 fn main() -> Result<(), Box<dyn Error>> {
     let (node, name, began) = (NodeId::new(1).ok_or("a node is not 0")?, "alice", Instant::now());
     let scratch = std::env::temp_dir().join(format!("one-node-{}", std::process::id()));
@@ -82,21 +97,20 @@ fn main() -> Result<(), Box<dyn Error>> {
         mail.extend(out.envelopes.drain(..).map(|(to, body)| Envelope { from, to, body }));
     };
     let mut out = Outputs::default();
+    // The ring has one member, and so has every group.
+    let configured = vec![NodeName { id: node, name: name.to_owned() }];
+    let ring =
+        Membership { sequence: 4, members: vec![node], quorate: true, settled: true, configured };
+    let mut gate = StartGate::new(node, &[]);
+    gate.install(now(), ring.sequence, &ring.members);
+    gate.set_membership(&ring);
     for subsystem in &mut subsystems {
         subsystem.start(now(), &mut out);
         post(&mut mail, subsystem.room(), &mut out);
-        // The ring has one member, and so has every group.
-        let configured = vec![NodeName { id: node, name: name.to_owned() }];
-        let members = vec![node];
-        let room = subsystem.room();
-        let ring = Membership {
-            sequence: 4,
-            members: members.clone(),
-            quorate: true,
-            settled: true,
-            configured,
-        };
-        out.here(room, ring);
+        let (room, members) = (subsystem.room(), vec![node]);
+        gate.attach(room);
+        serve(&mut gate, node, &mut mail)?;
+        out.here(room, ring.clone());
         if room.has_group() {
             out.here(
                 room,
@@ -123,6 +137,10 @@ fn main() -> Result<(), Box<dyn Error>> {
         }
         // All nodes are this one, whatever the target.
         let (Target::Here(room) | Target::Node(_, room) | Target::All(room)) = envelope.to;
+        if room == Room::Messaging {
+            gate.handle(now(), &envelope);
+            serve(&mut gate, node, &mut mail)?;
+        }
         let addressee = subsystems.iter_mut().find(|subsystem| subsystem.room() == room);
         if let Some(subsystem) = addressee {
             let is_change = matches!(envelope.body, Body::CibPeer(_));

@@ -10,6 +10,7 @@ use cib_model::status::{self, Failure, Recorded};
 use cib_model::{Document, Element, Score};
 use cluster_member::durable::StateMachine;
 use cluster_member::{NodeId, State};
+use cluster_tenure::remedy::{Presence, Remedy};
 use cluster_tenure::{Holder, Refusal, Request, Requires, Stamp, Table, Ticket};
 use lrm::agent::AgentSpec;
 use lrm::executor::OperationResult;
@@ -309,14 +310,31 @@ impl Ledger {
 
     /// Makes the next transition probe a holder that is up. The CIB already shows an absent one as due for fencing.
     fn resolve(&mut self, refusal: Refusal, requires: Requires) {
-        let Refusal::Held { holder: Holder::Node(node), claim } = refusal else { return };
-        if self.up.contains(&node.get()) {
-            status::forget_resource(&mut self.cib, &node.to_string(), &claim.resource);
-        } else if requires == Requires::Nothing {
-            // The lost source of a migration, which would block its target's claim until a fencing that is not required.
-            self.tenures.revoke(&Holder::Node(node), &claim, self.tenures.stamp());
-            self.tenures.finish_migrations(&self.configured());
+        let Refusal::Held { holder: Holder::Node(node), claim } = &refusal else { return };
+        let presence =
+            if self.up.contains(&node.get()) { Presence::Online } else { Presence::Absent };
+        match refusal.remedy(requires, presence, self.has_failed_probe(node.get(), &claim.resource))
+        {
+            Remedy::Probe => {
+                status::forget_resource(&mut self.cib, &node.to_string(), &claim.resource)
+            }
+            // The ledger's format has no place for a waiver, and the next probe restores the claim.
+            Remedy::Waive => {
+                self.tenures.revoke(&Holder::Node(*node), claim, self.tenures.stamp());
+                self.tenures.finish_migrations(&self.configured());
+            }
+            _ => {}
         }
+    }
+
+    fn has_failed_probe(&self, node: u32, resource: &str) -> bool {
+        let (key, name) = (format!("{resource}_monitor_0"), self.named(node).1);
+        let mut probes =
+            self.cib.elements().filter(|it| it.attribute("operation_key") == Some(&key));
+        probes.any(|it| {
+            it.attribute("on_node") == Some(&name)
+                && matches!(it.attribute("rc-code"), Some("2" | "5"))
+        })
     }
 
     fn close(&mut self, key: &str) -> Option<Pending> {

@@ -75,9 +75,9 @@ impl Run {
         };
         while self.executor.pass(&mut steps) == Progress::Active {}
         let with_claim = |order: Order| {
-            let request = claims::needed(&order, &ledger.names).map(|request| {
-                let rules = self.rules.get_or_insert_with(|| start_rules(&ledger.cib, now));
-                claims::limited(request, rules)
+            let rules = &mut self.rules;
+            let request = claims::needed(&order, &ledger.names, || {
+                rules.get_or_insert_with(|| start_rules(&ledger.cib, now))
             });
             Change::Order(self.basis, Box::new(order), request)
         };

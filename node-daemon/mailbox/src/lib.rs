@@ -56,6 +56,7 @@ mod address;
 #[doc(hidden)]
 pub mod census;
 mod frame;
+mod gate;
 mod message;
 #[cfg_attr(not(feature = "mutations"), doc(hidden))]
 pub mod mutation;
@@ -67,6 +68,7 @@ pub use address::{Address, Room, Target};
 pub use cib_model::manager::{Certificate, NoCertificate, SharedDocument, SharedPatch};
 pub use cluster_types::{NodeId, Now};
 pub use frame::{FrameError, MAX_FRAME, decode, encode};
+pub use gate::{GateOutput, StartGate};
 pub use message::*;
 pub use sealed::{Parcel, Sealed};
 pub use shared::SharedTransition;

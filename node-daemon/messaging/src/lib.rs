@@ -284,7 +284,8 @@ impl Messaging {
     pub fn attach(&mut self, room: Room) {
         self.attached.insert(room);
         self.announce_presence(room);
-        self.greet_with_tenures(room);
+        self.tenures.gate.attach(room);
+        self.drain_tenures();
         if room.has_group() {
             self.connections.insert(Speaker::Room(room), Connection::Wanted);
         }
@@ -296,6 +297,7 @@ impl Messaging {
     /// Records that a local subsystem has exited.
     pub fn detach(&mut self, room: Room, node: &mut Node, time: cpg::Time) {
         self.attached.remove(&room);
+        self.tenures.gate.detach(room);
         self.record_exit(room);
         self.announce_presence(room);
         self.waiting.forget(Speaker::Room(room));
@@ -312,7 +314,7 @@ impl Messaging {
 
     /// Reports a change of `self.membership`.
     fn tell_all(&mut self) {
-        self.update_tenure_quorum();
+        self.tenures.gate.set_membership(&self.membership);
         self.record_quorum();
         for room in self.attached.clone() {
             self.tell(room, self.membership.clone());

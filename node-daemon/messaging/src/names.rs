@@ -20,6 +20,8 @@ pub(super) struct Names {
     /// Nodes without a name in the configuration.
     nameless: BTreeSet<NodeId>,
     told: BTreeMap<NodeId, String>,
+    /// The names in the CIB, for nodes that have announced none.
+    listed: BTreeMap<NodeId, String>,
     /// Until when names are waited for.
     until: Option<Duration>,
 }
@@ -48,10 +50,23 @@ impl Names {
         true
     }
 
-    /// Fills in the announced names.
+    /// Takes the names in the CIB. Returns whether a node goes by one of them.
+    pub fn list(&mut self, nodes: &[NodeName]) -> bool {
+        self.listed.extend(nodes.iter().map(|node| (node.id, node.name.clone())));
+        nodes
+            .iter()
+            .any(|node| self.nameless.contains(&node.id) && !self.told.contains_key(&node.id))
+    }
+
+    /// Fills in the names.
     pub fn complete(&self, configured: &mut [NodeName]) {
         for node in configured.iter_mut().filter(|node| self.nameless.contains(&node.id)) {
-            if let Some(name) = self.told.get(&node.id) {
+            // A host may have returned under another id.
+            let is_free =
+                |name: &&String| self.told.values().chain(&self.own).all(|other| other != *name);
+            let is_own = self.own.as_ref() == Some(&node.name);
+            let listed = self.listed.get(&node.id).filter(is_free).filter(|_| !is_own);
+            if let Some(name) = self.told.get(&node.id).or(listed) {
                 node.name.clone_from(name);
             }
         }

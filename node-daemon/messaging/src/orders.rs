@@ -83,7 +83,10 @@ impl Messaging {
         let is_new = |id: &NodeId| self.configured.iter().all(|node| node.id != *id);
         let non_voters = nodes.iter().filter(|node| node.votes == 0);
         let added = non_voters.filter_map(|node| NodeId::new(node.id.get())).filter(is_new);
-        added.collect::<Vec<_>>().into_iter().for_each(|node| self.expect_newcomer(node));
+        added
+            .collect::<Vec<_>>()
+            .into_iter()
+            .for_each(|node| self.tenures.gate.expect_newcomer(node));
         self.configured = configured;
         self.names.complete(&mut self.configured);
         self.membership.configured.clone_from(&self.configured);

@@ -13,6 +13,7 @@ impl Messaging {
     /// Handles an event from the CPG node.
     pub fn event(&mut self, now: Now, event: NodeEvent) {
         self.recorder.set_wall_clock(now);
+        self.tenures.now = now;
         match event {
             NodeEvent::Client(client, Event::Message(message)) => {
                 let Some(speaker) = self.speaker(client) else { return };

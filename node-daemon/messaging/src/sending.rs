@@ -12,12 +12,11 @@ impl Messaging {
         let room = envelope.to.room();
         if room == Room::Messaging {
             match envelope.body.extension() {
-                Some(Extension::TenureRequest(request)) => {
-                    self.tenure_request(envelope.from.room, request)
-                }
-                Some(Extension::Events(bytes)) => self.local_events_message(&bytes),
+                Some(Extension::Events(bytes)) => return self.local_events_message(&bytes),
+                Some(Extension::ListedNodes(nodes)) if self.names.list(&nodes) => self.name(),
                 _ => {}
             }
+            self.tenures.gate.handle(self.tenures.now, envelope);
             return;
         }
         match encode(envelope) {

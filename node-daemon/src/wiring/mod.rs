@@ -15,6 +15,7 @@ pub(crate) mod memory;
 pub(crate) mod precedence;
 mod pulse;
 pub mod ring;
+mod ring_time;
 pub mod rooms;
 
 pub use clock::Clock;

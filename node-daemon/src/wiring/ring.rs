@@ -131,6 +131,8 @@ impl RingLoop {
         let node = &reload::finish_installation(node)?;
         let directory = node.state.join("ring");
         cluster_transport::make_private(&directory)?;
+        let wall = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
+        let (ring_time, store_ring_time) = super::ring_time::open(&directory, wall);
         let (store, remembered) =
             VotesFile::open(&directory).map_err(|error| RingError::Votes(error.to_string()))?;
         let running = Loaded::read(node.clone())?;
@@ -140,8 +142,10 @@ impl RingLoop {
         let messaging = events::open(messaging, node)?;
         let claims = ClaimsFile::in_directory(&rooms::fleeting(&node.state, &node.ipc));
         let stored = claims.read()?;
-        let mut messaging =
-            messaging.with_rulings().with_stored_claims(&stored, move |new| claims.write(new));
+        let mut messaging = messaging
+            .with_rulings()
+            .with_stored_claims(&stored, move |new| claims.write(new))
+            .with_ring_time(ring_time, store_ring_time);
         let (own, nameless) = node.nameless();
         messaging.expect_names(own, nameless);
         let mut driver = Driver::start_early(node.driver(directory)?)?;

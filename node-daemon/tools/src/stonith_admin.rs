@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgMatches, Command};
+use cluster_client::controller::{Controller, Request, payload};
 use cluster_client::fencer::{Ended, Fencer, element};
 use cluster_client::{Cause, ClientError, Cluster, Fence, Place};
 use fencing::agent::normalised_xml;
@@ -228,6 +229,10 @@ fn fence(
     matches: &ArgMatches,
     out: &mut Output,
 ) -> u8 {
+    if command == "confirm" && is_known(cluster, target) == Some(false) {
+        out.error(format!("stonith_admin: Couldn't confirm {target}: the cluster has no such node, and has never tried to fence it; `crm_node --list` shows the names"));
+        return exit::NO_SUCH;
+    }
     let (verb, result) = match command {
         "confirm" => ("confirm", cluster.confirm_fenced_unchecked(target)),
         "unfence" => ("unfence", cluster.fence(with_options(Fence::on(target), matches))),
@@ -251,6 +256,28 @@ fn fence(
             exit::of_error(&error)
         }
     }
+}
+
+/// `None` if a subsystem does not answer, which must not prevent a confirmation.
+fn is_known(cluster: &Cluster, target: &str) -> Option<bool> {
+    if cluster.status().ok()?.nodes().iter().any(|node| node.name.eq_ignore_ascii_case(target)) {
+        return Some(true);
+    }
+    let (place, attributes) = (Place::from_environment(), [("uname", target)]);
+    let request = Request { attributes: &attributes, system: "crmd", ..Request::default() };
+    let answer =
+        Controller::connect(&place, "stonith_admin").ok()?.ask("node-info", &request).ok()?;
+    let (_, attempts) = fencing_events::ask(
+        &mut Fencer::connect(&place, "stonith_admin", 10).ok()?,
+        Some(target),
+        0,
+    )
+    .ok()?;
+    Some(
+        payload(&answer)?.attribute("uname").is_some()
+            || !attempts.is_empty()
+            || target.parse::<u32>().is_ok(),
+    )
 }
 
 fn with_options(fence: Fence, matches: &ArgMatches) -> Fence {

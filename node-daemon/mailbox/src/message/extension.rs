@@ -105,6 +105,8 @@ pub enum Extension {
         /// Whether the CIB shows all effects of the cleanup.
         is_complete: bool,
     },
+    /// From the fencer to messaging: the cluster nodes in the CIB.
+    ListedNodes(Vec<crate::NodeName>),
 }
 
 /// The agent and parameters with which a resource was started or found running on a node.

@@ -2,49 +2,19 @@
 //! cluster's permission to run a resource on a node. The messaging subsystem holds this node's
 //! [`cluster_tenure::Replica`].
 
-use cluster_tenure::{Claim, Refusal, Requires, Role, Stamp, State, Summary, Ticket};
+use cluster_tenure::{Claim, Holder, Refusal, Role, Stamp, State, Summary, Ticket};
 use serde::{Deserialize, Serialize};
 
 use super::{Body, ExecutorPlace, Extension};
-use crate::{NodeId, Outputs, Room};
+use crate::{NodeId, NodeName, Outputs, Room};
 
-/// The conditions, derived from the configuration, under which the cluster grants an action its claim (permission to
-/// run a resource on a node).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Terms {
-    /// The maximum number of nodes that may hold the claim (permission to run the resource) at once; `None` for no
-    /// limit.
-    pub limit: Option<u32>,
-    /// What must be true of absent nodes before the resource may start, for example that they have been fenced.
-    pub requires: Requires,
-    /// Whether the resource may start only in a partition with quorum.
-    pub needs_quorum: bool,
-}
+pub use cluster_tenure::terms::{GatedAction, Terms};
 
-impl Terms {
-    /// The strictest conditions for permitting a resource to start, used for an action that arrived without any.
-    pub const STRICTEST: Terms =
-        Terms { limit: Some(1), requires: Requires::Fencing, needs_quorum: true };
-}
-
-/// A resource action that may run only after the cluster has granted a claim (permission to run a resource on a node).
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum GatedAction {
-    /// The resource action `start`.
-    Start,
-    /// The resource action `promote`.
-    Promote,
-    /// The resource action `migrate_to`, with the name of the target node.
-    MigrateTo(String),
-    /// The resource action `migrate_from`, with the name of the source node.
-    MigrateFrom(String),
-}
-
-impl GatedAction {
-    /// The resource role for which this action needs the cluster's permission (a claim).
-    pub fn role(&self) -> Role {
-        if *self == GatedAction::Promote { Role::Promoted } else { Role::Active }
-    }
+/// The first cluster node of this name, or else a remote node. A cluster node without a name goes by its id, which no
+/// remote node can be named.
+pub fn holder_named<'n>(mut nodes: impl Iterator<Item = &'n NodeName>, name: &str) -> Holder {
+    let node = nodes.find(|node| node.name.eq_ignore_ascii_case(name)).map(|node| node.id);
+    node.or_else(|| name.parse().ok()).map_or_else(|| Holder::Remote(name.to_owned()), Holder::Node)
 }
 
 /// A request from a local subsystem to the messaging subsystem about tenures (periods in which a node may be running
@@ -129,6 +99,10 @@ pub enum TenureRequest {
     /// List all tenures (periods in which a node may be running resources) and claims (permissions to run a resource on
     /// a node). Answered with [`TenureEvent::Listing`].
     List,
+    /// Follows [`TenureRequest::Fenced`] if that was an administrator's confirmation.
+    Confirmed(Ticket),
+    /// Report that an absent node was purged with `crm_node --remove`.
+    Purge(NodeId),
 }
 
 /// An event from the messaging subsystem to a local subsystem about tenures (periods in which a node may be running

@@ -10,8 +10,8 @@ use cluster_mailbox::tenure::{GatedAction, TenureRequest, Terms};
 use cluster_mailbox::{
     AgentName, ExecutorPlace, ExecutorRequest, Operation, OperationEnd, Outputs,
 };
-use cluster_tenure::{Role, Stamp};
-use lrm::outcome::{ExecStatus, OcfExit};
+use cluster_tenure::Stamp;
+use cluster_tenure::evidence::{self, Evidence, Operations, Outcome};
 
 /// A request of the controller.
 #[derive(Debug)]
@@ -21,14 +21,6 @@ pub(super) struct Asked {
     pub terms: Terms,
 }
 
-/// A single operation that is queued or running.
-#[derive(Debug)]
-struct InFlight {
-    began: Stamp,
-    action: Option<GatedAction>,
-    ignores_failure: bool,
-}
-
 #[derive(Debug, Default)]
 pub(super) struct Gate {
     progress: Option<Stamp>,
@@ -36,8 +28,7 @@ pub(super) struct Gate {
     waiting: BTreeMap<String, (ExecutorPlace, Operation)>,
     /// Later requests that must not overtake them.
     deferred: VecDeque<Asked>,
-    /// By place and resource, then by transition key.
-    in_flight: BTreeMap<(ExecutorPlace, String), BTreeMap<String, InFlight>>,
+    in_flight: BTreeMap<ExecutorPlace, Operations>,
 }
 
 impl Gate {
@@ -56,7 +47,8 @@ impl Gate {
             return None;
         }
         let ExecutorRequest::Execute(operation) = &asked.request else { return Some(asked) };
-        if operation.agent.is_connection() && gated_action(operation).is_some() {
+        if operation.agent.is_connection() && matches!(&*operation.action, "start" | "migrate_from")
+        {
             let machine = operation.parameters.get("CRM_meta_container").cloned();
             TenureRequest::Machine { remote: operation.resource.clone(), machine }.send(out);
         }
@@ -102,14 +94,17 @@ impl Gate {
         if operation.interval_ms > 0 || !needs_claims(&operation.agent) {
             return;
         }
-        let on_fail = operation.parameters.get("CRM_meta_on_fail");
-        let queued = InFlight {
-            began: self.progress.unwrap_or_default(),
-            action: gated_action(operation),
-            ignores_failure: on_fail.is_some_and(|policy| policy == "ignore"),
-        };
-        let id = (place.clone(), operation.resource.clone());
-        self.in_flight.entry(id).or_default().insert(operation.key.clone(), queued);
+        let parameter = |name: &str| operation.parameters.get(name).map(String::as_str);
+        let queued = evidence::Operation::new(
+            &operation.action,
+            parameter,
+            self.progress.unwrap_or_default(),
+        );
+        self.in_flight.entry(place.clone()).or_default().queued(
+            &operation.resource,
+            &operation.key,
+            queued,
+        );
     }
 
     /// Reports to the messaging subsystem which resource roles an operation's result confirms or rules out. Call it
@@ -119,33 +114,25 @@ impl Gate {
         if self.progress.is_none() || !needs_claims(&end.agent) {
             return;
         }
-        let id = (place.clone(), end.resource.clone());
-        let mut others = self.in_flight.remove(&id).unwrap_or_default();
-        // An operation that another node queued on a remote node may be older than any claim.
-        let own = others.remove(&end.key);
-        if let Some(GatedAction::MigrateTo(target)) =
-            own.as_ref().and_then(|own| own.action.clone())
-            && exit(end) == Some(OcfExit::Ok)
-        {
+        let (operations, outcome) = (
+            self.in_flight.entry(place.clone()).or_default(),
+            Outcome::from_codes(end.exit, end.status),
+        );
+        let Evidence { observed, released, began, arrived_on, .. } =
+            operations.completed(&end.resource, &end.key, &end.action, outcome);
+        if let Some(target) = arrived_on {
             TenureRequest::Arrived { target, resource: end.resource.clone() }.send(out);
         }
-        let own = own.filter(|_| others.values().all(|other| other.action.is_none()));
-        if !others.is_empty() {
-            self.in_flight.insert(id, others);
-        }
-        let observed = observed(end).to_vec();
-        let released = own.as_ref().map_or(&[][..], |own| released(end, own.ignores_failure));
         if !observed.is_empty() || !released.is_empty() {
             let (place, resource) = (place.clone(), end.resource.clone());
-            let (released, began) =
-                (released.to_vec(), own.map(|own| own.began).unwrap_or_default());
+            let (observed, released) = (observed.to_vec(), released.to_vec());
             TenureRequest::Result { place, resource, observed, released, began }.send(out);
         }
     }
 
     /// Drops the operations queued on a disconnected remote node, whose results will never arrive.
     pub fn disconnected(&mut self, node: &str) {
-        self.in_flight.retain(|(at, _), _| !matches!(at, ExecutorPlace::Remote(at) if at == node));
+        self.in_flight.remove(&ExecutorPlace::Remote(node.to_owned()));
     }
 }
 
@@ -155,14 +142,7 @@ fn needs_claims(agent: &AgentName) -> bool {
 }
 
 fn gated_action(operation: &Operation) -> Option<GatedAction> {
-    let node = |name: &str| operation.parameters.get(name).cloned().unwrap_or_default();
-    match operation.action.as_str() {
-        "start" => Some(GatedAction::Start),
-        "promote" => Some(GatedAction::Promote),
-        "migrate_to" => Some(GatedAction::MigrateTo(node("CRM_meta_migrate_target"))),
-        "migrate_from" => Some(GatedAction::MigrateFrom(node("CRM_meta_migrate_source"))),
-        _ => None,
-    }
+    GatedAction::of(&operation.action, |name| operation.parameters.get(name).map(String::as_str))
 }
 
 fn resource_of(request: &ExecutorRequest) -> Option<&String> {
@@ -171,43 +151,6 @@ fn resource_of(request: &ExecutorRequest) -> Option<&String> {
         | ExecutorRequest::Cancel { resource, .. }
         | ExecutorRequest::Unregister { resource } => Some(resource),
         _ => None,
-    }
-}
-
-/// The exit status, if the agent ran to its end.
-fn exit(end: &OperationEnd) -> Option<OcfExit> {
-    match ExecStatus::from_code(end.status)? {
-        ExecStatus::Done | ExecStatus::Error | ExecStatus::ErrorHard => {
-            OcfExit::from_code(end.exit)
-        }
-        ExecStatus::NotInstalled => Some(OcfExit::NotInstalled),
-        _ => None,
-    }
-}
-
-fn observed(end: &OperationEnd) -> &'static [Role] {
-    use OcfExit::{Degraded, DegradedPromoted, FailedPromoted, Ok, Promoted};
-    match exit(end).filter(|_| end.action == "monitor") {
-        Some(Ok | Degraded) => &[Role::Active],
-        Some(Promoted | DegradedPromoted | FailedPromoted) => &[Role::Active, Role::Promoted],
-        _ => &[],
-    }
-}
-
-/// Follows the scheduler: a claim that outlasted the results which it takes for stopped would be an outage.
-fn released(end: &OperationEnd, ignores_failure: bool) -> &'static [Role] {
-    use OcfExit::{Degraded, InvalidParameter, NotInstalled, NotRunning, Ok};
-    const ALL: &[Role] = &[Role::Migrating, Role::Promoted, Role::Active];
-    let was_cancelled = end.status == ExecStatus::Cancelled.code();
-    let is_done = matches!(exit(end), Some(Ok | NotRunning)) || ignores_failure && !was_cancelled;
-    match (end.action.as_str(), exit(end)) {
-        ("stop", _) if is_done => ALL,
-        ("demote", _) if is_done => &[Role::Promoted],
-        ("monitor", Some(NotRunning | NotInstalled | InvalidParameter)) => ALL,
-        ("monitor", Some(Ok | Degraded)) => &[Role::Migrating, Role::Promoted],
-        ("migrate_to", _) => &[Role::Migrating],
-        ("monitor" | "stop", _) if !was_cancelled => &[Role::Migrating],
-        _ => &[],
     }
 }
 

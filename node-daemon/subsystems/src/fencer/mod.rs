@@ -203,6 +203,7 @@ impl<A: FenceAgents> FencerRoom<A> {
     }
 
     fn configure(&mut self, now: Now, document: &Document, out: &mut Outputs) {
+        self.tickets.read_nodes(document, out);
         let own = self.own_watchdog;
         let date = DateTime::from_epoch(now.epoch(), self.utc_offset);
         let read = configuration::read(document, &self.name, own, date);
@@ -368,9 +369,12 @@ impl<A: FenceAgents> FencerRoom<A> {
     }
 
     fn end_tenure(&mut self, operation: OperationId, out: &mut Outputs) {
-        let record = self.fencer.history().get(operation);
-        if let Some(ticket) = record.and_then(|record| self.tickets.take(record, &self.names)) {
-            TenureRequest::Fenced(ticket).send(out);
+        let Some(record) = self.fencer.history().get(operation) else { return };
+        let Some(ticket) = self.tickets.take(record) else { return };
+        let is_manual = record.delegate.as_ref().is_some_and(|name| name.as_str() == "a human");
+        let confirmed = is_manual.then(|| TenureRequest::Confirmed(ticket.clone()));
+        for request in confirmed.into_iter().chain([TenureRequest::Fenced(ticket)]) {
+            request.send(out);
             // Ahead of the answer to the client, which may start resources at once.
             out.envelopes.rotate_right(1);
         }
@@ -387,7 +391,7 @@ impl<A: FenceAgents> FencerRoom<A> {
             }
             let finished = self.agents.take_finished();
             if finished.is_empty() {
-                return self.tickets.follow(self.fencer.history(), &self.names);
+                return self.tickets.follow(self.fencer.history());
             }
             for end in finished {
                 let input = match end {
@@ -478,8 +482,10 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         let sender = envelope.from.node;
         if let Some(extension) = envelope.body.extension() {
-            if let Extension::TenureEvent(TenureEvent::Tenures(summary)) = extension {
-                self.tickets.tenures = Some(summary);
+            if let Extension::TenureEvent(TenureEvent::Tenures(summary)) = extension
+                && self.tickets.tenures.replace(summary).is_none()
+            {
+                self.tickets.send_nodes(out);
             }
             return;
         }
@@ -503,8 +509,16 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
                 // Fencing may follow: a reading that was put off is due.
                 self.paced = Duration::ZERO;
                 self.take_quorum(now, &membership);
-                let named = membership.configured.into_iter().map(|node| (node.id, node.name));
-                self.names.extend(named);
+                if self.tickets.configured != membership.configured {
+                    // A node may have returned under another id.
+                    self.names.retain(|_, name| {
+                        membership.configured.iter().all(|node| node.name != *name)
+                    });
+                    self.names.extend(
+                        membership.configured.iter().map(|node| (node.id, node.name.clone())),
+                    );
+                    self.tickets.configured = membership.configured;
+                }
                 self.membership(now, self.members.clone());
             }
             Body::CibOutdated(_) => match self.reading {

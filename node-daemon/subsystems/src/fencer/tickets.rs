@@ -5,8 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use cluster_mailbox::NodeId;
-use cluster_tenure::{Holder, Summary, Ticket};
+use cib_model::{Document, Element};
+use cluster_mailbox::tenure::holder_named;
+use cluster_mailbox::{Extension, NodeName, Outputs, Room};
+use cluster_tenure::{Summary, Ticket};
 use fencing::history::{History, Record};
 use fencing::name::OperationId;
 
@@ -16,16 +18,19 @@ pub(super) struct Tickets {
     /// subsystem has reported it.
     pub tenures: Option<Summary>,
     pending: BTreeMap<OperationId, Ticket>,
+    pub configured: Vec<NodeName>,
+    /// The cluster nodes in the CIB.
+    listed: Vec<NodeName>,
 }
 
 impl Tickets {
     /// For each newly started fencing operation, records a ticket that identifies the target's current tenure (the
     /// period in which it may be running resources). Drops the tickets of completed operations.
-    pub fn follow(&mut self, history: &History, names: &BTreeMap<NodeId, String>) {
+    pub fn follow(&mut self, history: &History) {
         self.pending.retain(|id, _| history.get(*id).is_some_and(|one| one.state.is_pending()));
         for record in history.iter().filter(|record| record.state.is_pending()) {
             if !self.pending.contains_key(&record.id) {
-                self.pending.extend(self.present(record, names).map(|ticket| (record.id, ticket)));
+                self.pending.extend(self.present(record).map(|ticket| (record.id, ticket)));
             }
         }
     }
@@ -33,16 +38,35 @@ impl Tickets {
     /// Removes and returns the ticket of a completed fencing operation, which identifies the target's tenure (the
     /// period in which it may be running resources) when the operation began. A manual confirmation completes
     /// immediately, so it uses the current tenure.
-    pub fn take(&mut self, record: &Record, names: &BTreeMap<NodeId, String>) -> Option<Ticket> {
-        self.pending.remove(&record.id).or_else(|| self.present(record, names))
+    pub fn take(&mut self, record: &Record) -> Option<Ticket> {
+        self.pending.remove(&record.id).or_else(|| self.present(record))
     }
 
-    fn present(&self, record: &Record, names: &BTreeMap<NodeId, String>) -> Option<Ticket> {
+    fn present(&self, record: &Record) -> Option<Ticket> {
         let tenures = self.tenures.as_ref().filter(|_| !record.is_outdated())?;
-        let target = record.target.as_str();
-        let node = names.iter().find(|(_, name)| name.eq_ignore_ascii_case(target));
-        let holder =
-            node.map_or_else(|| Holder::Remote(target.into()), |(id, _)| Holder::Node(*id));
-        Some(tenures.ticket(holder))
+        let nodes = self.configured.iter().chain(&self.listed);
+        Some(tenures.ticket(holder_named(nodes, record.target.as_str())))
+    }
+
+    /// Only the CIB names an absent node that the node list leaves unnamed or no longer has.
+    pub fn read_nodes(&mut self, configuration: &Document, out: &mut Outputs) {
+        let entries = configuration.root().child("nodes").into_iter().flat_map(Element::children);
+        let named = entries.filter_map(|it| {
+            Some(NodeName {
+                id: it.xml_id()?.parse().ok()?,
+                name: it.attribute("uname")?.to_owned(),
+            })
+        });
+        let listed: Vec<_> = named.collect();
+        if self.listed != listed {
+            self.listed = listed;
+            self.send_nodes(out);
+        }
+    }
+
+    pub fn send_nodes(&self, out: &mut Outputs) {
+        if self.tenures.is_some() && !self.listed.is_empty() {
+            out.all(Room::Messaging, Extension::ListedNodes(self.listed.clone()));
+        }
     }
 }

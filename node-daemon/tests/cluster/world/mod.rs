@@ -167,6 +167,7 @@ pub struct World {
     disks: BTreeMap<NodeId, Arc<Mutex<Disk>>>,
     /// In memory, so lost with the power.
     stored_claims: BTreeMap<NodeId, Arc<Mutex<Vec<u8>>>>,
+    ring_times: BTreeMap<NodeId, Arc<Mutex<Duration>>>,
     /// The records that each controller has saved since its node started.
     definitions: BTreeMap<NodeId, Arc<Mutex<Records>>>,
     pub events: events::Records,
@@ -253,6 +254,7 @@ impl World {
             remotes: BTreeMap::new(),
             lines: Arc::default(),
             stored_claims: BTreeMap::new(),
+            ring_times: BTreeMap::new(),
             definitions: BTreeMap::new(),
             events: events::Records::new(seed),
             queue: BTreeMap::new(),
@@ -387,6 +389,9 @@ impl World {
             new.clone_into(&mut claims.lock().unwrap());
             Ok(())
         });
+        let time = self.ring_times.entry(node).or_default().clone();
+        let stored = *time.lock().unwrap();
+        messaging = messaging.with_ring_time(stored, move |new| *time.lock().unwrap() = new);
         if let Some(arbiter) = self.arbiter.clone() {
             let device =
                 LocalDevice::new(node.into(), "arbiter", Duration::from_millis(250), arbiter);

@@ -1,4 +1,6 @@
 use cluster_mailbox::{Extension, HiddenValues};
+use cluster_tenure::Role;
+use lrm::outcome::ExecStatus;
 
 use super::*;
 
@@ -88,6 +90,10 @@ fn only_a_result_that_shows_it_stopped_releases_a_resource() {
         ("stop", "ignore", 0, Cancelled, false),
         ("monitor", "restart", 7, Done, true),
         ("monitor", "restart", 0, Done, false),
+        ("monitor", "restart", 2, Done, false),
+        ("monitor", "restart", 5, Done, false),
+        ("monitor", "restart", 5, ExecStatus::NotInstalled, false),
+        ("monitor", "restart", 7, ExecStatus::Error, true),
         ("monitor", "ignore", 1, Timeout, false),
         ("demote", "restart", 0, Done, false),
     ] {

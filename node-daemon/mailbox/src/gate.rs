@@ -1,0 +1,392 @@
+//! The start gate's part in the messaging layer.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use cluster_tenure::{
+    Claim, Holder, Output, Refusal, Replica, Request, Role, Stamp, State, StoredClaims, Summary,
+};
+
+use crate::tenure::{HolderListing, Listing, TenureEvent, TenureRequest};
+use crate::{
+    Address, Envelope, ExecutorPlace, Extension, Membership, NodeId, NodeName, Now, Room, Target,
+    decode, encode,
+};
+
+/// What the messaging layer has to do for a [`StartGate`], in sequence.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum GateOutput {
+    /// Deliver this like any other envelope.
+    Deliver(Box<Envelope>),
+    /// Pass this to [`StartGate::receive`] on all members, including this one, in one total order. Deliver it only when
+    /// all members have it, or after [`StartGate::suspend`].
+    Broadcast(Vec<u8>),
+    /// Save this for [`StartGate::new`]. It must survive a restart of the process, and should not survive a reboot.
+    Store(Vec<u8>),
+    /// The node must stop, for this reason.
+    Failed(String),
+}
+
+/// Keeps the executor from starting a resource that may still run on another node.
+///
+/// The messaging layer of each node runs one, and gives it the envelopes that local subsystems address to
+/// [`Room::Messaging`]. Without it, only quorum and fencing prevent a double start, and the controller logs a warning.
+/// Drain [`StartGate::poll_output`] after each call. There are no timers. The example `one_node` of `cluster-controller`
+/// shows the wiring.
+#[derive(Debug)]
+pub struct StartGate {
+    me: NodeId,
+    replica: Replica,
+    membership: Membership,
+    /// The nodes of the CIB, which may have left the node list.
+    listed: Vec<NodeName>,
+    group: Vec<NodeId>,
+    /// Members without a gate. They request no claims, so claims are then recorded but not enforced.
+    not_upgraded: Vec<NodeId>,
+    attached: BTreeSet<Room>,
+    /// The transition keys of open requests, by id.
+    requests: BTreeMap<u64, String>,
+    last_request: u64,
+    /// The latest `Sync` of each subsystem.
+    syncs: BTreeMap<Room, u64>,
+    reported: Summary,
+    progress: Stamp,
+    /// Something happened since the replica's outputs were last taken.
+    is_dirty: bool,
+    outputs: VecDeque<GateOutput>,
+}
+
+impl StartGate {
+    /// The gate of node `me`. `stored` is the last [`GateOutput::Store`] since the host booted, or empty.
+    pub fn new(me: NodeId, stored: &[u8]) -> StartGate {
+        let claims = decode(stored).unwrap_or_else(|error| {
+            if !stored.is_empty() {
+                log::error!(
+                    "messaging: failed to read this node's stored claims: {error}; \
+                     resources that it left running are unknown until they are probed"
+                );
+            }
+            StoredClaims::default()
+        });
+        let (members, configured) = Default::default();
+        StartGate {
+            me,
+            replica: Replica::new(me, &[], claims),
+            membership: Membership {
+                sequence: 0,
+                members,
+                quorate: false,
+                settled: false,
+                configured,
+            },
+            listed: Vec::new(),
+            group: Vec::new(),
+            not_upgraded: Vec::new(),
+            attached: BTreeSet::new(),
+            requests: BTreeMap::new(),
+            last_request: 0,
+            syncs: BTreeMap::new(),
+            reported: Summary::default(),
+            progress: Stamp::default(),
+            is_dirty: false,
+            outputs: VecDeque::new(),
+        }
+    }
+
+    /// Sets when this node last entered a membership with other nodes before this process started, as [`Now::wall`];
+    /// zero if never. Without it, a node that was confirmed, fenced or shut down before this one brought quorum is
+    /// fenced again.
+    pub fn set_last_membership(&mut self, wall: Duration) {
+        self.replica.set_forgotten(wall);
+    }
+
+    /// Reports that a local subsystem has started, before it gets any other envelope.
+    pub fn attach(&mut self, room: Room) {
+        self.attached.insert(room);
+        self.syncs.remove(&room);
+        match room {
+            Room::Controller | Room::Fencer => {
+                self.notify(room, TenureEvent::Tenures(self.reported.clone()))
+            }
+            Room::Executor => self.notify(room, TenureEvent::Progress(self.progress)),
+            _ => {}
+        }
+    }
+
+    /// Reports that a local subsystem has exited.
+    pub fn detach(&mut self, room: Room) {
+        self.attached.remove(&room);
+    }
+
+    /// Reports that a membership change has begun, so broadcasts may no longer reach all members.
+    pub fn suspend(&mut self) {
+        self.replica.suspend();
+    }
+
+    /// Reports the nodes whose gates get the broadcasts from here on in their order. `ring` must increase on each node,
+    /// even across restarts; while it is unchanged, nodes may only be added. Follow it with
+    /// [`StartGate::set_membership`].
+    pub fn install(&mut self, now: Now, ring: u64, group: &[NodeId]) {
+        group.clone_into(&mut self.group);
+        self.replica.set_time(now.wall);
+        self.replica.install(ring, group);
+        self.is_dirty = true;
+    }
+
+    /// Takes each [`Membership`] that the subsystems get. While a settled one has a member that was not
+    /// [installed](StartGate::install), the gate refuses nothing.
+    pub fn set_membership(&mut self, membership: &Membership) {
+        if self.membership != *membership {
+            self.membership = membership.clone();
+        }
+        if membership.settled {
+            let mut old = membership.members.clone();
+            old.retain(|node| !self.group.contains(node));
+            if old != self.not_upgraded {
+                self.not_upgraded = old;
+                self.log_enforcement();
+            }
+        }
+        let nodes = membership.configured.iter().map(|node| node.id);
+        let nodes: Vec<_> = nodes.filter(|id| !self.not_upgraded.contains(id)).collect();
+        self.replica.set_nodes(&nodes);
+        self.replica.set_quorate(membership.settled && membership.quorate);
+        self.is_dirty = true;
+    }
+
+    fn log_enforcement(&self) {
+        if self.not_upgraded.is_empty() {
+            return log::info!("messaging: the start gate is on: all members enforce claims");
+        }
+        log::warn!(
+            "messaging: the start gate is off until all nodes are upgraded (older release on {})",
+            self.listing().not_upgraded.join(", ")
+        );
+    }
+
+    /// Takes a [`GateOutput::Broadcast`].
+    pub fn receive(&mut self, from: NodeId, bytes: &[u8]) {
+        match decode(bytes) {
+            Ok(message) => self.replica.receive(from, message),
+            Err(error) => log::error!("messaging: ignoring claims from node {from}: {error}"),
+        }
+        self.is_dirty = true;
+    }
+
+    /// Takes an envelope of a local subsystem for [`Room::Messaging`], whatever its [`Target`]. Ignores those that do
+    /// not concern the gate.
+    pub fn handle(&mut self, now: Now, envelope: &Envelope) {
+        match envelope.body.extension() {
+            Some(Extension::TenureRequest(request)) => {
+                self.replica.set_time(now.wall);
+                self.is_dirty = true;
+                self.request(envelope.from.room, request);
+            }
+            Some(Extension::ListedNodes(nodes)) => self.listed = nodes,
+            _ => {}
+        }
+    }
+
+    fn request(&mut self, from: Room, request: TenureRequest) {
+        match request {
+            TenureRequest::Claim { key, place, resource, action, terms } => {
+                let named = |name: &str| Some(self.holder_named(name));
+                self.claim(key, action.request(self.holder_at(place), &resource, terms, named));
+            }
+            TenureRequest::Result { place, resource, observed, released, began } => {
+                let holder = self.holder_at(place);
+                for role in observed {
+                    self.replica.observe(holder.clone(), Claim::new(&*resource, role));
+                }
+                for role in released {
+                    self.replica.release(holder.clone(), Claim::new(&*resource, role), began);
+                }
+            }
+            // An older target would never release the claim.
+            TenureRequest::Arrived { .. } if !self.not_upgraded.is_empty() => {}
+            TenureRequest::Arrived { target, resource } => {
+                self.replica.arrived(self.holder_named(&target), Claim::active(resource));
+            }
+            TenureRequest::Machine { remote, machine } => self.replica.connect(remote, machine),
+            TenureRequest::Open => self.replica.open(),
+            TenureRequest::Close { only_if_idle: true } => self.replica.close_if_idle(),
+            TenureRequest::Close { only_if_idle: false } => self.replica.close(),
+            TenureRequest::Fenced(ticket) => self.replica.fenced(ticket),
+            TenureRequest::Confirmed(ticket) => self.replica.confirm(&ticket),
+            TenureRequest::Vouch { node, is_open } => self.replica.vouch(node, is_open),
+            TenureRequest::Purge(node) => self.purge(node),
+            TenureRequest::Revoke { node, resource } => self.revoke(&node, &resource),
+            TenureRequest::Sync(token) => _ = self.syncs.insert(from, token),
+            TenureRequest::List => self.notify(from, TenureEvent::Listing(self.listing())),
+        }
+    }
+
+    fn claim(&mut self, key: String, request: Request) {
+        let refusal = if !self.membership.settled {
+            Some(Refusal::MembershipChanged)
+        } else if self.not_upgraded.is_empty() {
+            self.last_request += 1;
+            self.requests.insert(self.last_request, key);
+            return self.replica.request(self.last_request, request);
+        } else {
+            self.replica.observe(request.holder, request.claim);
+            None
+        };
+        self.notify(Room::Executor, TenureEvent::Decided { key, refusal });
+    }
+
+    fn purge(&mut self, node: NodeId) {
+        if !self.replica.purge(node) {
+            let name = self.name_of(node);
+            log::warn!(
+                "messaging: {name} was purged, but is still in the node list and may run resources; \
+                 they start elsewhere only after fencing or `stonith_admin --confirm {name}`"
+            );
+        }
+    }
+
+    fn revoke(&mut self, node: &str, resource: &str) {
+        log::warn!("messaging: forcing the release of all claims of {node} on {resource}");
+        let holder = self.holder_named(node);
+        for role in [Role::Active, Role::Promoted, Role::Migrating] {
+            self.replica.revoke(holder.clone(), Claim::new(resource, role));
+        }
+        if let Holder::Node(node) = holder {
+            self.deliver(Target::All(Room::Controller), Extension::ClaimsRevoked(node));
+        }
+    }
+
+    fn holder_at(&self, place: ExecutorPlace) -> Holder {
+        match place {
+            ExecutorPlace::Here => Holder::Node(self.me),
+            ExecutorPlace::Remote(name) => Holder::Remote(name),
+        }
+    }
+
+    fn names(&self) -> impl Iterator<Item = &NodeName> {
+        self.membership.configured.iter().chain(&self.listed)
+    }
+
+    fn holder_named(&self, name: &str) -> Holder {
+        crate::tenure::holder_named(self.names(), name)
+    }
+
+    fn name_of(&self, id: NodeId) -> String {
+        self.names()
+            .find(|node| node.id == id)
+            .map_or_else(|| id.to_string(), |node| node.name.clone())
+    }
+
+    /// The next thing to do.
+    pub fn poll_output(&mut self) -> Option<GateOutput> {
+        if std::mem::take(&mut self.is_dirty) {
+            self.drain_replica();
+        }
+        self.outputs.pop_front()
+    }
+
+    fn drain_replica(&mut self) {
+        // Before any grant: an operation that is queued after the start may release its claim.
+        let progress = self.replica.local_stamp();
+        if std::mem::replace(&mut self.progress, progress) != progress
+            && self.attached.contains(&Room::Executor)
+        {
+            self.notify(Room::Executor, TenureEvent::Progress(progress));
+        }
+        let failed = |error| GateOutput::Failed(format!("failed to encode claims: {error}"));
+        while let Some(output) = self.replica.poll_output() {
+            match output {
+                Output::Store(claims) => {
+                    self.outputs.push_back(encode(&claims).map_or_else(failed, GateOutput::Store))
+                }
+                Output::Send(message) => self
+                    .outputs
+                    .push_back(encode(&message).map_or_else(failed, GateOutput::Broadcast)),
+                Output::Granted(id) => self.decided(id, None),
+                Output::Refused(id, refusal) => self.decided(id, Some(refusal)),
+                _ => {}
+            }
+        }
+        if self.replica.is_merged() {
+            self.report_tenures();
+        }
+        if self.replica.is_idle() {
+            for (room, token) in std::mem::take(&mut self.syncs) {
+                self.notify(room, TenureEvent::Synced(token));
+            }
+        }
+    }
+
+    fn report_tenures(&mut self) {
+        let summary = self.replica.summary();
+        if summary != self.reported {
+            for room in [Room::Fencer, Room::Controller] {
+                if self.attached.contains(&room) {
+                    self.notify(room, TenureEvent::Tenures(summary.clone()));
+                }
+            }
+            self.reported = summary;
+        }
+    }
+
+    fn decided(&mut self, id: u64, refusal: Option<Refusal>) {
+        if let Some(key) = self.requests.remove(&id) {
+            self.notify(Room::Executor, TenureEvent::Decided { key, refusal });
+        }
+    }
+
+    fn notify(&mut self, room: Room, event: TenureEvent) {
+        self.deliver(Target::Here(room), Extension::TenureEvent(event));
+    }
+
+    fn deliver(&mut self, to: Target, message: Extension) {
+        let from = Address { node: self.me, room: Room::Messaging };
+        self.outputs.push_back(GateOutput::Deliver(Box::new(Envelope {
+            from,
+            to,
+            body: message.into(),
+        })));
+    }
+}
+
+#[doc(hidden)]
+impl StartGate {
+    /// Whether [`StartGate::poll_output`] may return something.
+    pub fn has_work(&self) -> bool {
+        self.is_dirty || !self.outputs.is_empty()
+    }
+
+    /// Whether this member has no gate.
+    pub fn is_missing_on(&self, node: NodeId) -> bool {
+        self.not_upgraded.contains(&node)
+    }
+
+    /// A node that was not listed until now and has no vote has never had quorum, so it runs nothing and needs no
+    /// fencing.
+    pub fn expect_newcomer(&mut self, node: NodeId) {
+        if self.replica.table().state(node) == State::Unknown {
+            self.replica.vouch(node, false);
+            self.is_dirty = true;
+        }
+    }
+
+    /// All tenures and claims as this node has them.
+    pub fn listing(&self) -> Listing {
+        let (configured, summary) = (self.membership.configured.iter(), self.replica.summary());
+        let mut claims: BTreeMap<Holder, Vec<Claim>> =
+            configured.map(|node| (Holder::Node(node.id), Vec::new())).collect();
+        for (holder, claim) in self.replica.table().claims() {
+            claims.entry(holder.clone()).or_default().push(claim.clone());
+        }
+        let row = |(holder, claims): (Holder, Vec<Claim>)| match holder {
+            Holder::Node(node) => {
+                let tenure = Some((summary.state(node), self.membership.members.contains(&node)));
+                HolderListing { name: self.name_of(node), tenure, claims }
+            }
+            remote => HolderListing { name: remote.to_string(), tenure: None, claims },
+        };
+        let not_upgraded = self.not_upgraded.iter().map(|node| self.name_of(*node)).collect();
+        Listing { not_upgraded, holders: claims.into_iter().map(row).collect() }
+    }
+}
