@@ -289,8 +289,7 @@ pub fn forget_node(cx: &mut Context, id: Option<NodeId>, name: Option<&str>) {
         let name = cx.peers.name(node).to_owned();
         cx.fence_failures.remove(&name);
         if cx.peers.get(node).is_some_and(|peer| !peer.member) {
-            // The administrator declares that it is gone for good.
-            cx.vouch(node, false);
+            cx.purge(node);
         }
         cx.peers.forget(node);
     }

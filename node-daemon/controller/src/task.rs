@@ -51,10 +51,4 @@ impl Task {
             _ => Task::Other,
         }
     }
-
-    /// Whether this task may start a resource or change its role, and so needs the cluster's permission (a claim)
-    /// first.
-    pub fn needs_claim(self) -> bool {
-        matches!(self, Task::Start | Task::Promote | Task::MigrateTo | Task::MigrateFrom)
-    }
 }

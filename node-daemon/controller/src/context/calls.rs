@@ -28,6 +28,8 @@ pub(crate) enum Call {
     Compared { node: NodeId, round: u32, summary: SharedDocument },
     /// The CIB to plan for; only the latest counts.
     Plan { number: u64 },
+    /// The CIB in which changed promotion scores are looked up.
+    Scores { number: u64 },
     /// The CIB by which a change on trial is kept or reverted.
     Trial,
     /// A change that planning waits for.

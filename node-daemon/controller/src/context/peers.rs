@@ -141,27 +141,31 @@ impl Peer {
 /// The controller's peer cache: all nodes that it knows.
 #[doc(alias = "PeerCache")]
 #[derive(Debug, Clone, Default)]
-pub struct Peers(BTreeMap<NodeId, Peer>);
+pub struct Peers {
+    nodes: BTreeMap<NodeId, Peer>,
+    /// The names of purged nodes, which may still hold claims.
+    purged: BTreeMap<NodeId, String>,
+}
 
 impl Peers {
     /// The entry of a node; `None` if the node is unknown.
     pub fn get(&self, node: NodeId) -> Option<&Peer> {
-        self.0.get(&node)
+        self.nodes.get(&node)
     }
 
     /// The entry of a node, which is created if it is missing.
     pub fn entry(&mut self, node: NodeId) -> &mut Peer {
-        self.0.entry(node).or_insert_with(|| Peer::new(format!("node{node}")))
+        self.nodes.entry(node).or_insert_with(|| Peer::new(node.to_string()))
     }
 
     /// All nodes by id.
     pub fn iter(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
-        self.0.iter().map(|(node, peer)| (*node, peer))
+        self.nodes.iter().map(|(node, peer)| (*node, peer))
     }
 
     /// Iterates mutably over all nodes by id.
     pub fn iter_mut(&mut self) -> impl Iterator<Item = (NodeId, &mut Peer)> {
-        self.0.iter_mut().map(|(node, peer)| (*node, peer))
+        self.nodes.iter_mut().map(|(node, peer)| (*node, peer))
     }
 
     /// The ids of the active nodes: cluster members whose controller is in the controllers' process group.
@@ -176,7 +180,10 @@ impl Peers {
 
     /// A node's name, or `unknown`.
     pub fn name(&self, node: NodeId) -> &str {
-        self.get(node).map_or("unknown", |peer| peer.name.as_str())
+        self.get(node)
+            .map(|peer| &peer.name)
+            .or(self.purged.get(&node))
+            .map_or("unknown", String::as_str)
     }
 
     /// The id of the node with this name.
@@ -187,19 +194,19 @@ impl Peers {
     /// The node with this `id` attribute in the CIB.
     pub fn by_xml_id(&self, id: &str) -> Option<NodeId> {
         let node = NodeId::new(id.parse().ok()?)?;
-        self.0.contains_key(&node).then_some(node)
+        self.nodes.contains_key(&node).then_some(node)
     }
 
     /// Removes a node from the peer cache, unless it is a cluster member with a running controller.
     pub fn forget(&mut self, node: NodeId) {
         if !self.is_active(node) {
-            self.0.remove(&node);
+            self.purged.extend(self.nodes.remove(&node).map(|peer| (node, peer.name)));
         }
     }
 
     /// Whether any node is in this join phase.
     pub fn any_in(&self, phase: Phase) -> bool {
-        self.0.values().any(|peer| peer.phase == phase)
+        self.nodes.values().any(|peer| peer.phase == phase)
     }
 
     /// Applies a new cluster membership. Returns the nodes that joined or left.
@@ -210,7 +217,7 @@ impl Peers {
                 && configured.iter().any(|node| node.name.eq_ignore_ascii_case(&peer.name))
         };
         // A node that has come back under another id is not there twice.
-        self.0.retain(|id, peer| peer.is_active() || !is_former(id, peer));
+        self.nodes.retain(|id, peer| peer.is_active() || !is_former(id, peer));
         for node in &membership.configured {
             self.entry(node.id).name.clone_from(&node.name);
         }

@@ -1,7 +1,7 @@
 //! Tracks each node's tenure (the period in which it may be running resources), and derives the `expected` attribute of
 //! its `node_state` from it. No other code sets `expected`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use cluster_mailbox::NodeId;
 use cluster_mailbox::mutation::{Mutation, planted};
@@ -16,17 +16,13 @@ pub(crate) struct Tenures {
     summary: Option<Summary>,
     /// Takes the place of the summary in such a wiring.
     local: BTreeMap<NodeId, State>,
-    /// Nodes that may run resources although their tenure has ended. They are fenced unless their controller comes.
-    suspects: BTreeSet<NodeId>,
     /// The cluster option `startup-fencing`, as of the last transition.
     pub startup_fencing: bool,
-    pub fencing_enabled: bool,
 }
 
 impl Default for Tenures {
     fn default() -> Tenures {
-        let (local, suspects) = Default::default();
-        Tenures { summary: None, local, suspects, startup_fencing: true, fencing_enabled: true }
+        Tenures { summary: None, local: BTreeMap::new(), startup_fencing: true }
     }
 }
 
@@ -44,16 +40,15 @@ impl Tenures {
         self.summary.as_ref().is_some_and(|summary| summary.members().contains(&node))
     }
 
-    pub fn is_suspect(&self, node: NodeId) -> bool {
-        self.suspects.contains(&node)
+    pub fn has_gate(&self) -> bool {
+        self.summary.is_some()
     }
 
     /// The scheduler fences a node that is expected as a member and has no controller. One that is expected down is
     /// offline to it, so an active node never is: its resources would be started elsewhere.
     fn expected(&self, node: NodeId, peer: &Peer) -> Expected {
         let may_run_resources = match self.state(node) {
-            _ if planted(Mutation::ExpectLossOfAll) => self.is_suspect(node),
-            _ if self.is_suspect(node) => true,
+            _ if planted(Mutation::ExpectLossOfAll) => false,
             // A member has an unknown tenure only if it runs an older release and no controller yet.
             State::Unknown => self.startup_fencing && !peer.member,
             state => !state.has_ended(),
@@ -66,7 +61,6 @@ impl Context {
     /// Recalculates each node's expected state (`expected` in its `node_state`), and returns the nodes for which it
     /// changed.
     pub fn project(&mut self) -> Vec<NodeId> {
-        self.tenures.suspects.retain(|node| !self.peers.is_active(*node));
         let mut changed = Vec::new();
         for (node, peer) in self.peers.iter_mut() {
             let expected = Some(self.tenures.expected(node, peer));
@@ -78,35 +72,12 @@ impl Context {
     }
 
     pub fn take_tenures(&mut self, new: Summary) {
-        let Tenures { summary, suspects, .. } = &mut self.tenures;
-        let old = summary.take().unwrap_or_default();
-        for (node, _) in self.peers.iter() {
-            match (old.state(node), new.state(node)) {
-                (before, State::Fenced) if before != State::Fenced => _ = suspects.remove(&node),
-                // It restarted without a clean shutdown, and its history in the CIB is out of date.
-                (State::Open, State::Closed) if !old.has_same_tenure(&new, node) => {
-                    suspects.insert(node);
-                }
-                _ => {}
-            }
-        }
-        *summary = Some(new);
-    }
-
-    pub fn suspect(&mut self, node: NodeId) {
-        self.tenures.suspects.insert(node);
-    }
-
-    /// Stops suspecting a node of running resources. The node becomes suspect again if another start is refused because
-    /// of it.
-    pub fn clear_suspicion(&mut self, node: NodeId) {
-        self.tenures.suspects.remove(&node);
+        self.tenures.summary = Some(new);
     }
 
     /// Marks a node as fenced, after a successful fencing operation that began after the node last joined. The fencer,
     /// not the controller, reports the success to the messaging subsystem.
     pub fn fencing_succeeded(&mut self, node: NodeId) {
-        self.clear_suspicion(node);
         self.tenures.local.insert(node, State::Fenced);
     }
 
@@ -117,6 +88,12 @@ impl Context {
         if previous != Some(state) || self.tenures.state(node) != state {
             self.ask_tenures(TenureRequest::Vouch { node, is_open });
         }
+    }
+
+    /// Handles `crm_node --remove` of an absent node.
+    pub fn purge(&mut self, node: NodeId) {
+        self.tenures.local.insert(node, State::Closed);
+        self.ask_tenures(TenureRequest::Purge(node));
     }
 
     pub fn ask_tenures(&mut self, request: TenureRequest) {

@@ -70,9 +70,7 @@ impl Controller {
                 self.as_leader(|leader, cx| leader.tenures_synced(cx, token));
                 self.tenure_closed(token);
             }
-            (Room::Messaging, Extension::ClaimsRevoked(node)) => {
-                self.cx.clear_suspicion(node);
-                self.expectations_changed();
+            (Room::Messaging, Extension::ClaimsRevoked(_)) => {
                 self.as_leader(|leader, cx| leader.restart_transition(cx, "Claim released"));
             }
             (Room::Executor, Extension::OperationRefused { place, operation, refusal }) => {
@@ -237,7 +235,10 @@ impl Controller {
                 self.as_leader(|leader, cx| leader.plan(cx, number, cib));
             }
             (Call::Trial, Ok(Some(cib))) => self.as_leader(|leader, cx| leader.end_trial(cx, &cib)),
-            (Call::Plan { .. } | Call::Trial, _) => {}
+            (Call::Scores { number }, Ok(Some(cib))) => {
+                self.as_leader(|leader, cx| leader.scores_read(cx, number, &cib))
+            }
+            (Call::Plan { .. } | Call::Scores { .. } | Call::Trial, _) => {}
             (Call::Write { what }, Err(error)) => {
                 log::error!("controller: failed to write to the CIB ({what}): {error}")
             }
@@ -259,6 +260,9 @@ impl Controller {
         if let Role::Starting(starting) = &mut self.role {
             starting.configured = true;
             self.begin();
+        }
+        if self.role.state().may_act() {
+            self.resources.probe_abandoned(&mut self.cx, configuration);
         }
         self.as_leader(|leader, cx| {
             leader::write_leader_options(cx);

@@ -228,6 +228,11 @@ impl Controller {
     /// Leaves the first role once all it waits for is there.
     fn begin(&mut self) {
         if matches!(&self.role, Role::Starting(starting) if starting.is_ready(&self.cx)) {
+            if !self.cx.tenures.has_gate() {
+                log::warn!(
+                    "controller: the messaging layer has no start gate (cluster_mailbox::StartGate); only quorum and fencing keep a resource from starting twice"
+                );
+            }
             self.take_role(Role::Pending(Pending::new(&self.cx)));
             self.greet();
             self.cx.tell_all(ControllerPeer::JoinAnnounce);

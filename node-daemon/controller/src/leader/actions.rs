@@ -7,7 +7,8 @@ use cluster_mailbox::tenure::Terms;
 use cluster_mailbox::{
     ActionRequest, AgentName, ControllerPeer, Extension, FenceRequest, FenceVerb, FencingTask, Room,
 };
-use cluster_tenure::Requires;
+use cluster_tenure::Role;
+use cluster_tenure::terms::{GatedAction, Policy};
 use policy_engine::transition::{ActionKind, GraphAction};
 
 use super::fencing::record_fenced;
@@ -49,19 +50,21 @@ impl Run {
     /// The conditions under which an action is granted its claim (permission to run a resource on a node); `None` if
     /// the action needs no claim.
     pub fn terms(&self, action: &GraphAction) -> Option<Terms> {
-        let (rules, is_quorate) = self.rules.as_ref().filter(|_| task(action).needs_claim())?;
-        let resource = &action.resource.as_ref()?.id;
-        let rule = rules.of(resource, *is_quorate);
-        let requires = match (rule.needs_fencing, rules.startup_fencing()) {
-            (true, true) => Requires::Fencing,
-            (true, false) => Requires::FencingOfKnownNodes,
-            // A frozen partition cannot fence, but must not restart a resource that has migrated out of it.
-            (false, _) if rules.of(resource, true).needs_fencing => Requires::NoKnownClaim,
-            (false, _) => Requires::Nothing,
-        };
-        let is_promotion = task(action) == Task::Promote;
-        let limit = if is_promotion { Some(rule.max_promoted) } else { rule.max_active };
-        Some(Terms { limit, requires, needs_quorum: rule.needs_quorum })
+        let role = GatedAction::of(&action.head.operation, |_| None)?.role();
+        let ((rules, is_quorate), resource) = (self.rules.as_ref()?, &action.resource.as_ref()?.id);
+        let (rule, mut policy) = (rules.of(resource, true), Policy::DEFAULT);
+        (policy.max_active, policy.max_promoted) = (rule.max_active, rule.max_promoted);
+        (policy.needs_quorum, policy.needs_fencing) = (rule.needs_quorum, rule.needs_fencing);
+        policy.startup_fencing = rules.startup_fencing();
+        policy.kept_without_quorum = rules
+            .recovery_without_quorum(resource)
+            .map(|promotes| if promotes { Role::Promoted } else { Role::Active });
+        let terms = policy.terms(role, *is_quorate);
+        Some(if self.waived.contains(resource) { terms.waived() } else { terms })
+    }
+
+    pub fn fencing_timeout_s(&self) -> u32 {
+        u32::try_from(self.fencing_timeout.as_secs().max(1)).unwrap_or(u32::MAX)
     }
 
     pub fn request(&self, cx: &Context, action: &GraphAction) -> ActionRequest {
@@ -86,7 +89,14 @@ impl Run {
     fn send_action(&mut self, cx: &mut Context, action: &GraphAction) {
         let (head, request) = (&action.head, self.request(cx, action));
         let on_node = request.on_node.clone();
-        let through = head.router_node.clone().unwrap_or_else(|| on_node.clone());
+        // The connection may have moved, or its migration may have been abandoned.
+        let host = head
+            .router_node
+            .as_ref()
+            .and(cx.remotes.host(&on_node))
+            .map(|host| cx.peers.name(host));
+        let through = host.or(head.router_node.as_deref()).unwrap_or(&on_node).to_owned();
+        self.routed.extend(host.map(|_| (head.id, through.clone())));
         // In the words by which `crm history` finds what was done to a resource.
         let level =
             if task(action) == Task::Monitor { log::Level::Debug } else { log::Level::Info };
@@ -152,14 +162,14 @@ impl Run {
         let verb = verb.and_then(FenceVerb::from_name).unwrap_or(FenceVerb::Reboot);
         let delay = action.attributes.get("CRM_meta_priority_fencing_delay");
         let confirmed = cx.peers.iter().filter(|(_, p)| p.phase == Phase::Confirmed).count();
-        let timeout = self.fencing_timeout;
+
         let token = cx.token();
         self.fences.insert(token, (action.head.id, target.clone()));
         let client = format!("controller.{}", cx.me);
         let task = FencingTask::Fence {
             target,
             action: verb,
-            timeout_s: u32::try_from(timeout.as_secs().max(1)).unwrap_or(u32::MAX),
+            timeout_s: self.fencing_timeout_s(),
             delay_s: delay.and_then(|text| text.parse().ok()).unwrap_or(0),
             tolerance_s: 0,
             allow_self: confirmed == 1,

@@ -1,7 +1,7 @@
 //! The DC's handling of fencing results, for its own requests and those of other clients.
 
 use cluster_mailbox::mutation::{Mistake, Mutation, planted};
-use cluster_mailbox::{FenceAnswer, FenceVerb, FencerNotice};
+use cluster_mailbox::{FenceAnswer, FenceVerb, FencerNotice, FencingResult};
 use policy_engine::transition::GraphAction;
 use policy_engine::transition::executor::{CompletionAction, INFINITY};
 
@@ -14,15 +14,14 @@ impl Leader {
     /// Handles the result of a fencing action of the current transition.
     pub fn fence_answer(&mut self, cx: &mut Context, answer: FenceAnswer) {
         let FenceAnswer::Ended { token, result } = answer else { return };
+        self.holder_fenced(cx, token, &result);
         let Some(run) = &mut self.run else { return };
         let Some((number, target)) = run.fences.remove(&token) else { return };
         if Mistake::KeepFencingTokens.is_planted() {
             run.fences.insert(token, (number, target.clone()));
         }
         if !result.ok && !planted(Mutation::TrustFailedFencing) {
-            let fallback = if result.no_device { "no device" } else { "the fence agent failed" };
-            let reason = result.reason.as_deref().unwrap_or(fallback);
-            return self.fencing_failed(cx, number, &target, reason, result.no_device);
+            return self.fencing_failed(cx, number, &target, reason(&result), result.no_device);
         }
         let unfencing = run.action(number).filter(|action| {
             action.attributes.get("CRM_meta_stonith_action").and_then(FenceVerb::from_name)
@@ -76,18 +75,11 @@ impl Leader {
         reason: &str,
         is_final: bool,
     ) {
-        let failures = cx.fence_failures.entry(target.to_owned()).or_default();
-        *failures += 1;
-        let failures = *failures;
         self.confirm_action(number, true);
-        if is_final || failures >= cx.options.fencing_max_attempts {
-            // What does not depend on it goes on; the rest waits for news.
-            return log::warn!(
-                "controller: too many failures ({failures}) to fence {target}, giving up: {reason}"
-            );
+        // Otherwise the actions that do not depend on it continue, and the rest waits for the next event.
+        if count_failure(cx, target, reason, is_final) {
+            self.abort(cx, INFINITY, CompletionAction::Restart, "Stonith failed");
         }
-        log::info!("controller: failed to fence {target}: {reason}; retrying");
-        self.abort(cx, INFINITY, CompletionAction::Restart, "Stonith failed");
     }
 
     /// Handles a notification of successful fencing. Unless this DC requested the fencing itself, it aborts the current
@@ -102,6 +94,25 @@ impl Leader {
         }
         self.restart_transition(cx, "External Fencing Operation");
     }
+}
+
+pub(super) fn reason(result: &FencingResult) -> &str {
+    let fallback = if result.no_device { "no device" } else { "the fence agent failed" };
+    result.reason.as_deref().unwrap_or(fallback)
+}
+
+/// Returns whether to try again.
+pub(super) fn count_failure(cx: &mut Context, target: &str, reason: &str, is_final: bool) -> bool {
+    let failures = cx.fence_failures.entry(target.to_owned()).or_default();
+    *failures += 1;
+    if is_final || *failures >= cx.options.fencing_max_attempts {
+        log::warn!(
+            "controller: too many failures ({failures}) to fence {target}, giving up: {reason}"
+        );
+        return false;
+    }
+    log::info!("controller: failed to fence {target}: {reason}; retrying");
+    true
 }
 
 /// Records that a node is fenced: it runs nothing and is expected to be gone.

@@ -2,15 +2,14 @@
 //! `fencing`) and watches the CIB for `results`.
 
 mod actions;
-mod circles;
 mod fencing;
 mod join;
-mod precautions;
+mod overtaking;
+mod passes;
 mod projection;
-mod redefined;
+mod promotion;
 mod refusals;
 mod results;
-mod routes;
 mod run;
 mod schedule;
 mod stage;
@@ -77,6 +76,10 @@ enum Timer {
     Trial,
     /// A client is cleaning up.
     Cleanup,
+    /// An agent may have changed a promotion score.
+    Scores,
+    /// Slow actions delay the recovery of a lost node.
+    Overtake,
 }
 
 /// What a controller has while it leads.
@@ -86,6 +89,12 @@ pub(crate) struct Leader {
     join: Join,
     /// The last transition. What is under way of it ends in whatever phase follows.
     run: Option<Run>,
+    overtaken: overtaking::Overtaken,
+    /// A node was lost, and every transition since was aborted.
+    is_recovering: bool,
+    scores: promotion::ScoreCheck,
+    /// Until then, nodes that were never seen may still be starting, and are not fenced.
+    startup_ends: Duration,
     /// The rules for claims, with the `admin_epoch` and `epoch` of the configuration that they come from.
     rules: Option<([i64; 2], Arc<StartRules>)>,
     refusals: Refusals,
@@ -115,11 +124,17 @@ impl Leader {
         cx.cib(CibOperation::Primary(true), None);
         cx.cib(CibOperation::Subscribe(Interest::Leading), None);
         cx.ask_options();
+        let (run, overtaken, is_recovering) =
+            previous.map(|it| (it.run, it.overtaken, it.is_recovering)).unwrap_or_default();
         let mut leader = Leader {
             joiner: Joiner::default(),
             stage: Stage::Contested,
             join: Join::default(),
-            run: previous.and_then(|leader| leader.run),
+            run,
+            overtaken,
+            is_recovering,
+            scores: promotion::ScoreCheck::default(),
+            startup_ends: Duration::ZERO,
             rules: None,
             refusals: Refusals::default(),
             cleanups: BTreeSet::new(),
@@ -174,8 +189,10 @@ impl Leader {
 
     /// Advances the DC's join, scheduling and transition work as far as is possible without further input.
     pub fn proceed(&mut self, cx: &mut Context) -> Next {
+        self.finish_overtaken(cx);
         self.check_join(cx);
         let next = self.pass(cx);
+        self.watch_for_delay(cx);
         if next == Next::Stay {
             self.calculate_if_wanted(cx);
         }
@@ -183,7 +200,8 @@ impl Leader {
     }
 
     pub fn poll_timeout(&self) -> Option<Duration> {
-        let action = self.run.as_ref().and_then(|run| run.deadlines.next());
+        let action =
+            self.run.iter().chain(&self.overtaken.0).filter_map(|run| run.deadlines.next());
         self.timers.next().into_iter().chain(action).min()
     }
 
@@ -195,6 +213,8 @@ impl Leader {
             Some(Timer::QuorumGained) => self.restart_transition(cx, "Quorum gained"),
             Some(Timer::TransitionDelay) => self.want_calculation(),
             Some(Timer::Recovery) => self.recover_from_refusals(cx),
+            Some(Timer::Overtake) => self.overtake(),
+            Some(Timer::Scores) => self.restart_transition(cx, "Timeout reading promotion scores"),
             Some(Timer::Trial) => self.trial_timed_out(cx),
             Some(
                 Timer::Pace
@@ -204,13 +224,14 @@ impl Leader {
                 | Timer::Pass
                 | Timer::Cleanup,
             ) => {}
-            None => {
-                if let Some(number) = self.run.as_mut().and_then(|run| run.deadlines.pop_due(now)) {
-                    self.action_lost(cx, number);
-                }
-            }
+            None => self.action_lost(cx),
         }
         Next::Stay
+    }
+
+    /// The current transition and the overtaken ones.
+    fn runs(&mut self) -> impl Iterator<Item = &mut Run> {
+        self.run.iter_mut().chain(&mut self.overtaken.0)
     }
 
     fn enter(&mut self, cx: &mut Context, stage: Stage) {

@@ -27,8 +27,7 @@ pub(super) fn apply(cx: &mut Context, cib: &mut Document) {
             continue;
         }
         // The scheduler applies `startup-fencing` to a node without a state.
-        let is_unknown = cx.tenures.state(node) == State::Unknown && !cx.tenures.is_suspect(node);
-        if existing.is_none() && is_unknown {
+        if existing.is_none() && cx.tenures.state(node) == State::Unknown {
             continue;
         }
         let wanted = peer.state_document(node, &name);

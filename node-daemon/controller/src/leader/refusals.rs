@@ -1,17 +1,15 @@
-//! The DC's handling of an action whose claim (permission to run a resource on a node) was refused because of another
-//! node. The DC has the resource probed on that node, or has the node fenced if it is absent.
-//!
-//! Either that node's claim is stale and the probe releases it, or the operation history was wrong and the probe
-//! corrects it.
+//! The DC's recovery from an action that the start gate has refused. `cluster_tenure::remedy` has the rules.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use cib_model::{Document, Element};
 use cluster_mailbox::tenure::{TenureRequest, Terms};
 use cluster_mailbox::{
-    ActionRequest, Extension, FenceRequest, FenceVerb, FencingTask, NodeId, Room,
+    ActionRequest, Extension, FenceRequest, FenceVerb, FencingResult, FencingTask, Room,
 };
-use cluster_tenure::{Claim, Holder, Refusal, Requires, State};
+use cluster_tenure::remedy::{Presence, Remedy};
+use cluster_tenure::{Claim, Holder, Refusal, State};
 use policy_engine::transition::TransitionKey;
 
 use super::{Leader, Timer};
@@ -24,13 +22,19 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(16);
 /// A refusal counts as the first again after so long without one.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
 /// So many attempts, 7.5 s in all, are left to a holder that may be about to join or to be connected.
-const ATTEMPTS_BEFORE_FENCING: u32 = 5;
+const ATTEMPTS_UNTIL_OVERDUE: u32 = 5;
 
 #[derive(Debug, Default)]
 pub(super) struct Refusals {
-    /// By resource: how often it was refused in a row, and when last.
-    counts: BTreeMap<String, (u32, Duration)>,
+    /// By resource: how often one node has caused its refusal in a row, and when last.
+    counts: BTreeMap<String, (Option<Holder>, u32, Duration)>,
     due: BTreeMap<String, Recovery>,
+    /// The resources whose actions have waived terms in the next transition.
+    pub waived: BTreeSet<String>,
+    /// The targets of pending fencing requests, by token.
+    pub fencing: BTreeMap<u64, String>,
+    /// The names of the cluster and remote nodes in the scheduler's last input, by id.
+    listed: BTreeMap<String, String>,
 }
 
 #[derive(Debug)]
@@ -42,11 +46,24 @@ struct Recovery {
     attempt: u32,
 }
 
+impl Refusals {
+    pub fn read_nodes(&mut self, cib: &Document) {
+        let nodes = cib.root().child("configuration").and_then(|it| it.child("nodes"));
+        let entries =
+            cib.root().child("status").into_iter().chain(nodes).flat_map(Element::children);
+        let named = entries
+            .filter_map(|it| Some((it.xml_id()?.to_owned(), it.attribute("uname")?.to_owned())));
+        self.listed = named.collect();
+    }
+}
+
 impl Leader {
-    /// Handles an action that did not run because its claim (permission to run a resource on a node) was refused. The
-    /// transition continues with the actions that do not depend on it.
+    /// The transition continues with the actions that do not depend on the refused one.
     pub fn action_refused(&mut self, cx: &mut Context, key: &str, refusal: Refusal) {
         let ours = TransitionKey::parse(key).filter(|key| key.uuid == cx.uuid);
+        if let Some(key) = &ours {
+            self.overtaken.confirm(key, true);
+        }
         let refused = ours.zip(self.run.as_ref()).and_then(|(key, run)| {
             let action = run.action(key.action.try_into().ok()?)?;
             let terms = run.terms(action)?;
@@ -63,31 +80,121 @@ impl Leader {
         self.rules = None;
         let now = cx.now.elapsed;
         let resource = action.resource.as_ref().map(|(id, _)| id.clone()).unwrap_or_default();
-        self.refusals.counts.retain(|_, (_, last)| now < *last + FORGOTTEN_AFTER);
-        let (attempt, last) = self.refusals.counts.entry(resource.clone()).or_default();
-        (*attempt, *last) = (attempt.saturating_add(1), now);
-        let attempt = *attempt;
-        self.refusals.due.insert(resource, Recovery { refusal, action, terms, attempt });
-        if attempt == 1 || !self.timers.is_armed(&Timer::Recovery) {
-            self.timers.arm(Timer::Recovery, now + pause(attempt));
+        self.refusals.counts.retain(|_, (.., last)| now < *last + FORGOTTEN_AFTER);
+        let count = self.refusals.counts.entry(resource.clone()).or_default();
+        let attempt = if count.0 == refusal.cause() { count.1.saturating_add(1) } else { 1 };
+        *count = (refusal.cause(), attempt, now);
+        let recovery = Recovery { refusal, action, terms, attempt };
+        let pause = if self.remedy(cx, &recovery) == Remedy::Waive {
+            Duration::ZERO
+        } else {
+            pause(attempt)
+        };
+        self.refusals.due.insert(resource, recovery);
+        if pause.is_zero() || !self.timers.is_armed(&Timer::Recovery) {
+            self.timers.arm(Timer::Recovery, now + pause);
         }
     }
 
     pub(super) fn recover_from_refusals(&mut self, cx: &mut Context) {
         let transition = self.run.as_ref().map_or(0, |run| run.id);
-        for recovery in std::mem::take(&mut self.refusals.due).into_values() {
-            match recovery.refusal.clone() {
-                Refusal::Held { holder, claim } => recovery.held(cx, holder, claim, transition),
-                // Its fencing may have ended since. If this repeats, the requester has not seen that.
-                Refusal::Unfenced(node)
-                    if !cx.tenures.state(node).has_ended() || recovery.attempt > 2 =>
-                {
-                    have_fenced(cx, node);
+        for (resource, recovery) in std::mem::take(&mut self.refusals.due) {
+            let Some(cause) = recovery.refusal.cause() else { continue };
+            let name = self.name_of(cx, &cause).unwrap_or_else(|| cause.to_string());
+            match (self.remedy(cx, &recovery), recovery.refusal.clone()) {
+                (Remedy::Probe, Refusal::Held { claim, .. }) => {
+                    recovery.probe(cx, name, claim, transition)
+                }
+                (Remedy::Fence, _) => self.fence_holder(cx, name, &resource),
+                (Remedy::Forget, refusal) => forget(cx, &name, refusal),
+                (Remedy::Waive, _) => {
+                    log::warn!(
+                        "controller: {resource} may still run on {name}; starting it anyway, because it does not require fencing"
+                    );
+                    self.refusals.waived.insert(resource);
                 }
                 _ => {}
             }
         }
         self.restart_transition(cx, "Action refused");
+    }
+
+    fn remedy(&self, cx: &Context, recovery: &Recovery) -> Remedy {
+        let Recovery { refusal, terms, attempt, .. } = recovery;
+        let Some(cause) = refusal.cause() else { return Remedy::Wait };
+        let presence = match &cause {
+            Holder::Remote(name) if cx.remotes.host(name).is_some() => Presence::Online,
+            Holder::Node(node) if cx.peers.get(*node).is_some_and(|peer| peer.member) => {
+                let has_joined =
+                    cx.peers.get(*node).is_some_and(|peer| peer.phase == Phase::Confirmed);
+                if has_joined { Presence::Online } else { Presence::Pending }
+            }
+            _ if self.name_of(cx, &cause).is_none() => Presence::Removed,
+            Holder::Node(node) => match (cx.tenures.state(*node), refusal) {
+                // The refusal may be older than that.
+                (State::Fenced, _) | (State::Closed, Refusal::Unfenced(_)) => Presence::Pending,
+                _ => Presence::Absent,
+            },
+            _ => Presence::Pending,
+        };
+        refusal.remedy(terms.requires, presence, *attempt >= ATTEMPTS_UNTIL_OVERDUE)
+    }
+
+    /// The name in the node list or the CIB.
+    fn name_of(&self, cx: &Context, holder: &Holder) -> Option<String> {
+        let listed = &self.refusals.listed;
+        match holder {
+            Holder::Node(id) => {
+                let mut configured = cx.membership.iter().flat_map(|it| &it.configured);
+                let named = configured.find(|node| node.id == *id && node.name != id.to_string());
+                named.map(|node| &node.name).or(listed.get(&id.to_string())).cloned()
+            }
+            remote => Some(remote.to_string()).filter(|name| {
+                let rules = self.run.as_ref().and_then(|run| run.rules.as_ref());
+                listed.contains_key(name) || rules.is_none_or(|(rules, _)| rules.contains(name))
+            }),
+        }
+    }
+
+    /// For a node that the scheduler takes for cleanly offline, or does not know.
+    fn fence_holder(&mut self, cx: &mut Context, target: String, resource: &str) {
+        let Some((run, (rules, _))) =
+            self.run.as_ref().and_then(|run| Some((run, run.rules.as_ref()?)))
+        else {
+            return;
+        };
+        let failures = cx.fence_failures.get(&target).copied().unwrap_or(0);
+        // One at a time, which `concurrent-fencing` may demand.
+        let is_busy = run.is_fencing() || !self.refusals.fencing.is_empty();
+        let action = rules.fencing_action(cx.is_quorate()).and_then(FenceVerb::from_name);
+        let Some(action) =
+            action.filter(|_| !is_busy && failures < cx.options.fencing_max_attempts)
+        else {
+            return;
+        };
+        log::warn!(
+            "controller: {target} is unreachable and may still run {resource}; requesting fencing"
+        );
+        let token = cx.token();
+        self.refusals.fencing.insert(token, target.clone());
+        let timeout_s = run.fencing_timeout_s();
+        let task = FencingTask::Fence {
+            target,
+            action,
+            timeout_s,
+            delay_s: 0,
+            tolerance_s: 0,
+            allow_self: false,
+            by_id: false,
+        };
+        cx.out.here(Room::Fencer, FenceRequest { token, client: "claims".to_owned(), task });
+    }
+
+    /// A success arrives as a notice, like that of any other client.
+    pub(super) fn holder_fenced(&mut self, cx: &mut Context, token: u64, result: &FencingResult) {
+        if let Some(target) = self.refusals.fencing.remove(&token).filter(|_| !result.ok) {
+            super::fencing::count_failure(cx, &target, super::fencing::reason(result), false);
+        }
     }
 }
 
@@ -98,37 +205,28 @@ fn pause(attempt: u32) -> Duration {
     }
 }
 
-impl Recovery {
-    fn held(self, cx: &mut Context, holder: Holder, claim: Claim, transition: i32) {
-        let is_overdue = self.attempt >= ATTEMPTS_BEFORE_FENCING;
-        let needs_fencing = self.terms.requires != Requires::Nothing;
-        if is_overdue && !needs_fencing {
-            waive_absent_migration_sources(cx);
+fn forget(cx: &mut Context, name: &str, refusal: Refusal) {
+    log::warn!(
+        "controller: neither the node list nor the CIB names {name}; assuming that it runs nothing"
+    );
+    match refusal {
+        Refusal::Unfenced(node) | Refusal::Held { holder: Holder::Node(node), .. } => {
+            cx.ask_tenures(TenureRequest::Vouch { node, is_open: false });
         }
-        match holder {
-            Holder::Node(node) => match cx.peers.get(node).map(|peer| (peer.member, peer.phase)) {
-                Some((true, Phase::Confirmed)) => {
-                    let name = cx.peers.name(node).to_owned();
-                    self.probe(cx, node, name, claim, transition);
-                }
-                Some((true, _)) if !is_overdue => {}
-                _ if cx.tenures.state(node) == State::Fenced && !is_overdue => {}
-                _ => have_fenced(cx, node),
-            },
-            Holder::Remote(name) => match cx.remotes.host(&name) {
-                Some(host) => self.probe(cx, host, name, claim, transition),
-                None if !needs_fencing => {
-                    cx.ask_tenures(TenureRequest::Revoke { node: name, resource: claim.resource });
-                }
-                None if is_overdue => fence_remote(cx, name),
-                None => {}
-            },
-            _ => {}
+        Refusal::Held { claim, .. } => {
+            cx.ask_tenures(TenureRequest::Revoke {
+                node: name.to_owned(),
+                resource: claim.resource,
+            });
         }
+        _ => {}
     }
+}
 
+impl Recovery {
     /// Without history the scheduler probes the holder, with the parameters that the resource has there.
-    fn probe(self, cx: &mut Context, through: NodeId, node: String, claim: Claim, transition: i32) {
+    fn probe(self, cx: &mut Context, node: String, claim: Claim, transition: i32) {
+        let Some(through) = cx.peers.by_name(&node).or(cx.remotes.host(&node)) else { return };
         let resource = claim.resource;
         log::warn!(
             "controller: {resource} may still run on {node}, which holds a claim on it; probing it there"
@@ -148,51 +246,6 @@ impl Recovery {
         };
         let may_run = is_same && self.attempt > 1;
         cx.out.node(through, Room::Controller, Extension::Reprobe { probe, may_run });
-    }
-}
-
-/// The scheduler fences a listed node that is expected as a member.
-fn have_fenced(cx: &mut Context, node: NodeId) {
-    if cx.peers.entry(node).is_active() {
-        return;
-    }
-    log::warn!(
-        "controller: {} left without a clean shutdown and may still run resources; treating it as unclean",
-        cx.peers.name(node)
-    );
-    cx.suspect(node);
-    let listing = status::node_entries(cx, &[node]);
-    cx.write(vec![listing], Call::Write { what: "nodes" });
-}
-
-/// The scheduler takes a remote node whose connection was stopped for cleanly offline, and cannot be made to fence it.
-fn fence_remote(cx: &mut Context, target: String) {
-    log::warn!(
-        "controller: {target} is unreachable and may still run a resource that it has claimed; requesting fencing"
-    );
-    let task = FencingTask::Fence {
-        target,
-        action: FenceVerb::Reboot,
-        timeout_s: 60,
-        delay_s: 0,
-        tolerance_s: 0,
-        allow_self: false,
-        by_id: false,
-    };
-    if cx.is_quorate() {
-        cx.out.here(Room::Fencer, FenceRequest { token: 0, client: "claims".to_owned(), task });
-    }
-}
-
-/// No probe releases the claim of a migration's target while the source's tenure is open, and without fencing
-/// nothing would end that tenure.
-fn waive_absent_migration_sources(cx: &mut Context) {
-    if cx.tenures.fencing_enabled {
-        return;
-    }
-    let absent = cx.peers.iter().filter(|(_, peer)| !peer.member).map(|(node, _)| node);
-    for node in absent.collect::<Vec<_>>() {
-        cx.vouch(node, false);
     }
 }
 

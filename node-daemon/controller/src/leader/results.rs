@@ -8,7 +8,7 @@ use cib_model::{Document, Element};
 use cluster_mailbox::mutation::{Mistake, Mutation, planted};
 use cluster_mailbox::{CibChanged, HistoryRecord};
 use policy_engine::transition::GraphAction;
-use policy_engine::transition::executor::{CompletionAction, INFINITY};
+use policy_engine::transition::executor::CompletionAction;
 
 use super::{Leader, Timer};
 use crate::attributes;
@@ -193,10 +193,10 @@ impl Leader {
         if last.starts_with("lrm_rsc_op") {
             let node = node_name(cx, quoted(path, "node_state").unwrap_or_default());
             let id = quoted(path, "lrm_rsc_op").unwrap_or_default().to_owned();
-            let run = self.run.as_mut();
-            let cancelled = run.and_then(|run| run.cancels.remove(&(id, node)));
+            let key = (id, node);
+            let cancelled = self.runs().find_map(|run| Some((run.cancels.remove(&key)?, run)));
             match cancelled {
-                Some(number) => drop(self.confirm_action(number, false)),
+                Some((number, run)) => _ = run.confirm(number, false),
                 None => self.restart_transition(cx, "Resource operation removal"),
             }
         } else if last.starts_with("lrm_resource[") {
@@ -238,9 +238,13 @@ impl Leader {
         let current = run.is_some_and(|run| ours && is_of(run.id) && !run.is_over());
         let action = run.filter(|_| current && key.action >= 0);
         let action = action.and_then(|run| run.action(key.action as u32)).cloned();
-        let ignore = action.as_ref().is_some_and(|action| {
+        let overtaken = self.overtaken.action(&key).filter(|_| ours);
+        let ignore = action.as_ref().or(overtaken).is_some_and(|action| {
             action.attributes.get("CRM_meta_on_fail").is_some_and(|value| value == "ignore")
         });
+        if overtaken.is_some() {
+            self.overtaken.confirm(&key, rc != key.target_rc && !ignore);
+        }
         if status == CANCELLED && rc == key.target_rc {
             // No result: it matters to a transition that waits for one, and to nobody else.
             if let Some(action) = action {
@@ -278,8 +282,7 @@ impl Leader {
             let reason = format!("Event failed: {} on {node}", action.head.operation_key);
             self.abort(cx, priority, CompletionAction::Restart, &reason);
         } else if run.is_some_and(|run| run.precedes_promotion(action)) {
-            // The score that it has set was not planned with, and may come to the CIB later than its result.
-            self.abort(cx, INFINITY, CompletionAction::Restart, "New promotion score");
+            self.check_scores(cx);
         }
     }
 

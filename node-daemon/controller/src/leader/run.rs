@@ -37,6 +37,8 @@ pub(super) struct Run {
     pub downed: Vec<(Task, String)>,
     /// Pending cancellations: the action number by operation key and node.
     pub cancels: BTreeMap<(String, String), u32>,
+    /// The hosts through which actions were sent to remote nodes, by action number.
+    pub routed: BTreeMap<u32, String>,
     pub shutdown: bool,
     /// Whether the DC calculates another transition after this one, even if this one completes successfully.
     pub is_followed: bool,
@@ -48,6 +50,8 @@ pub(super) struct Run {
     /// The rules that decide when a resource may be started on a node, and whether the transition was scheduled with
     /// quorum.
     pub rules: Option<(Arc<StartRules>, bool)>,
+    /// The resources whose actions have [waived](cluster_tenure::terms::Terms::waived) terms.
+    pub waived: BTreeSet<String>,
     /// The deadlines of the actions in flight, by action number.
     pub deadlines: Timers<u32>,
     /// Where the synapse of an action is, by its number.
@@ -78,10 +82,12 @@ impl Run {
             idle: BTreeSet::new(),
             downed: Vec::new(),
             cancels: BTreeMap::new(),
+            routed: BTreeMap::new(),
             shutdown: false,
             fences: BTreeMap::new(),
             closing: BTreeMap::new(),
             rules: None,
+            waived: BTreeSet::new(),
             is_followed: false,
             deadlines: Timers::default(),
             positions: transition
@@ -138,6 +144,19 @@ impl Run {
             (burdening, 0) => burdening + self.idle.len(),
             (burdening, wanted) => wanted.min(burdening + self.idle.len()),
         }
+    }
+
+    pub fn is_fencing(&self) -> bool {
+        !self.fences.is_empty() || !self.closing.is_empty()
+    }
+
+    /// Returns false if the action was not in flight.
+    pub fn confirm(&mut self, number: u32, failed: bool) -> bool {
+        let was_in_flight = self.executor.confirm(number, failed);
+        if was_in_flight {
+            self.release_job(number);
+        }
+        was_in_flight
     }
 
     pub fn release_job(&mut self, number: u32) {
@@ -330,7 +349,7 @@ mod tests {
             fired(&mut Run::new(transition, None), 1).contains(&"stonith-unseen-reboot".to_owned())
         };
         assert!(!fences(transition.clone()));
-        crate::leader::precautions::fence_first(&mut transition);
+        crate::leader::passes::precautions::fence_first(&mut transition);
         assert!(fences(transition));
     }
 

@@ -15,17 +15,17 @@ use policy_engine::transition::Transition;
 use policy_engine::{StartRules, start_rules};
 use quorum::election::FeatureSet;
 
-use super::precautions::{migration_targets, without_shutdown_of};
+use super::passes::{self, InputFacts, redefined};
 use super::run::{Run, task};
-use super::stage::{InputFacts, Planning, Stage};
-use super::{Leader, Timer, projection, redefined, stale_history};
+use super::stage::{Planning, Stage};
+use super::{Leader, Timer, projection, stale_history};
 use crate::context::{Call, Context};
 use crate::task::Task;
 
 /// How long the scheduler may take.
 pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 /// How long to wait after quorum came back, for more nodes to come.
-const QUORUM_GAINED: Duration = Duration::from_secs(5);
+pub(super) const QUORUM_GAINED: Duration = Duration::from_secs(5);
 /// Least time between calculations in the long run: changes that come one after the other are planned for
 /// together.
 const PACE: Duration = Duration::from_millis(20);
@@ -109,7 +109,7 @@ impl Leader {
     /// Handles the attribute manager's report of recently changed values.
     pub fn attributes_told(&mut self, cx: &mut Context, answer: AttributesAnswer) {
         let Stage::Planning(Planning::Gathering { token: asked, recent }) = &mut self.stage else {
-            return;
+            return self.scores_reported(cx, answer);
         };
         match answer {
             AttributesAnswer::Values { token, name: Some(name), values } if token == *asked => {
@@ -146,18 +146,14 @@ impl Leader {
         self.patience = None;
         let rules = self.start_rules(cx, &cib);
         cx.tenures.startup_fencing = rules.startup_fencing();
-        cx.tenures.fencing_enabled = rules.fencing_enabled();
+        self.refusals.read_nodes(&cib);
         cx.project();
         claim_feature_set(cx, &cib);
         self.deleted_history = stale_history::delete(cx, &mut cib);
         projection::apply(cx, &mut cib);
         redefined::probe_deleted(cx, &cib);
-        let input = InputFacts {
-            active_agents: redefined::active_agents(&cib),
-            unseen: projection::unseen_nodes(cx),
-            migration_targets: migration_targets(&cib),
-            has_interrupted_migration: stale_history::has_interrupted_migration(&cib),
-        };
+        let input =
+            InputFacts::read(&cib, (!self.overtaken.is_empty()).then(|| self.overtaken.busy()));
         let token = cx.token();
         self.enter(cx, Stage::Planning(Planning::Calculating { token, rules, input }));
         cx.out.here(Room::Scheduler, ScheduleRequest { token, cib: SharedDocument::new(cib) });
@@ -182,30 +178,21 @@ impl Leader {
             }
             _ => return log::debug!("controller: discarding an outdated transition"),
         };
-        let start_is_over = cx.began + cx.options.dc_deadtime;
+        let start_is_over = self.startup_ends.max(cx.began + cx.options.dc_deadtime);
+        let unseen = projection::unseen_nodes(cx);
         match answer.transition.map(SharedTransition::into_transition) {
             // A node that is told to leave while it is alone leads at once, and may gain quorum before it is out.
-            Ok(plan) if cx.now.elapsed < start_is_over && fences_any(&plan, &input.unseen) => {
+            Ok(plan) if cx.now.elapsed < start_is_over && fences_any(&plan, &unseen) => {
                 log::info!(
                     "controller: {} not seen since the cluster started; delaying startup fencing until dc-deadtime expires",
-                    input.unseen.join(", ")
+                    unseen.join(", ")
                 );
                 self.want_calculation();
                 self.timers.arm(Timer::TransitionDelay, start_is_over);
             }
-            Ok(mut transition) => {
+            Ok(transition) => {
                 self.enter(cx, Stage::Executing);
-                let mut is_followed = input.has_interrupted_migration
-                    && transition.synapses().iter().any(|step| {
-                        step.action.resource.is_some() && task(&step.action) == Task::Stop
-                    });
-                redefined::stop_with_recorded_agents(&mut transition, &input.active_agents);
-                if let Some(first) =
-                    redefined::without_unprobed_starts(&transition, &input.active_agents)
-                {
-                    (transition, is_followed) = (first, true);
-                }
-                let transition = without_shutdown_of(transition, &input.migration_targets);
+                let (transition, is_followed) = passes::apply(cx, transition, &input);
                 crate::recorder::decided(cx, &transition, answer.input.as_deref());
                 self.load(cx, transition, answer.input, rules);
                 if let Some(run) = &mut self.run {
@@ -244,7 +231,8 @@ impl Leader {
         cx.write(vec![update], Call::Write { what: "quorum" });
         match before {
             Some(_) if quorate => {
-                self.timers.arm(Timer::QuorumGained, cx.now.elapsed + QUORUM_GAINED)
+                self.startup_ends = cx.now.elapsed + QUORUM_GAINED;
+                self.timers.arm(Timer::QuorumGained, self.startup_ends)
             }
             Some(_) => self.restart_transition(cx, "Quorum lost"),
             None => {}

@@ -131,15 +131,5 @@ pub(super) enum Planning {
     /// Asks for the attributes that have just changed, then for the CIB.
     Gathering { token: u64, recent: Recent },
     /// The scheduler has the CIB.
-    Calculating { token: u64, rules: Arc<StartRules>, input: InputFacts },
-}
-
-/// What the DC needs to know of the scheduler's input when the transition arrives.
-#[derive(Debug, Default)]
-pub(super) struct InputFacts {
-    /// The names of nodes that have not been seen yet and may still be starting.
-    pub unseen: Vec<String>,
-    pub migration_targets: Vec<String>,
-    pub has_interrupted_migration: bool,
-    pub active_agents: super::redefined::ActiveAgents,
+    Calculating { token: u64, rules: Arc<StartRules>, input: super::passes::InputFacts },
 }

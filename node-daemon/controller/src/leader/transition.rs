@@ -9,15 +9,11 @@ use policy_engine::StartRules;
 use policy_engine::transition::Transition;
 use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 
-use super::precautions::{
-    fence_first, find_guests_before_fencing, find_guests_before_starts, wait_for_probes,
-    without_unreachable_arrivals,
-};
 use super::results::record_lost;
-use super::routes::route_through_hosts;
 use super::run::{Collector, Run};
+use super::schedule::QUORUM_GAINED;
 use super::stage::Stage;
-use super::{Leader, Next, Timer, circles};
+use super::{Leader, Next, Timer};
 use crate::context::{Call, Context};
 use crate::status;
 use crate::task::Task;
@@ -35,20 +31,13 @@ impl Leader {
     pub(super) fn load(
         &mut self,
         cx: &Context,
-        mut transition: Transition,
+        transition: Transition,
         source: Option<String>,
         rules: Arc<StartRules>,
     ) {
-        wait_for_probes(&mut transition);
-        find_guests_before_fencing(&mut transition);
-        find_guests_before_starts(&mut transition, |node| cx.remotes.is_up(node) == Some(true));
-        let mut transition =
-            without_unreachable_arrivals(transition, |node| cx.remotes.host(node).is_some());
-        route_through_hosts(&mut transition, |node| Some(cx.peers.name(cx.remotes.host(node)?)));
-        circles::untie(&mut transition);
-        fence_first(&mut transition);
         let mut run = Run::new(transition, source);
         run.rules = Some((rules, cx.is_quorate()));
+        run.waived = std::mem::take(&mut self.refusals.waived);
         if let Some(last) = self.run.take_if(|_| Mistake::KeepFencingTokens.is_planted()) {
             run.fences = last.fences;
         }
@@ -67,49 +56,23 @@ impl Leader {
         let Some(run) = self.run.as_mut().filter(|run| !run.over && cx.is_ring_settled()) else {
             return Next::Stay;
         };
-        if self.timers.is_armed(&Timer::Pass) {
+        if self.timers.is_armed(&Timer::Pass) || self.timers.is_armed(&Timer::Scores) {
             return Next::Stay;
         }
-        let limits = cx.load.job_limits(&cx.peers, &cx.options);
-        let batch = cx.load.batch_limit(&cx.peers, run.batch);
-        loop {
-            let migration_limit = run.executor.transition().attribute("migration-limit");
-            let migration_limit = migration_limit.and_then(|l| l.parse().ok()).filter(|l| *l > 0);
-            run.executor.set_batch_limit(run.batch_limit(batch));
-            let mut collector = Collector {
-                limits: &limits,
-                migration_limit,
-                jobs: &mut run.jobs,
-                idle: &mut run.idle,
-                fired: Vec::new(),
-                held: 0,
-                local: &cx.name,
-                shutdown: &mut run.shutdown,
-            };
-            let progress = run.executor.pass(&mut collector);
-            let Collector { fired, held, .. } = collector;
-            for action in fired {
-                run.initiate(cx, &action);
-            }
-            match progress {
-                Progress::Active => {}
-                Progress::Pending => {
-                    if held > MANY_HELD {
-                        self.timers.arm(Timer::Pass, cx.now.elapsed + PAUSE_FOR_EACH * held);
-                    }
-                    return Next::Stay;
-                }
-                Progress::Complete | Progress::Terminated => {
-                    return self.complete(cx, progress);
-                }
-            }
+        let (progress, held) = run.fire(cx);
+        if progress != Progress::Pending {
+            return self.complete(cx, progress);
         }
+        if held > MANY_HELD {
+            self.timers.arm(Timer::Pass, cx.now.elapsed + PAUSE_FOR_EACH * held);
+        }
+        Next::Stay
     }
 
     fn complete(&mut self, cx: &mut Context, progress: Progress) -> Next {
         let Some(run) = &mut self.run else { return Next::Stay };
         run.over = true;
-        let (mut completion, reason) = run.executor.completion();
+        let (mut completion, _) = run.executor.completion();
         // A transition that did not go as planned may leave something running here; the next one
         // will have the shutdown in it again.
         if run.shutdown && completion == CompletionAction::Done {
@@ -118,35 +81,14 @@ impl Leader {
         if run.is_followed && completion == CompletionAction::Done {
             completion = CompletionAction::Restart;
         }
-        if progress == Progress::Terminated {
-            log::warn!(
-                "controller: transition {} ended with actions that could not run; \
-                 unless an action failed or was refused, check for ordering cycles with crm_verify -L --advice",
-                run.id
-            );
-        }
-        let tally = run.executor.tally();
-        let how = match progress {
-            Progress::Terminated => "Terminated",
-            _ if tally.skipped > 0 => "Stopped",
-            _ => "Complete",
-        };
-        log::info!(
-            "crmd: Transition {} (Complete={}, Pending={}, Fired=0, Skipped={}, Incomplete={}, Source={}): {how}{}",
-            run.id,
-            tally.complete,
-            tally.pending,
-            tally.skipped,
-            tally.incomplete,
-            run.source.as_deref().unwrap_or("none"),
-            reason.map(|reason| format!(" ({reason})")).unwrap_or_default()
-        );
-        if tally.pending == 0 && run.fences.is_empty() {
+        run.log_end(progress);
+        self.is_recovering &= completion != CompletionAction::Done;
+        if run.executor.tally().pending == 0 && run.fences.is_empty() {
             run.forget_steps();
         }
         match completion {
             CompletionAction::Done | CompletionAction::Wait => {
-                if matches!(self.stage, Stage::Executing) {
+                if matches!(self.stage, Stage::Executing) && self.overtaken.is_empty() {
                     self.enter(cx, Stage::Idle);
                 }
             }
@@ -166,12 +108,7 @@ impl Leader {
 
     /// An action is over. False if it was not under way.
     pub(super) fn confirm_action(&mut self, number: u32, failed: bool) -> bool {
-        let Some(run) = self.run.as_mut() else { return false };
-        if !run.executor.confirm(number, failed) {
-            return false;
-        }
-        run.release_job(number);
-        true
+        self.run.as_mut().is_some_and(|run| run.confirm(number, failed))
     }
 
     /// Aborts the current or pending transition, and requests a new one.
@@ -230,8 +167,10 @@ impl Leader {
     }
 
     /// A node did not answer for an action.
-    pub(super) fn action_lost(&mut self, cx: &mut Context, number: u32) {
-        let Some(run) = self.run.as_ref() else { return };
+    pub(super) fn action_lost(&mut self, cx: &mut Context) {
+        let overdue =
+            self.runs().find_map(|run| Some((run.deadlines.pop_due(cx.now.elapsed)?, run)));
+        let Some((number, run)) = overdue else { return };
         let Some(action) = run.action(number).cloned() else { return };
         if run.over {
             return;
@@ -241,7 +180,7 @@ impl Leader {
             action.head.operation_key
         );
         let key = run.transition_key(cx, &action);
-        self.confirm_action(number, true);
+        run.confirm(number, true);
         record_lost(cx, &action, &key);
         self.restart_transition(cx, "Action lost");
     }
@@ -253,7 +192,9 @@ impl Leader {
         let xml_id = node.to_string();
         let name = cx.peers.name(node).to_owned();
         match self.run.as_ref().and_then(|run| run.takes_down(&xml_id)) {
-            Some(Task::Fence) => {}
+            Some(Task::Fence) => {
+                self.overtaken.0.iter_mut().for_each(|run| run.fail_node(&name, &xml_id))
+            }
             Some(_) => {
                 log::info!("controller: {name} has left the cluster after a clean shutdown");
                 // Whatever else was under way there, a probe for instance, will not be heard of again.
@@ -267,6 +208,7 @@ impl Leader {
             }
             None => {
                 self.fail_actions(&name, &xml_id);
+                self.is_recovering = true;
                 // What is planned next has to know it.
                 status::write_node_state(cx, node);
                 self.await_return(cx, node);
@@ -286,7 +228,13 @@ impl Leader {
     pub fn expectation_changed(&mut self, cx: &mut Context, node: NodeId) {
         status::write_node_state(cx, node);
         let run = self.run.as_ref().filter(|run| !run.is_over());
-        if run.is_none_or(|run| run.takes_down(&node.to_string()).is_none()) {
+        let is_arriving = cx.peers.get(node).is_some_and(|peer| peer.member) || !cx.is_quorate();
+        if matches!(self.stage, Stage::Idle)
+            && (is_arriving || self.timers.is_armed(&Timer::QuorumGained))
+        {
+            // Nodes are about to join, and resources would start elsewhere and then move to them.
+            self.timers.arm(Timer::QuorumGained, cx.now.elapsed + QUORUM_GAINED);
+        } else if run.is_none_or(|run| run.takes_down(&node.to_string()).is_none()) {
             self.restart_transition(cx, "Tenure change");
         }
     }
@@ -295,19 +243,16 @@ impl Leader {
     /// stop.
     pub fn remote_lost(&mut self, cx: &mut Context, node: &str) {
         if self.run.as_ref().is_some_and(|run| run.takes_down(node).is_some()) {
-            return;
+            return self.overtaken.0.iter_mut().for_each(|run| run.fail_node(node, node));
         }
         self.fail_actions(node, node);
+        self.is_recovering = true;
         self.restart_transition(cx, "Node failure");
     }
 
     /// Actions that were to be done on a node that is gone have failed.
     fn fail_actions(&mut self, name: &str, xml_id: &str) {
-        let run = self.run.as_mut().filter(|run| !run.over);
-        let Some(run) = run else { return };
-        for number in run.executor.fail_node(name, xml_id) {
-            run.release_job(number);
-        }
+        self.runs().filter(|run| !run.over).for_each(|run| run.fail_node(name, xml_id));
     }
 
     /// A controller that is gone while its node is here is perhaps being started again: planning waits for
@@ -318,5 +263,74 @@ impl Leader {
         } else {
             self.timers.cancel(&Timer::TransitionDelay);
         }
+    }
+}
+
+impl Run {
+    /// Initiates all actions that may run. Also returns how many wait for a limit.
+    pub fn fire(&mut self, cx: &mut Context) -> (Progress, u32) {
+        let limits = cx.load.job_limits(&cx.peers, &cx.options);
+        let batch = cx.load.batch_limit(&cx.peers, self.batch);
+        loop {
+            let migration_limit = self.executor.transition().attribute("migration-limit");
+            let migration_limit = migration_limit.and_then(|l| l.parse().ok()).filter(|l| *l > 0);
+            self.executor.set_batch_limit(self.batch_limit(batch));
+            let mut collector = Collector {
+                limits: &limits,
+                migration_limit,
+                jobs: &mut self.jobs,
+                idle: &mut self.idle,
+                fired: Vec::new(),
+                held: 0,
+                local: &cx.name,
+                shutdown: &mut self.shutdown,
+            };
+            let progress = self.executor.pass(&mut collector);
+            let Collector { fired, held, .. } = collector;
+            for action in fired {
+                self.initiate(cx, &action);
+            }
+            if progress != Progress::Active {
+                return (progress, held);
+            }
+        }
+    }
+
+    fn fail_node(&mut self, name: &str, xml_id: &str) {
+        for number in self.executor.fail_node(name, xml_id) {
+            self.release_job(number);
+        }
+        for (number, host) in self.routed.clone() {
+            if host == name && self.confirm(number, true) {
+                self.executor.abort(INFINITY, CompletionAction::Restart, "Node failure");
+            }
+        }
+    }
+
+    pub fn log_end(&self, progress: Progress) {
+        let (_, reason) = self.executor.completion();
+        if progress == Progress::Terminated {
+            log::warn!(
+                "controller: transition {} ended with actions that could not run; \
+                 unless an action failed or was refused, check for ordering cycles with crm_verify -L --advice",
+                self.id
+            );
+        }
+        let tally = self.executor.tally();
+        let how = match progress {
+            Progress::Terminated => "Terminated",
+            _ if tally.skipped > 0 => "Stopped",
+            _ => "Complete",
+        };
+        log::info!(
+            "crmd: Transition {} (Complete={}, Pending={}, Fired=0, Skipped={}, Incomplete={}, Source={}): {how}{}",
+            self.id,
+            tally.complete,
+            tally.pending,
+            tally.skipped,
+            tally.incomplete,
+            self.source.as_deref().unwrap_or("none"),
+            reason.map(|reason| format!(" ({reason})")).unwrap_or_default()
+        );
     }
 }

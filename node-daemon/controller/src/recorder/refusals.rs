@@ -7,12 +7,11 @@ use std::sync::Arc;
 use cib_model::Document;
 use cluster_incident::event::Event;
 use cluster_incident::refusal::{ELEMENT, Obstacle, RefusedAction};
-use cluster_tenure::{Holder, Refusal};
+use cluster_tenure::{Holder, Refusal, terms};
 use policy_engine::transition::{ActionRef, ActionResource, Transition, TransitionKey};
 
 use crate::context::Context;
 use crate::status::{delete_all, modify_status};
-use crate::task::Task;
 
 type GatedAction = (Arc<ActionRef>, Arc<ActionResource>);
 
@@ -116,7 +115,8 @@ pub(super) fn completed(cx: &mut Context, key: &str) {
 
 pub(super) fn scheduled(cx: &mut Context, transition: &Transition) {
     let actions = transition.synapses().iter().map(|step| &step.action);
-    let gated = actions.filter(|action| Task::named(&action.head.operation).needs_claim());
+    let gated =
+        actions.filter(|action| terms::GatedAction::of(&action.head.operation, |_| None).is_some());
     let state = &mut cx.recorder.refusals;
     state.transition = transition.attribute("transition_id").and_then(|id| id.parse().ok());
     state.gated = gated.filter_map(|it| Some((it.head.clone(), it.resource.clone()?))).collect();

@@ -126,7 +126,7 @@ impl Definitions {
         self.set(cx, place, resource, started.map(|it| Definition { is_cleaned_up: true, ..it }));
     }
 
-    fn set(
+    pub fn set(
         &mut self,
         cx: &mut Context,
         place: &ExecutorPlace,

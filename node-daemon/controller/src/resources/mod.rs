@@ -1,6 +1,7 @@
 //! A node's side of a transition: `orders` passes actions to the executor, and `results` records their results in the
 //! CIB.
 
+mod abandoned;
 mod acknowledge;
 mod connection;
 mod definitions;
@@ -14,6 +15,7 @@ use cluster_mailbox::SharedDocument;
 use crate::context::Context;
 use crate::status::resource_removal;
 
+pub(crate) use abandoned::is_configured;
 pub(crate) use definitions::Definitions;
 use history::Places;
 
@@ -21,6 +23,7 @@ use history::Places;
 #[derive(Default)]
 pub(crate) struct Resources {
     places: Places,
+    abandoned: abandoned::Abandoned,
     pub definitions: Definitions,
 }
 
@@ -37,7 +40,7 @@ pub(crate) struct Confirmation {
 impl Resources {
     /// Whether any non-recurring operation is pending.
     pub fn is_busy(&self) -> bool {
-        self.places.is_busy()
+        self.places.is_busy() || !self.abandoned.pending.is_empty()
     }
 
     /// Whether resources may be running on this node, not counting remote connections and fence devices.

@@ -20,6 +20,9 @@ impl Resources {
         place: &ExecutorPlace,
         event: ExecutorEvent,
     ) {
+        if self.take_unrecorded(cx, place, &event) {
+            return;
+        }
         match event {
             ExecutorEvent::Accepted(accepted) => {
                 let Acceptance { resource, agent, entry, is_recorded } = &accepted;

@@ -1,10 +1,14 @@
 //! The start gate where the history in the CIB is wrong, and what the cluster does after a refusal.
 
+use std::time::Duration;
+
 use cib_model::DateTime;
 use cluster_health::{Facts, Probe, assess};
 use cluster_incident::analysis::explain;
 use node_daemon::subsystem::tenure::TenureRequest;
-use node_daemon::subsystem::{CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope};
+use node_daemon::subsystem::{
+    CibOperation, CibRequest, CibUpdate, ControllerRequest, NodeId, Room, Scope,
+};
 
 use crate::agents::FenceMode;
 use crate::scene::{Bed, Scene, each_seed};
@@ -182,5 +186,142 @@ fn ordinary_operation_is_never_refused() {
         scene.finish();
         assert_eq!(scene.world.refused, []);
         assert_eq!(holders(&scene, id(2)), [name(scene.place("d"))]);
+    });
+}
+
+fn start(scene: &mut Scene, nodes: &[u32]) {
+    nodes.iter().for_each(|node| scene.world.fault(Fault::Start(id(*node))));
+    scene.run(30.0);
+}
+
+#[test]
+fn a_confirmation_before_quorum_counts() {
+    each_seed(|seed| {
+        let mut scene = Bed::three().dark(seed);
+        scene.reality().fencing = FenceMode::Fails;
+        start(&mut scene, &[1]);
+        assert!(scene.confirm_by_hand(id(3)).ok);
+        start(&mut scene, &[2]);
+        scene.finish();
+        assert_eq!(scene.places("d"), [id(2)]);
+        assert_eq!(scene.reality().orders, []);
+    });
+}
+
+#[test]
+fn a_clean_shutdown_before_quorum_counts() {
+    each_seed(|seed| {
+        let mut scene = Bed::of(5).dark(seed);
+        start(&mut scene, &[1, 5]);
+        shut_down(&mut scene, id(5));
+        [2, 3].into_iter().for_each(|node| scene.world.fault(Fault::Start(id(node))));
+        scene.run(3.0);
+        start(&mut scene, &[4]);
+        scene.finish();
+        assert_eq!((scene.places("d"), scene.fenced()), (vec![id(2)], vec![]));
+    });
+}
+
+#[test]
+fn a_probe_without_its_agent_releases_nothing() {
+    each_seed(|seed| {
+        let mut scene = Bed::three().settled(seed);
+        scene.set_option("maintenance-mode", "true");
+        scene.settle();
+        scene.reality().broken.insert((id(2), "d".to_owned(), "monitor".to_owned()), 5);
+        scene.world.fault(Fault::CleanUp(id(2), "d".to_owned()));
+        scene.world.fault(Fault::Admin(id(1), Command::Move("d".to_owned(), id(1))));
+        scene.settle();
+        scene.set_option("maintenance-mode", "false");
+        scene.run(20.0);
+        assert!(was_refused(&scene));
+        assert_eq!(scene.places("d"), [id(2)]);
+        scene.reality().broken.clear();
+        scene.finish();
+        assert_eq!((scene.places("d"), scene.fenced()), (vec![id(1)], vec![]));
+    });
+}
+
+#[test]
+fn purging_a_configured_node_releases_nothing() {
+    each_seed(|seed| {
+        let mut scene = left_running(seed);
+        let purge = ControllerRequest::ForgetNode { id: Some(id(2)), name: None };
+        scene.world.deliver(id(1), Room::Controller, purge.into());
+        scene.settle();
+        assert_eq!(holders(&scene, id(1)), [name(id(2))]);
+    });
+}
+
+#[test]
+fn the_fencing_of_a_holder_obeys_the_cluster_options() {
+    each_seed(|seed| {
+        let mut scene = left_running(seed);
+        scene.set_option("stonith-action", "off");
+        scene.set_option("maintenance-mode", "false");
+        scene.run(30.0);
+        scene.finish();
+        assert_eq!((scene.fenced(), scene.world.nodes.len()), (vec![name(id(2))], 2));
+
+        let mut scene = left_running(seed);
+        scene.reality().fencing = FenceMode::Fails;
+        scene.set_option("stonith-max-attempts", "2");
+        scene.set_option("maintenance-mode", "false");
+        scene.run(90.0);
+        assert_eq!(scene.fencing_history(id(2)).len(), 2);
+    });
+}
+
+#[test]
+fn the_claim_of_a_deleted_resource_ends_once_it_has_stopped() {
+    each_seed(|seed| {
+        for stops_first in [true, false] {
+            let mut scene = Bed::three().settled(seed);
+            scene.set_option("maintenance-mode", "true");
+            scene.settle();
+            if stops_first {
+                scene.reality().dies(id(2), "d");
+            }
+            scene.delete("//rsc_location[@rsc='d']");
+            scene.delete("//primitive[@id='d']");
+            scene.world.fault(Fault::Admin(id(1), Command::RefreshAll));
+            scene.settle();
+            scene.set_option("maintenance-mode", "false");
+            scene.settle();
+            assert_eq!(
+                (holders(&scene, id(1)).is_empty(), scene.did("d", "stop")),
+                (stops_first, vec![])
+            );
+            scene.reality().dies(id(2), "d");
+            shut_down(&mut scene, id(2));
+            assert!(holders(&scene, id(1)).is_empty());
+        }
+    });
+}
+
+#[test]
+fn a_stop_on_a_remote_node_counts_although_a_node_joins_meanwhile() {
+    each_seed(|seed| {
+        let mut scene = Bed::three().remotes(1).service("r", id(101)).settled(seed);
+        shut_down(&mut scene, id(3));
+        scene.settle();
+        scene.reality().slow.insert(("r".to_owned(), "stop".to_owned()), Duration::from_secs(8));
+        scene.world.fault(Fault::Admin(id(1), Command::Move("r".to_owned(), id(1))));
+        scene.run(1.0);
+        start(&mut scene, &[3]);
+        scene.finish();
+        assert_eq!((scene.places("r"), &scene.world.refused), (vec![id(1)], &vec![]));
+    });
+}
+
+#[test]
+fn an_unpromoted_instance_restarts_without_quorum_under_demote() {
+    each_seed(|seed| {
+        let mut scene = Bed::three().option("no-quorum-policy", "demote").settled(seed);
+        [3, 2].into_iter().for_each(|node| shut_down(&mut scene, id(node)));
+        scene.settle();
+        scene.reality().dies(id(1), "s");
+        scene.run(20.0);
+        assert_eq!((scene.places("s"), scene.promoted()), (vec![id(1)], vec![]));
     });
 }

@@ -18,6 +18,7 @@ mod maintenance;
 mod migration;
 mod on_fail;
 pub mod outdated;
+mod overtaking;
 mod partition;
 mod prediction;
 mod redefinition;

@@ -8,7 +8,7 @@ use cib_model::{Document, Element};
 use cluster_mailbox::mutation::Mistake;
 use policy_engine::transition::{ActionKind, ActionRef, GraphAction, Synapse, Transition};
 
-use super::run::{base, is_probe, task};
+use crate::leader::run::{base, is_probe, task};
 use crate::task::Task;
 
 /// A node whose executor crashed does not know what it runs, and neither does the plan. So
@@ -105,7 +105,7 @@ fn let_wait(
 }
 
 /// A plan has its fencing last. Under a limit of steps it would wait for every stop, and all starts wait for it.
-pub(super) fn fence_first(transition: &mut Transition) {
+pub(in crate::leader) fn fence_first(transition: &mut Transition) {
     let steps = transition.synapses_mut();
     steps.sort_by_key(|step| {
         step.action.head.kind != ActionKind::Cluster || task(&step.action) != Task::Fence

@@ -7,8 +7,7 @@ use petgraph::algo::kosaraju_scc;
 use petgraph::graph::DiGraph;
 use policy_engine::transition::{ActionRef, GraphAction, Synapse, Transition};
 
-use super::routes::route_through_next_host;
-use super::run::{connection, node, task};
+use crate::leader::run::{connection, node, task};
 use crate::task::Task;
 
 /// Lets the stops in such circles go first, which starts nothing twice.
@@ -28,7 +27,6 @@ pub(super) fn untie(transition: &mut Transition) {
             }
         }
     }
-    remotes.iter().for_each(|remote| route_through_next_host(transition, remote));
     for circle in circles(transition) {
         let heads = transition.synapses().iter().map(|step| &step.action.head);
         let keys = heads.filter(|head| circle.contains(&head.id)).map(|head| &*head.operation_key);

@@ -8,8 +8,9 @@ use cluster_mailbox::{AgentName, Extension, Room};
 use policy_engine::transition::{GraphAction, Transition};
 
 use super::precautions::with_followers;
-use super::run::{base, node, task};
 use crate::context::Context;
+use crate::leader::run::{base, node, task};
+use crate::resources::is_configured;
 use crate::task::Task;
 
 /// The recorded agents of the resources that may be active, by node and resource.
@@ -88,17 +89,10 @@ pub(super) fn without_unprobed_starts(
 
 /// After a restart of its executor, a node lists the resources that it had started, without operations. The scheduler
 /// probes only those that are still configured.
-pub(super) fn probe_deleted(cx: &mut Context, cib: &Document) {
+pub(in crate::leader) fn probe_deleted(cx: &mut Context, cib: &Document) {
     let section = cib.root().child("configuration").and_then(|it| it.child("resources"));
-    let mut configured: Option<BTreeSet<&str>> = None;
     for (node, id, _) in histories(cib).filter(|(.., it)| it.children().next().is_none()) {
-        let configured = configured.get_or_insert_with(|| {
-            section.into_iter().flat_map(Element::descendants).filter_map(Element::xml_id).collect()
-        });
-        let mut bundles = section.into_iter().flat_map(|it| it.children_named("bundle"));
-        let is_configured = configured.contains(id.split(':').next().unwrap_or(id))
-            || bundles.any(|bundle| bundle.xml_id().is_some_and(|name| id.starts_with(name)));
-        if let Some(node) = cx.peers.by_name(node).filter(|_| !is_configured) {
+        if let Some(node) = cx.peers.by_name(node).filter(|_| !is_configured(section, id)) {
             cx.out.node(node, Room::Controller, Extension::ProbeDeleted(id.to_owned()));
         }
     }

@@ -1,0 +1,67 @@
+//! Every change that the DC makes to the scheduler's transition. The scheduler itself must give Pacemaker's result.
+
+mod busy;
+mod circles;
+pub(super) mod precautions;
+pub(super) mod redefined;
+
+use std::collections::BTreeSet;
+
+use cib_model::Document;
+use policy_engine::transition::Transition;
+
+use super::run::task;
+use super::stale_history;
+use crate::context::Context;
+use crate::task::Task;
+
+/// What the passes need to know of the scheduler's input.
+#[derive(Debug, Default)]
+pub(super) struct InputFacts {
+    migration_targets: Vec<String>,
+    has_interrupted_migration: bool,
+    active_agents: redefined::ActiveAgents,
+    /// `None` unless an earlier transition has actions in flight.
+    busy: Option<busy::Related>,
+}
+
+impl InputFacts {
+    pub fn read(cib: &Document, busy: Option<BTreeSet<&str>>) -> InputFacts {
+        InputFacts {
+            migration_targets: precautions::migration_targets(cib),
+            has_interrupted_migration: stale_history::has_interrupted_migration(cib),
+            active_agents: redefined::active_agents(cib),
+            busy: busy.map(|busy| busy::Related::to(cib, &busy)),
+        }
+    }
+}
+
+/// Returns the transition to execute, and whether another must follow even if it succeeds.
+pub(super) fn apply(
+    cx: &Context,
+    mut transition: Transition,
+    input: &InputFacts,
+) -> (Transition, bool) {
+    let mut actions = transition.synapses().iter().map(|step| &step.action);
+    let mut is_followed = input.has_interrupted_migration
+        && actions.any(|action| action.resource.is_some() && task(action) == Task::Stop);
+    redefined::stop_with_recorded_agents(&mut transition, &input.active_agents);
+    if let Some(first) = redefined::without_unprobed_starts(&transition, &input.active_agents) {
+        (transition, is_followed) = (first, true);
+    }
+    transition = precautions::without_shutdown_of(transition, &input.migration_targets);
+    precautions::wait_for_probes(&mut transition);
+    precautions::find_guests_before_fencing(&mut transition);
+    precautions::find_guests_before_starts(&mut transition, |node| {
+        cx.remotes.is_up(node) == Some(true)
+    });
+    transition = precautions::without_unreachable_arrivals(transition, |node| {
+        cx.remotes.host(node).is_some()
+    });
+    circles::untie(&mut transition);
+    if let Some(busy) = &input.busy {
+        transition = busy.omit_from(transition);
+    }
+    precautions::fence_first(&mut transition);
+    (transition, is_followed)
+}
