@@ -46,6 +46,7 @@ pub fn compare(scenario: &Scenario, binary: &Path, mut replays: usize) -> Compar
     let mut result = Comparison::default();
     // A monitor keeps its variables, so an explained difference in them comes again with each step.
     let mut lasting = BTreeSet::new();
+    let mut calls = Vec::new();
     for (index, step) in scenario.steps.iter().enumerate() {
         let history = Scenario { steps: scenario.steps[..=index].to_vec(), ..scenario.clone() };
         let (mut begun, logged) = (SystemTime::now(), log_lines(&players[0]));
@@ -55,6 +56,14 @@ pub fn compare(scenario: &Scenario, binary: &Path, mut replays: usize) -> Compar
         let mut context: Vec<String> =
             history.to_string().lines().map(|line| format!("history {line}")).collect();
         context.push(format!("step {step}"));
+        calls.extend(
+            seen[0]
+                .facts
+                .iter()
+                .filter(|fact| fact.starts_with("calls "))
+                .map(|fact| format!("ever {fact}")),
+        );
+        context.extend(calls.iter().cloned());
         context.extend(seen[0].facts.iter().map(|fact| format!("seen {fact}")));
         context
             .extend((&log_lines(&players[0]) - &logged).iter().map(|line| format!("log {line}")));
