@@ -374,7 +374,7 @@ pub fn run_as_standby(arguments: &[OsString]) -> u8 {
         ),
         (Some("delete"), Some(lifetime)) => call(lifetime, &["-D"]),
         (Some("delete"), None) => call("forever", &["-D"]).max(call("reboot", &["-D"])),
-        (_, Some(lifetime)) => call(lifetime, &["-G", "-d", "off"]),
+        (_, Some(lifetime)) => call(lifetime, &["-G"]),
         (_, None) => {
             let is_set = Source::open("crm_standby").and_then(|mut source| {
                 let found = node_id(&mut source, &node)?;
