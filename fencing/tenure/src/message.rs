@@ -16,6 +16,14 @@ pub struct Message {
     pub(crate) content: Content,
 }
 
+impl Message {
+    /// Whether all members must have it before it is delivered. The others grant nothing, so total order suffices.
+    #[doc(hidden)]
+    pub fn needs_safe_delivery(&self) -> bool {
+        matches!(self.content, Content::Change(_))
+    }
+}
+
 /// A message counts only in the view in which it was sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct ViewId {

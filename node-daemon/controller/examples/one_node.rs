@@ -57,7 +57,7 @@ fn serve(gate: &mut StartGate, node: NodeId, mail: &mut VecDeque<Envelope>) -> R
     while let Some(output) = gate.poll_output() {
         match output {
             GateOutput::Deliver(envelope) => mail.push_back(*envelope),
-            GateOutput::Broadcast(bytes) => gate.receive(node, &bytes),
+            GateOutput::Broadcast { bytes, .. } => gate.receive(node, &bytes),
             GateOutput::Store(claims) => {
                 println!("the gate stores {} bytes of claims", claims.len())
             }

@@ -19,9 +19,14 @@ use crate::{
 pub enum GateOutput {
     /// Deliver this like any other envelope.
     Deliver(Box<Envelope>),
-    /// Pass this to [`StartGate::receive`] on all members, including this one, in one total order. Deliver it only when
-    /// all members have it, or after [`StartGate::suspend`].
-    Broadcast(Vec<u8>),
+    /// Pass a message to [`StartGate::receive`] on all members, including this one, in one total order.
+    #[non_exhaustive]
+    Broadcast {
+        /// The message.
+        bytes: Vec<u8>,
+        /// Whether to deliver it only when all members have it, or after [`StartGate::suspend`].
+        is_safe: bool,
+    },
     /// Save this for [`StartGate::new`]. It must survive a restart of the process, and should not survive a reboot.
     Store(Vec<u8>),
     /// The node must stop, for this reason.
@@ -300,9 +305,11 @@ impl StartGate {
                 Output::Store(claims) => {
                     self.outputs.push_back(encode(&claims).map_or_else(failed, GateOutput::Store))
                 }
-                Output::Send(message) => self
-                    .outputs
-                    .push_back(encode(&message).map_or_else(failed, GateOutput::Broadcast)),
+                Output::Send(message) => {
+                    self.outputs.push_back(encode(&message).map_or_else(failed, |bytes| {
+                        GateOutput::Broadcast { bytes, is_safe: message.needs_safe_delivery() }
+                    }))
+                }
                 Output::Granted(id) => self.decided(id, None),
                 Output::Refused(id, refusal) => self.decided(id, Some(refusal)),
                 _ => {}

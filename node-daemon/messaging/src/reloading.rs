@@ -35,7 +35,10 @@ impl Messaging {
         while let Some(output) = host.protocol.poll_output() {
             match output {
                 Output::Send(message) => match encode(&message) {
-                    Ok(bytes) => self.tenures.outbox.push_back([&[MARK], &*bytes].concat().into()),
+                    Ok(bytes) => self
+                        .tenures
+                        .outbox
+                        .push_back((cpg::Guarantee::Safe, [&[MARK], &*bytes].concat().into())),
                     Err(error) => log::error!("failed to send a reload message: {error}"),
                 },
                 Output::SendLegacy => self.order_reload(),

@@ -68,8 +68,8 @@ impl Messaging {
                 }
             }
         }
-        while let Some(bytes) = self.tenures.outbox.front() {
-            match node.multicast(tenures, Guarantee::Safe, bytes.clone(), time) {
+        while let Some((guarantee, bytes)) = self.tenures.outbox.front() {
+            match node.multicast(tenures, *guarantee, bytes.clone(), time) {
                 Ok(()) => drop(self.tenures.outbox.pop_front()),
                 Err(_) => return,
             }

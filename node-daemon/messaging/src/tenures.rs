@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster_mailbox::tenure::Listing;
 use cluster_mailbox::{GateOutput, NodeId, Now, Parcel, Room, StartGate, Target};
+use cpg::Guarantee;
 use cpg::protocol::{Configuration, ConfigurationKind};
 
 use super::{Messaging, split};
@@ -21,7 +22,9 @@ pub(super) struct Tenures {
     store: Option<Store>,
     store_ring_time: Option<Box<dyn FnMut(Duration) + Send>>,
     /// Pieces of the gate's messages that wait for the ring.
-    pub outbox: VecDeque<Bytes>,
+    pub outbox: VecDeque<(Guarantee, Bytes)>,
+    /// The first message of a view. It waits until the group is complete, because each further member makes it obsolete.
+    greeting: Option<Vec<u8>>,
     /// The sequence number and members of the ring; `None` between two rings.
     ring: Option<(u64, Vec<NodeId>)>,
     /// Nodes join the group before they vote, so it is complete once quorum is known.
@@ -36,9 +39,14 @@ impl Tenures {
             store: None,
             store_ring_time: None,
             outbox: VecDeque::new(),
+            greeting: None,
             ring: None,
             group: Vec::new(),
         }
+    }
+
+    fn send(&mut self, guarantee: Guarantee, bytes: Vec<u8>) {
+        self.outbox.extend(split(bytes).into_iter().map(|piece| (guarantee, piece)));
     }
 
     pub fn is_waiting(&self) -> bool {
@@ -121,11 +129,19 @@ impl Messaging {
                     Target::Here(_) => self.parcels.push_back(Parcel::Open(*envelope)),
                     _ => self.send(&envelope),
                 },
-                GateOutput::Broadcast(bytes) => self.tenures.outbox.extend(split(bytes)),
+                GateOutput::Broadcast { bytes, is_safe: true, .. } => {
+                    self.tenures.send(Guarantee::Safe, bytes)
+                }
+                GateOutput::Broadcast { bytes, .. } => self.tenures.greeting = Some(bytes),
                 GateOutput::Store(claims) => self.store_claims(&claims),
                 GateOutput::Failed(reason) => self.failed = Some(reason),
                 _ => {}
             }
+        }
+        let Tenures { ring, group, greeting, .. } = &mut self.tenures;
+        let is_complete = ring.as_ref().is_some_and(|(_, members)| members.len() == group.len());
+        if let Some(bytes) = greeting.take_if(|_| is_complete || !self.votes.is_synchronising()) {
+            self.tenures.send(Guarantee::Agreed, bytes);
         }
     }
 

@@ -8,6 +8,8 @@ use std::sync::mpsc::{Sender, channel};
 use std::time::{Duration, UNIX_EPOCH};
 
 const NAME: &str = "last-ring";
+/// The process locks its memory, so a stack is resident as a whole.
+const STACK: usize = 128 << 10;
 
 /// Returns the stored time since 1970, and a function that stores another in the background. Call it before anything
 /// else writes to `directory`. If the time is unknown, `now` is the safe answer.
@@ -26,12 +28,14 @@ fn start(directory: &Path, now: Duration) -> io::Result<(Duration, Sender<Durati
     };
     let file = OpenOptions::new().append(true).create(true).open(path)?;
     let (sender, times) = channel();
-    std::thread::Builder::new().name("ring-time".to_owned()).spawn(move || {
-        for time in &times {
-            store(&file, times.try_iter().last().unwrap_or(time))
-                .unwrap_or_else(|error| log_failure(&error));
-        }
-    })?;
+    std::thread::Builder::new().name("ring-time".to_owned()).stack_size(STACK).spawn(
+        move || {
+            for time in &times {
+                store(&file, times.try_iter().last().unwrap_or(time))
+                    .unwrap_or_else(|error| log_failure(&error));
+            }
+        },
+    )?;
     Ok((stored, sender))
 }
 

@@ -182,7 +182,9 @@ impl Replica {
     /// Allows this node to start resources, by opening its [tenure](crate::State). Has no effect if the tenure is
     /// already open.
     pub fn open(&mut self) {
-        self.submit(Change::Open);
+        if !(self.is_idle() && self.is_current) {
+            self.submit(Change::Open);
+        }
     }
 
     /// Announces that this node will start no more resources (closes its [tenure](crate::State)). Resources that it

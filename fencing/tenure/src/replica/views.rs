@@ -119,6 +119,9 @@ impl Replica {
 
     /// Changes the list of configured nodes.
     pub fn set_nodes(&mut self, nodes: &[NodeId]) {
+        if self.nodes == nodes {
+            return;
+        }
         // A current replica has seen every grant, and none went to a node without an entry.
         for node in nodes.iter().filter(|node| self.is_current && !self.nodes.contains(node)) {
             let closed = Entry { state: State::Closed, ..Entry::default() };
@@ -178,8 +181,8 @@ impl Replica {
     /// A node whose tenure had ended may have begun another, unseen.
     fn forget(&mut self, except: &[NodeId]) {
         for (holder, entry) in &mut self.table.entries {
-            if matches!(holder, Holder::Node(node) if !except.contains(node))
-                && entry.state.has_ended()
+            if entry.state.has_ended()
+                && matches!(holder, Holder::Node(node) if except.binary_search(node).is_err())
             {
                 entry.state = State::Unknown;
             }

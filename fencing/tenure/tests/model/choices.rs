@@ -126,7 +126,9 @@ impl Choices<'_> {
         };
         for tail in (0..1 << unsafe_messages.len()).filter(is_fifo) {
             self.add(Action::Leave { node, is_safe_first: true, tail }, &[]);
-            if state.processed < view.safe {
+            let is_early = tail & 1 == 1
+                && !self.replicas.messages.get(unsafe_messages[0].1).needs_safe_delivery();
+            if state.processed < view.safe || is_early {
                 self.add(Action::Leave { node, is_safe_first: false, tail }, &[]);
             }
         }

@@ -15,7 +15,7 @@ pub enum Action {
     /// These nodes form a view. The others do not notice yet.
     Form(u8),
     /// The node leaves a view with unprocessed messages. It gets the safe ones before or after the suspension, and
-    /// then those of the others whose bits are set in `tail`.
+    /// then those of the others whose bits are set in `tail`. Those that need no safe delivery may precede it too.
     Leave {
         node: Site,
         is_safe_first: bool,
@@ -243,18 +243,22 @@ impl Run<'_> {
     }
 
     fn leave(&mut self, node: Site, is_safe_first: bool, tail: u16) {
-        if is_safe_first {
-            self.process_safe(node);
+        if !is_safe_first {
+            self.call(node, Call::Suspend);
         }
-        self.call(node, Call::Suspend);
         self.process_safe(node);
         let view = self.view(node).unwrap();
         let unsafe_messages = view.log[view.safe.into()..].to_vec();
         for (index, (from, message)) in unsafe_messages.into_iter().enumerate() {
-            if u32::from(tail) >> index & 1 == 1 {
+            let is_delivered = u32::from(tail) >> index & 1 == 1;
+            if !is_delivered || self.replicas.messages.get(message).needs_safe_delivery() {
+                self.call(node, Call::Suspend);
+            }
+            if is_delivered {
                 self.call(node, Call::Receive { from, message });
             }
         }
+        self.call(node, Call::Suspend);
         let node = self.node(node);
         (node.view, node.processed, node.is_lagging) = (None, 0, false);
     }
