@@ -39,7 +39,7 @@ impl Log for Chronicle {
             println!("{:12.6} node{node} {}", now.as_secs_f64(), record.args());
         }
         // No simulated configuration has orderings that form a circle.
-        assert!(!record.target().ends_with("leader::circles"), "a circle: {}", record.args());
+        assert!(!record.target().ends_with("passes::circles"), "a circle: {}", record.args());
     }
 
     fn flush(&self) {}

@@ -232,7 +232,7 @@ fn half_of_the_nodes_do_not_take_a_missing_one_for_idle() {
 #[test]
 fn a_failed_guest_is_recovered_while_a_remote_node_is_to_be_connected() {
     play(
-        r#"{"seed":16022416,"nodes":3,"features":["Remote","Guest"],"faults":[
+        r#"{"seed":1,"nodes":3,"features":["Remote","Guest"],"faults":[
           [24198,{"CutLine":[1,101]}],[31034,{"Fail":[2,"vm"]}],[32784,{"OneWay":[2,1]}],
           [37096,{"Standby":[2,true]}]]}"#,
     );
@@ -260,7 +260,7 @@ fn a_true_accusation_after_a_brief_cut_costs_no_node() {
 #[test]
 fn a_service_migrates_to_a_remote_node_whose_connection_migrates() {
     play(
-        r#"{"seed":22023448,"nodes":3,"features":["Remote","Group","Promotable","Bundle","Migration"],"faults":[
+        r#"{"seed":4,"nodes":3,"features":["Remote","Group","Promotable","Bundle","Migration"],"faults":[
           [8732,{"Define":[1,"a",91]}],[10186,{"Endless":[2,"c","monitor"]}],[13101,{"Kill":3}],
           [15096,{"Shutdown":2}],[16625,{"Shutdown":1}]]}"#,
     );

@@ -20,7 +20,7 @@ use crate::task::Task;
 pub(super) struct InputFacts {
     migration_targets: Vec<String>,
     has_interrupted_migration: bool,
-    active_agents: redefined::ActiveAgents,
+    active: redefined::Active,
     /// `None` unless an earlier transition has actions in flight.
     busy: Option<busy::Related>,
 }
@@ -30,7 +30,7 @@ impl InputFacts {
         InputFacts {
             migration_targets: precautions::migration_targets(cib),
             has_interrupted_migration: stale_history::has_interrupted_migration(cib),
-            active_agents: redefined::active_agents(cib),
+            active: redefined::active(cib),
             busy: busy.map(|busy| busy::Related::to(cib, &busy)),
         }
     }
@@ -45,16 +45,12 @@ pub(super) fn apply(
     let mut actions = transition.synapses().iter().map(|step| &step.action);
     let mut is_followed = input.has_interrupted_migration
         && actions.any(|action| action.resource.is_some() && task(action) == Task::Stop);
-    redefined::stop_with_recorded_agents(&mut transition, &input.active_agents);
-    if let Some(first) = redefined::without_unprobed_starts(&transition, &input.active_agents) {
+    if let Some(first) = redefined::without_unprobed_starts(&transition, &input.active) {
         (transition, is_followed) = (first, true);
     }
     transition = precautions::without_shutdown_of(transition, &input.migration_targets);
     precautions::wait_for_probes(&mut transition);
     precautions::find_guests_before_fencing(&mut transition);
-    precautions::find_guests_before_starts(&mut transition, |node| {
-        cx.remotes.is_up(node) == Some(true)
-    });
     transition = precautions::without_unreachable_arrivals(transition, |node| {
         cx.remotes.host(node).is_some()
     });

@@ -70,18 +70,6 @@ pub(super) fn find_guests_before_fencing(transition: &mut Transition) {
     }
 }
 
-/// After `crm_resource --refresh` the plan takes a guest node for stopped until its machine is found, and looks for
-/// nothing on it. If it is up, nothing is started or promoted before that.
-pub(super) fn find_guests_before_starts(transition: &mut Transition, is_up: impl Fn(&str) -> bool) {
-    let begins = |step: &Synapse| {
-        step.action.head.kind == ActionKind::Resource
-            && matches!(task(&step.action), Task::Start | Task::Promote)
-    };
-    let_wait(transition, begins, |action| {
-        is_probe(action) && action.attributes.get("CRM_meta_remote_node").is_some_and(&is_up)
-    });
-}
-
 /// Has some steps wait for some actions, except for those that wait for one of these steps.
 fn let_wait(
     transition: &mut Transition,

@@ -1,10 +1,9 @@
 //! The DC's handling of resources whose agent has changed, or that were deleted before their probe.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeSet;
 
 use cib_model::{Document, Element};
-use cluster_mailbox::{AgentName, Extension, Room};
+use cluster_mailbox::{Extension, Room};
 use policy_engine::transition::{GraphAction, Transition};
 
 use super::precautions::with_followers;
@@ -13,8 +12,8 @@ use crate::leader::run::{base, node, task};
 use crate::resources::is_configured;
 use crate::task::Task;
 
-/// The recorded agents of the resources that may be active, by node and resource.
-pub(super) type ActiveAgents = BTreeMap<(String, String), AgentName>;
+/// The node and id of each resource that may be active.
+pub(super) type Active = BTreeSet<(String, String)>;
 
 /// Each `lrm_resource`, with the name of its node and its id.
 fn histories(cib: &Document) -> impl Iterator<Item = (&str, &str, Element<'_>)> {
@@ -26,7 +25,7 @@ fn histories(cib: &Document) -> impl Iterator<Item = (&str, &str, Element<'_>)> 
     })
 }
 
-pub(super) fn active_agents(cib: &Document) -> ActiveAgents {
+pub(super) fn active(cib: &Document) -> Active {
     let active = histories(cib).filter_map(|(node, resource, history)| {
         let once = history.children().filter(|entry| entry.attribute("interval") == Some("0"));
         // A pending operation has the call id -1.
@@ -34,13 +33,8 @@ pub(super) fn active_agents(cib: &Document) -> ActiveAgents {
             entry.attribute("call-id").and_then(|id| id.parse().ok()).unwrap_or(u32::MAX)
         })?;
         let result = (last.attribute("operation")?, last.attribute("rc-code")?);
-        if matches!(result, ("stop", "0") | ("monitor", "5" | "7")) {
-            return None;
-        }
-        let text = |name| history.attribute(name).map(str::to_owned);
-        let agent =
-            AgentName { class: text("class")?, provider: text("provider"), kind: text("type")? };
-        Some(((node.to_owned(), resource.to_owned()), agent))
+        let is_stopped = matches!(result, ("stop", "0") | ("monitor", "5" | "7"));
+        (!is_stopped).then(|| (node.to_owned(), resource.to_owned()))
     });
     active.collect()
 }
@@ -49,24 +43,11 @@ fn subject(action: &GraphAction) -> Option<(String, String)> {
     Some((node(&action.head)?.to_owned(), action.resource.as_ref()?.id.clone()))
 }
 
-/// For resources that a node of an older release has started: it has saved no definition.
-pub(super) fn stop_with_recorded_agents(transition: &mut Transition, active: &ActiveAgents) {
-    for action in transition.synapses_mut().iter_mut().map(|step| &mut step.action) {
-        if task(action) == Task::Stop
-            && let Some(agent) = subject(action).and_then(|key| active.get(&key)).cloned()
-            && let Some(resource) = action.resource.as_mut().map(Arc::make_mut)
-        {
-            (resource.class, resource.provider, resource.agent) =
-                (agent.class, agent.provider, agent.kind);
-        }
-    }
-}
-
 /// The scheduler deletes the former agent's history and starts the new agent without a probe. Returns the transition
 /// without such starts, if it has any; the next transition has them after the probes.
 pub(super) fn without_unprobed_starts(
     transition: &Transition,
-    active: &ActiveAgents,
+    active: &Active,
 ) -> Option<Transition> {
     let actions = |wanted| {
         let all = transition.synapses().iter().map(|step| &step.action);
@@ -76,7 +57,7 @@ pub(super) fn without_unprobed_starts(
     let stopped: BTreeSet<_> = actions(Task::Stop).filter_map(subject).collect();
     // A node keeps the history of a clone instance that stays active, so the others must not wait for that.
     let takes_effect = |delete: &&GraphAction| {
-        subject(delete).is_some_and(|key| !active.contains_key(&key) || stopped.contains(&key))
+        subject(delete).is_some_and(|key| !active.contains(&key) || stopped.contains(&key))
     };
     let deleted: BTreeSet<_> = actions(Task::Delete).filter(takes_effect).map(base).collect();
     let omitted = with_followers(transition, |step| {
