@@ -54,7 +54,8 @@ pub(crate) struct Context {
     pub utc_offset: i32,
     pub options: Options,
     pub membership: Option<Membership>,
-    pub ever_quorate: bool,
+    /// When this controller first had quorum.
+    pub first_quorum: Option<Duration>,
     pub peers: Peers,
     pub tenures: Tenures,
     pub remotes: Remotes,
@@ -100,7 +101,7 @@ impl Context {
             utc_offset: 0,
             options: Options::default(),
             membership: None,
-            ever_quorate: false,
+            first_quorum: None,
             peers,
             tenures: Tenures::default(),
             remotes: Remotes::default(),

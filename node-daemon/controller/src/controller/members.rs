@@ -33,8 +33,8 @@ impl Controller {
         self.accept_offer();
         if self.cx.is_ring_settled() {
             if self.cx.is_quorate() {
-                self.cx.ever_quorate = true;
-            } else if self.cx.ever_quorate && self.panics_without_quorum {
+                self.cx.first_quorum.get_or_insert(self.cx.now.elapsed);
+            } else if self.cx.first_quorum.is_some() && self.panics_without_quorum {
                 log::error!(
                     "controller: quorum lost with no-quorum-policy=fence and a watchdog; self-fencing this node"
                 );

@@ -93,8 +93,6 @@ pub(crate) struct Leader {
     /// A node was lost, and every transition since was aborted.
     is_recovering: bool,
     scores: promotion::ScoreCheck,
-    /// Until then, nodes that were never seen may still be starting, and are not fenced.
-    startup_ends: Duration,
     /// The rules for claims, with the `admin_epoch` and `epoch` of the configuration that they come from.
     rules: Option<([i64; 2], Arc<StartRules>)>,
     refusals: Refusals,
@@ -134,7 +132,7 @@ impl Leader {
             overtaken,
             is_recovering,
             scores: promotion::ScoreCheck::default(),
-            startup_ends: Duration::ZERO,
+
             rules: None,
             refusals: Refusals::default(),
             cleanups: BTreeSet::new(),

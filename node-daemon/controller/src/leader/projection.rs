@@ -15,7 +15,7 @@ pub(super) fn apply(cx: &mut Context, cib: &mut Document) {
     let (root, quorate) = (cib.root_id(), cx.is_quorate());
     cib.set_attribute(root, "dc-uuid", &cx.me.to_string());
     cib.set_attribute(root, "have-quorum", if quorate { "1" } else { "0" });
-    if cx.ever_quorate && !quorate {
+    if cx.first_quorum.is_some() && !quorate {
         cib.set_attribute(root, "no-quorum-panic", "1");
     }
     let Some(status) = cib.root().child("status").map(Element::id) else { return };

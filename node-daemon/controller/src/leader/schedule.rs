@@ -178,13 +178,16 @@ impl Leader {
             }
             _ => return log::debug!("controller: discarding an outdated transition"),
         };
-        let start_is_over = self.startup_ends.max(cx.began + cx.options.dc_deadtime);
+        let start_is_over = cx
+            .first_quorum
+            .map_or(Duration::ZERO, |at| at + QUORUM_GAINED)
+            .max(cx.began + cx.options.dc_deadtime);
         let unseen = projection::unseen_nodes(cx);
         match answer.transition.map(SharedTransition::into_transition) {
             // A node that is told to leave while it is alone leads at once, and may gain quorum before it is out.
             Ok(plan) if cx.now.elapsed < start_is_over && fences_any(&plan, &unseen) => {
                 log::info!(
-                    "controller: {} not seen since the cluster started; delaying startup fencing until dc-deadtime expires",
+                    "controller: {} not seen since the cluster started; delaying startup fencing until dc-deadtime expires and quorum is 5 s old",
                     unseen.join(", ")
                 );
                 self.want_calculation();
@@ -231,8 +234,7 @@ impl Leader {
         cx.write(vec![update], Call::Write { what: "quorum" });
         match before {
             Some(_) if quorate => {
-                self.startup_ends = cx.now.elapsed + QUORUM_GAINED;
-                self.timers.arm(Timer::QuorumGained, self.startup_ends)
+                self.timers.arm(Timer::QuorumGained, cx.now.elapsed + QUORUM_GAINED)
             }
             Some(_) => self.restart_transition(cx, "Quorum lost"),
             None => {}

@@ -84,7 +84,7 @@ pub(crate) fn observe(cx: &mut Context, envelope: &Envelope) {
             }
         }
         Body::Membership(membership)
-            if membership.settled && !membership.quorate && cx.ever_quorate =>
+            if membership.settled && !membership.quorate && cx.first_quorum.is_some() =>
         {
             cx.recorder.add(Trigger::QuorumLost);
         }
