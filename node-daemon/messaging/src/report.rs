@@ -238,6 +238,14 @@ impl RingReport {
         self
     }
 
+    /// Adds the names that nodes have announced, or that only the CIB has.
+    #[must_use]
+    pub fn with_names(mut self, messaging: &Messaging) -> RingReport {
+        let unnamed = self.nodes.iter_mut().filter(|node| node.name == node.node.to_string());
+        unnamed.for_each(|node| node.name = messaging.name_of(node.node));
+        self
+    }
+
     /// Adds user-defined cmap keys: name, type and value.
     #[must_use]
     pub fn with_keys<'a>(

@@ -310,6 +310,7 @@ impl RingLoop {
         RingReport::of(&self.messaging, self.driver.endpoint(), now, date)
             .with_misses(self.driver.schedule_misses())
             .with_configuration(self.running.node.cluster(), self.running.node.map())
+            .with_names(&self.messaging)
             .with_keys(self.own_keys.iter())
     }
 
@@ -394,15 +395,21 @@ impl RingLoop {
             self.calls.serve(&mut self.messaging, &self.running.node);
             let messaging = &mut self.messaging;
             self.driver.act(|node, time| messaging.flush(node, time))?;
-            let mut idle = true;
+            let (mut idle, mut now) = (true, self.now());
+            self.messaging.look(self.driver.endpoint().node(), self.driver.now());
             while let Some(event) = self.driver.poll_event() {
                 idle = false;
                 if let NodeEvent::ActivateKey(key) = event {
                     self.retire_old_keys(key)?;
                 }
                 let Some(event) = self.tell_programs(event) else { continue };
-                self.messaging.look(self.driver.endpoint().node(), self.driver.now());
-                self.messaging.event(self.now(), event);
+                // A large ring delivers hundreds of events at once, and only time can have changed between them.
+                let time = self.driver.now();
+                if time.since(cpg::Time::ZERO) > now.elapsed + Duration::from_millis(1) {
+                    now = self.now();
+                    self.messaging.look(self.driver.endpoint().node(), time);
+                }
+                self.messaging.event(now, event);
                 self.serve_reloads()?;
             }
             self.hand_out(mailboxes);
