@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use clap::ArgMatches;
+use cluster_client::Constraint;
+use cluster_client::edit::location;
 use cluster_client::edit::resource::Settings;
 use policy_engine::report::snapshot::{PrimitiveStatus, ResourceStatus};
 use policy_engine::transition::ActionKind;
 use policy_engine::{Options, plan};
 
 use super::parameters::{assign, clone_of, unset};
-use super::{Work, failed, leaves};
+use super::{Work, failed, leaves, queries};
 use crate::commands::{given, text};
 use crate::output::Output;
 use crate::source::Failure;
@@ -120,6 +122,17 @@ pub fn run(work: &mut Work, matches: &ArgMatches, resource: &str, out: &mut Outp
     let mut owner = resource.split(':').next().unwrap_or(resource).to_owned();
     let parent = clone_of(work, &owner).map(str::to_owned);
     let instance = work.primitives(&work.seen.lines, resource).first().map(|line| line.id.clone());
+    if let Some(node) = text(matches, "node") {
+        if instances_on(work, resource, node).is_empty() {
+            out.error(format!("{resource} is not running on {node} and so cannot be restarted"));
+            return failed(out, exit::text(exit::NO_SUCH), exit::NO_SUCH);
+        }
+        let whole =
+            work.top(&owner).filter(|top| matches!(top.name(), "clone" | "master" | "bundle"));
+        if let Some(whole) = whole.and_then(|top| top.xml_id()).map(str::to_owned) {
+            return restart_instance(work, matches, &whole, node, out).err().unwrap_or(exit::OK);
+        }
+    }
     if !work.primitives_active(resource) {
         out.error(format!("{resource} is not running anywhere and so cannot be restarted"));
         return failed(out, exit::text(exit::NO_SUCH), exit::NO_SUCH);
@@ -135,6 +148,57 @@ pub fn run(work: &mut Work, matches: &ArgMatches, resource: &str, out: &mut Outp
         Ok(code) => code,
         Err(failure) => failed(out, exit::text(failure.exit()), failure.exit()),
     }
+}
+
+fn deadline(matches: &ArgMatches, longest: Duration) -> Instant {
+    let seconds = text(matches, "timeout").and_then(|t| t.trim_end_matches('s').parse().ok());
+    Instant::now() + seconds.map_or(PATIENCE + 2 * longest, Duration::from_secs)
+}
+
+fn instances_on<'w>(work: &'w Work, resource: &str, node: &str) -> Vec<&'w PrimitiveStatus> {
+    let mut all = queries::primitives(work, resource);
+    all.retain(|it| it.nodes.iter().any(|(name, ..)| name.eq_ignore_ascii_case(node)));
+    all
+}
+
+/// Bans a clone from one node until it has stopped there, so that its other instances keep running.
+fn restart_instance(
+    work: &mut Work,
+    matches: &ArgMatches,
+    clone: &str,
+    node: &str,
+    out: &mut Output,
+) -> Result<(), u8> {
+    let running = |work: &Work| {
+        queries::primitives(work, clone)
+            .iter()
+            .filter(|it| it.active && it.pending.is_none())
+            .count()
+    };
+    if location::select(&work.cib, Some(clone), Some(node)).iter().any(|it| it.is_ban) {
+        out.error(format!(
+            "{clone} has a ban on {node}, which a restart would remove; clear it first"
+        ));
+        return Err(failed(out, exit::text(exit::EXISTS), exit::EXISTS));
+    }
+    let before = running(work);
+    work.apply(&Constraint::ban(clone, node).edits(&work.cib), out)?;
+    let refreshed = work.refresh();
+    let end = deadline(matches, staying(work).1);
+    let stopped = refreshed
+        .and_then(|()| wait_until(work, end, |work| instances_on(work, clone, node).is_empty()));
+    let bans = location::select(&work.cib, Some(clone), Some(node));
+    let deletions: Vec<_> = bans.iter().filter(|it| it.is_ban).map(|it| it.deletion()).collect();
+    work.apply(&deletions, out)?;
+    let code = match stopped
+        .and_then(|stopped| Ok(stopped && wait_until(work, end, |work| running(work) >= before)?))
+    {
+        Ok(true) => return Ok(()),
+        Ok(false) => exit::TIMEOUT,
+        Err(failure) => failure.exit(),
+    };
+    out.error(format!("Could not complete restart of {clone} on {node}"));
+    Err(failed(out, exit::text(code), code))
 }
 
 struct Restart {
@@ -159,9 +223,7 @@ impl Restart {
         let (staying, longest) = staying(work);
         let stopped: Vec<String> =
             before.into_iter().filter(|unit| !staying.contains(unit)).collect();
-        let seconds = text(matches, "timeout").and_then(|t| t.trim_end_matches('s').parse().ok());
-        let patience = seconds.map_or(PATIENCE + 2 * longest, Duration::from_secs);
-        let end = Instant::now() + patience;
+        let end = deadline(matches, longest);
         tell("stop", &stopped, out);
         let left = |work: &Work| {
             let active = |unit: &Unit<'_>| {
