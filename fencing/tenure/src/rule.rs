@@ -66,7 +66,7 @@ pub enum Rule {
     FrozenNeedsCurrent,
     /// Without quorum, a remote node gets only the claims that it had with quorum.
     FrozenRemoteClaims,
-    /// Without quorum, a remote node gets no claim through a new connection.
+    /// Without quorum, nothing is started through a new connection to a remote node, or moved away from that node.
     FrozenConnections,
 }
 

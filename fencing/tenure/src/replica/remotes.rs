@@ -19,6 +19,8 @@ pub(super) struct Remotes {
     shared: BTreeSet<(Holder, Claim)>,
     /// The nodes to which this one last connected with quorum, so no other partition has reached them meanwhile.
     connected: BTreeSet<Holder>,
+    /// The claims of nodes whose connection has moved without quorum. The partition of the former host may restart them.
+    contested: BTreeSet<Claim>,
     /// Whether this view has had quorum. It matters only with a connection.
     had_quorum: bool,
 }
@@ -33,6 +35,13 @@ impl Replica {
 
     pub(super) fn note_connection(&mut self, remote: Holder, is_own: bool) {
         let is_next = |change: &Change| matches!(change, Change::Guest { name, .. } if Holder::Remote(name.clone()) == remote);
+        if !(self.has_quorum() && self.is_merged())
+            && !self.table.runs_on_any(&remote, self.members())
+            && Rule::FrozenConnections.applies()
+        {
+            let claims = self.table.remote_claims().filter(|(holder, ..)| **holder == remote);
+            self.remotes.contested.extend(claims.map(|(_, claim, _)| claim.clone()));
+        }
         if is_own && self.has_quorum() && self.is_merged() && !self.pending.iter().any(is_next) {
             self.remotes.connected.insert(remote);
         } else {
@@ -41,8 +50,9 @@ impl Replica {
     }
 
     pub(super) fn note_quorum(&mut self) {
-        if !self.remotes.connected.is_empty() && self.has_quorum() && self.is_merged() {
-            self.remotes.had_quorum = true;
+        if self.has_quorum() && self.is_merged() {
+            self.remotes.had_quorum |= !self.remotes.connected.is_empty();
+            self.remotes.contested.clear();
             self.remotes.shared.clear();
         }
     }
@@ -50,8 +60,12 @@ impl Replica {
     /// Called before the view changes.
     pub(super) fn carry_remote_claims(&mut self) {
         let old = std::mem::take(&mut self.remotes);
-        let mut new =
-            Remotes { renewed: old.renewed, connected: old.connected, ..Remotes::default() };
+        let mut new = Remotes {
+            renewed: old.renewed,
+            connected: old.connected,
+            contested: old.contested,
+            ..Remotes::default()
+        };
         for (holder, claim, held) in self.table.remote_claims().filter(|_| self.misses_no_grant()) {
             let key = (holder.clone(), claim.clone());
             if (old.had_quorum || old.shared.contains(&key)) && !self.is_in_doubt(claim) {
@@ -97,6 +111,9 @@ impl Replica {
 
     /// Whether a quorate partition elsewhere would stop or fence this holder before it starts the resource.
     pub(super) fn is_accounted_for(&self, holder: &Holder, claim: &Claim) -> bool {
+        if self.remotes.contested.contains(claim) {
+            return false;
+        }
         let is_shared = || self.remotes.shared.contains(&(holder.clone(), claim.clone()));
         self.table.runs_on_any(holder, self.members())
             || (is_shared() || !Rule::FrozenRemoteClaims.applies())
