@@ -101,6 +101,8 @@ impl Replica {
 
     /// An old ticket still clears the claims, as it does on members that are informed.
     pub(super) fn apply_fenced(&mut self, ticket: &Ticket) {
+        // The node may have rebooted before the fence agent returned.
+        self.interrupted.retain(|node, _| Holder::Node(*node) != ticket.holder);
         let is_old = ticket.epoch < self.epoch && !self.is_informed();
         let is_void = matches!(ticket.holder, Holder::Node(node)
             if is_old && !self.members().contains(&node) && !self.table.state(node).has_ended());

@@ -206,3 +206,15 @@ fn a_frozen_partition_starts_nothing_on_a_node_that_joined_it_without_quorum() {
         assert_eq!(group.0[0].table().claims().count() > 0, answer.is_ok());
     }
 }
+
+#[test]
+fn a_node_that_restarts_uncleanly_counts_as_open_until_its_fencing_is_reported() {
+    let mut group = Group::new(2, 2);
+    let ticket = group.0[0].summary().ticket(Holder::Node(id(2)));
+    group.0[1] = Replica::new(id(2), &[id(1), id(2)], StoredClaims::default());
+    group.install(2);
+    assert_eq!(group.0[0].summary().state(id(2)), State::Open);
+    group.0[0].fenced(ticket);
+    group.deliver();
+    assert_eq!(group.0[0].summary().state(id(2)), State::Closed);
+}
