@@ -76,7 +76,6 @@ fn members_of_haclient_fence_while_the_acls_permit() {
     };
     assert_eq!(as_member(&["-F", "node2"]), Some(0));
     assert_eq!(as_member(&register), Some(4));
-    assert_eq!(as_member(&["-C", "misspelt"]), Some(105));
 
     let option = "<cluster_property_set id='o'><nvpair id='acl' name='enable-acl' value='true'/>\
                   </cluster_property_set>";
@@ -87,10 +86,15 @@ fn members_of_haclient_fence_while_the_acls_permit() {
              <acl_permission id='p' kind='{kind}' xpath='/cib/status'/></acl_role></acls></configuration>"
         );
         configure(&node, "configuration", &acls);
-        for line in [&["-F", "node3"][..], &["-C", "node2"], &["-H", "*", "-c"]] {
+        for line in [&["-F", "node3"][..], &["-C", "node3"], &["-H", "*", "-c"]] {
             assert_eq!(as_member(line), Some(code), "{kind}: {line:?}");
         }
         assert_eq!(as_member(&["-H", "*"]), Some(0));
     }
     assert!(!output(node.tool("cibadmin").arg("-Q")).1.contains("fencing-permission"));
+
+    configure(&node, "nodes", "<node id='7' uname='absent'/>");
+    for (name, code) in [("abesnt", 105), ("absent", 0)] {
+        assert_eq!(output(node.tool("stonith_admin").args(["-C", name])).0, Some(code));
+    }
 }

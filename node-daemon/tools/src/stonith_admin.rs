@@ -229,7 +229,7 @@ fn fence(
     matches: &ArgMatches,
     out: &mut Output,
 ) -> u8 {
-    if command == "confirm" && is_known(cluster, target) == Some(false) {
+    if command == "confirm" && is_misspelt(cluster, target) == Some(true) {
         out.error(format!("stonith_admin: Couldn't confirm {target}: the cluster has no such node, and has never tried to fence it; `crm_node --list` shows the names"));
         return exit::NO_SUCH;
     }
@@ -258,10 +258,15 @@ fn fence(
     }
 }
 
+/// Whether a node is offline, and the target is unknown. While all are online, any name is accepted, as in Pacemaker.
 /// `None` if a subsystem does not answer, which must not prevent a confirmation.
-fn is_known(cluster: &Cluster, target: &str) -> Option<bool> {
-    if cluster.status().ok()?.nodes().iter().any(|node| node.name.eq_ignore_ascii_case(target)) {
-        return Some(true);
+fn is_misspelt(cluster: &Cluster, target: &str) -> Option<bool> {
+    let status = cluster.status().ok()?;
+    let nodes = || status.nodes().iter();
+    if nodes().all(|node| node.state == cluster_client::NodeState::Online)
+        || nodes().any(|node| node.name.eq_ignore_ascii_case(target))
+    {
+        return Some(false);
     }
     let (place, attributes) = (Place::from_environment(), [("uname", target)]);
     let request = Request { attributes: &attributes, system: "crmd", ..Request::default() };
@@ -274,9 +279,9 @@ fn is_known(cluster: &Cluster, target: &str) -> Option<bool> {
     )
     .ok()?;
     Some(
-        payload(&answer)?.attribute("uname").is_some()
-            || !attempts.is_empty()
-            || target.parse::<u32>().is_ok(),
+        payload(&answer)?.attribute("uname").is_none()
+            && attempts.is_empty()
+            && target.parse::<u32>().is_err(),
     )
 }
 
