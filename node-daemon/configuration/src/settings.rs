@@ -405,7 +405,7 @@ mod tests {
         .unwrap();
         let names: Vec<String> = settings.node_names().into_iter().map(|node| node.name).collect();
         let host = host_name();
-        assert_eq!(names, [host.as_str(), "localhost", "node3", "dora"]);
+        assert_eq!(names, [host.as_str(), "localhost", "3", "dora"]);
         let nameless = [1, 3].into_iter().filter_map(NodeId::new).collect();
         assert_eq!(settings.nameless(), (Some(host), nameless));
     }
