@@ -182,7 +182,7 @@ impl Replica {
     /// Allows this node to start resources, by opening its [tenure](crate::State). Has no effect if the tenure is
     /// already open.
     pub fn open(&mut self) {
-        if !(self.is_idle() && self.is_current) {
+        if !(self.is_idle() && self.is_current && self.state(self.me) == State::Open) {
             self.submit(Change::Open);
         }
     }

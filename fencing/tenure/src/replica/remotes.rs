@@ -35,14 +35,15 @@ impl Replica {
 
     pub(super) fn note_connection(&mut self, remote: Holder, is_own: bool) {
         let is_next = |change: &Change| matches!(change, Change::Guest { name, .. } if Holder::Remote(name.clone()) == remote);
-        if !(self.has_quorum() && self.is_merged())
+        let is_quorate = self.has_quorum() && self.is_merged();
+        if !is_quorate
             && !self.table.runs_on_any(&remote, self.members())
             && Rule::FrozenConnections.applies()
         {
             let claims = self.table.remote_claims().filter(|(holder, ..)| **holder == remote);
             self.remotes.contested.extend(claims.map(|(_, claim, _)| claim.clone()));
         }
-        if is_own && self.has_quorum() && self.is_merged() && !self.pending.iter().any(is_next) {
+        if is_own && is_quorate && !self.pending.iter().any(is_next) {
             self.remotes.connected.insert(remote);
         } else {
             self.remotes.connected.remove(&remote);
