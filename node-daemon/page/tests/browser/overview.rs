@@ -27,7 +27,7 @@ fn health_comes_first_and_why_leads_with_the_reason() {
 
     page.board.show(without(&store, "cleo", 0), now());
     page.shows("#attention", "Node cleo is unclean");
-    page.shows("#attention", "stonith_admin --confirm cleo");
+    page.shows("#attention", "stonith_admin --history cleo");
     page.has_row("backup", "Lost", "cleo");
     page.choose("Show the steps");
     page.shows("#next .steps", "fence cleo");
