@@ -48,7 +48,7 @@ impl Stack {
             Stack::Understudy(_) => understudy(machine, "messaging", "run --messaging-only", ""),
             Stack::Pacemaker => machine.spawn("messaging", "corosync -f"),
         };
-        wait_until("messaging answers", || machine.sh("corosync-cfgtool -s").succeeded());
+        wait_until("messaging answers", || machine.sh("timeout 5 corosync-cfgtool -s").succeeded());
         daemon
     }
 

@@ -186,7 +186,8 @@ impl Player {
             wait_until("the ring has formed", || {
                 let peers = self.cluster.nodes().into_iter().filter(has_messaging);
                 let peers = peers.filter(|peer| self.side(peer) == self.side(machine)).count();
-                let formed = format!("corosync-quorumtool -s | grep -qx 'Nodes: *{peers}'");
+                let formed =
+                    format!("timeout 5 corosync-quorumtool -s | grep -qx 'Nodes: *{peers}'");
                 !has_messaging(machine) || machine.sh(&formed).succeeded()
             });
         }
