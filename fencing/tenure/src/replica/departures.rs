@@ -127,17 +127,7 @@ impl Replica {
     }
 
     pub(super) fn restate_departures(&mut self) {
-        for (&node, departure) in &self.departures.known {
-            if self.table.state(node).has_ended() || !self.still_holds(node, departure) {
-                continue;
-            }
-            let ticket =
-                Ticket { holder: Holder::Node(node), tenure: departure.tenure, epoch: self.epoch };
-            let change = match departure.cause {
-                Cause::Shutdown if !self.table.is_idle(node) => continue,
-                Cause::Shutdown => Change::Vouch { node, is_open: false },
-                Cause::Fencing | Cause::Confirmation => Change::Fenced(ticket),
-            };
+        for (node, change) in self.valid_departures(|node| !self.table.state(node).has_ended()) {
             let is_same = |other: &Change| match other {
                 Change::Fenced(ticket) => ticket.holder == Holder::Node(node),
                 _ => *other == change,
@@ -146,6 +136,28 @@ impl Replica {
                 self.pending.push_back(change);
             }
         }
+    }
+
+    /// For members that gain quorum after this one has become current, and so forget what it keeps.
+    pub(super) fn repeat_departures(&mut self) {
+        for (_, change) in self.valid_departures(|_| true) {
+            self.submit(change);
+        }
+    }
+
+    fn valid_departures(&self, is_wanted: impl Fn(NodeId) -> bool) -> Vec<(NodeId, Change)> {
+        let known = self.departures.known.iter();
+        let valid = known.filter(|(node, it)| is_wanted(**node) && self.still_holds(**node, it));
+        let change = |(&node, &Departure { tenure, cause, .. })| match cause {
+            Cause::Shutdown => {
+                self.table.is_idle(node).then_some((node, Change::Vouch { node, is_open: false }))
+            }
+            Cause::Fencing | Cause::Confirmation => Some((
+                node,
+                Change::Fenced(Ticket { holder: Holder::Node(node), tenure, epoch: self.epoch }),
+            )),
+        };
+        valid.filter_map(change).collect()
     }
 
     fn still_holds(&self, node: NodeId, departure: &Departure) -> bool {

@@ -18,6 +18,8 @@ pub(super) struct View {
     pub is_stable: bool,
     /// A member has been current in this view, so the merged table misses no grant.
     is_informed: bool,
+    /// That member was current before this view, so all members know it.
+    are_all_informed: bool,
 }
 
 impl View {
@@ -58,7 +60,14 @@ impl Replica {
         let content = Content::Hello { is_current: self.is_current, entries };
         self.outputs.push_back(Output::Send(Message { view: id, content }));
         let awaited = members.clone();
-        self.view = Some(View { id, members, awaited, is_stable: true, is_informed: false });
+        self.view = Some(View {
+            id,
+            members,
+            awaited,
+            is_stable: true,
+            is_informed: false,
+            are_all_informed: false,
+        });
     }
 
     /// Reports that a membership change has begun, so messages delivered from now on may not have reached all members.
@@ -96,6 +105,8 @@ impl Replica {
         if !self.is_informed() && Rule::ForgetWithQuorum.applies() {
             let members = self.members().to_vec();
             self.forget(&members);
+        } else if self.view.as_ref().is_some_and(|view| !view.are_all_informed) {
+            self.repeat_departures();
         }
     }
 
@@ -140,6 +151,7 @@ impl Replica {
         };
         view.awaited.retain(|node| *node != from);
         view.is_informed |= is_current;
+        view.are_all_informed |= is_current;
         for (holder, mut entry) in entries {
             match holder {
                 // A member knows best what it runs.
