@@ -85,6 +85,7 @@ impl Leader {
     /// Handles a notification of successful fencing. Unless this DC requested the fencing itself, it aborts the current
     /// transition, so that the next one treats the target as fenced.
     pub fn fencing_notice(&mut self, cx: &mut Context, notice: &FencerNotice) {
+        self.refusals.node_fenced(&notice.target);
         if notice.client.starts_with("controller.") && notice.origin == cx.name {
             return;
         }

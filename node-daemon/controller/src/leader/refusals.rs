@@ -21,13 +21,14 @@ const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const LONGEST_PAUSE: Duration = Duration::from_secs(16);
 /// A refusal counts as the first again after so long without one.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
-/// So many attempts, 7.5 s in all, are left to a holder that may be about to join or to be connected.
+/// A holder that may be about to join or to be connected gets at least so many attempts, and so much time.
 const ATTEMPTS_UNTIL_OVERDUE: u32 = 5;
+const TIME_UNTIL_OVERDUE: Duration = Duration::from_millis(7500);
 
 #[derive(Debug, Default)]
 pub(super) struct Refusals {
-    /// By resource: how often one node has caused its refusal in a row, and when last.
-    counts: BTreeMap<String, (Option<Holder>, u32, Duration)>,
+    /// By resource.
+    series: BTreeMap<String, Series>,
     due: BTreeMap<String, Recovery>,
     /// The resources whose actions have waived terms in the next transition.
     pub waived: BTreeSet<String>,
@@ -42,11 +43,50 @@ struct Recovery {
     refusal: Refusal,
     action: ActionRequest,
     terms: Terms,
-    /// From 1.
+    series: Series,
+}
+
+/// Consecutive refusals of one resource that one node has caused.
+#[derive(Debug, Clone)]
+struct Series {
+    /// The node's name.
+    cause: Option<String>,
+    /// From 1. All instances of a clone in one transition are one attempt.
     attempt: u32,
+    transition: i32,
+    first: Duration,
+    last: Duration,
+}
+
+impl Series {
+    fn is_overdue(&self) -> bool {
+        self.attempt >= ATTEMPTS_UNTIL_OVERDUE && self.last >= self.first + TIME_UNTIL_OVERDUE
+    }
 }
 
 impl Refusals {
+    fn count(
+        &mut self,
+        resource: &str,
+        cause: Option<String>,
+        transition: i32,
+        now: Duration,
+    ) -> Series {
+        self.series.retain(|id, it| {
+            now < it.last + FORGOTTEN_AFTER && (id != resource || it.cause == cause)
+        });
+        let new = Series { cause, attempt: 1, transition, first: now, last: now };
+        let series = self.series.entry(resource.to_owned()).or_insert(new);
+        series.attempt = series.attempt.saturating_add((series.transition != transition).into());
+        (series.transition, series.last) = (transition, now);
+        series.clone()
+    }
+
+    /// A refusal that is still in flight must not get the node fenced again.
+    pub fn node_fenced(&mut self, name: &str) {
+        self.series.retain(|_, it| it.cause.as_deref() != Some(name));
+    }
+
     pub fn read_nodes(&mut self, cib: &Document) {
         let nodes = cib.root().child("configuration").and_then(|it| it.child("nodes"));
         let entries =
@@ -67,9 +107,10 @@ impl Leader {
         let refused = ours.zip(self.run.as_ref()).and_then(|(key, run)| {
             let action = run.action(key.action.try_into().ok()?)?;
             let terms = run.terms(action)?;
-            (key.transition == run.id).then(|| (action.head.id, run.request(cx, action), terms))
+            (key.transition == run.id)
+                .then(|| (run.id, action.head.id, run.request(cx, action), terms))
         });
-        let Some((number, action, terms)) = refused else {
+        let Some((transition, number, action, terms)) = refused else {
             return self.restart_transition(cx, "Old event");
         };
         self.confirm_action(number, true);
@@ -80,16 +121,16 @@ impl Leader {
         self.rules = None;
         let now = cx.now.elapsed;
         let resource = action.resource.as_ref().map(|(id, _)| id.clone()).unwrap_or_default();
-        self.refusals.counts.retain(|_, (.., last)| now < *last + FORGOTTEN_AFTER);
-        let count = self.refusals.counts.entry(resource.clone()).or_default();
-        let attempt = if count.0 == refusal.cause() { count.1.saturating_add(1) } else { 1 };
-        *count = (refusal.cause(), attempt, now);
-        let recovery = Recovery { refusal, action, terms, attempt };
-        let pause = if self.remedy(cx, &recovery) == Remedy::Waive {
-            Duration::ZERO
-        } else {
-            pause(attempt)
-        };
+        let cause = refusal.cause().and_then(|cause| self.name_of(cx, &cause));
+        let series = self.refusals.count(&resource, cause.clone(), transition, now);
+        let recovery = Recovery { refusal, action, terms, series };
+        let remedy = self.remedy(cx, &recovery);
+        // Not after the pause, by when the reason may be gone.
+        if let Some(target) = cause.filter(|_| remedy == Remedy::Fence) {
+            self.fence_holder(cx, target, &resource);
+        }
+        let pause =
+            if remedy == Remedy::Waive { Duration::ZERO } else { pause(recovery.series.attempt) };
         self.refusals.due.insert(resource, recovery);
         if pause.is_zero() || !self.timers.is_armed(&Timer::Recovery) {
             self.timers.arm(Timer::Recovery, now + pause);
@@ -105,7 +146,6 @@ impl Leader {
                 (Remedy::Probe, Refusal::Held { claim, .. }) => {
                     recovery.probe(cx, name, claim, transition)
                 }
-                (Remedy::Fence, _) => self.fence_holder(cx, name, &resource),
                 (Remedy::Forget, refusal) => forget(cx, &name, refusal),
                 (Remedy::Waive, _) => {
                     log::warn!(
@@ -120,7 +160,7 @@ impl Leader {
     }
 
     fn remedy(&self, cx: &Context, recovery: &Recovery) -> Remedy {
-        let Recovery { refusal, terms, attempt, .. } = recovery;
+        let Recovery { refusal, terms, series, .. } = recovery;
         let Some(cause) = refusal.cause() else { return Remedy::Wait };
         let presence = match &cause {
             Holder::Remote(name) if cx.remotes.host(name).is_some() => Presence::Online,
@@ -137,7 +177,7 @@ impl Leader {
             },
             _ => Presence::Pending,
         };
-        refusal.remedy(terms.requires, presence, *attempt >= ATTEMPTS_UNTIL_OVERDUE)
+        refusal.remedy(terms.requires, presence, series.is_overdue())
     }
 
     /// The name in the node list or the CIB.
@@ -244,7 +284,7 @@ impl Recovery {
             transition_key: format!("-1:{transition}:7:{}", cx.uuid),
             ..action
         };
-        let may_run = is_same && self.attempt > 1;
+        let may_run = is_same && self.series.attempt > 1;
         cx.out.node(through, Room::Controller, Extension::Reprobe { probe, may_run });
     }
 }
@@ -257,5 +297,20 @@ mod tests {
     fn the_first_recovery_is_at_once_and_later_ones_back_off() {
         let millis = [1, 2, 3, 4, 5, 7, u32::MAX].map(|attempt| pause(attempt).as_millis());
         assert_eq!(millis, [0, 500, 1000, 2000, 4000, 16_000, 16_000]);
+    }
+
+    #[test]
+    fn a_holder_is_overdue_only_after_both_attempts_and_time() {
+        let is_overdue = |refusals: &mut Refusals, transition, seconds| {
+            refusals
+                .count("db", Some("anna".into()), transition, Duration::from_secs(seconds))
+                .is_overdue()
+        };
+        let (mut instances, mut aborts) = Default::default();
+        assert!(!(0..10).any(|seconds| is_overdue(&mut instances, 1, seconds)));
+        assert!(!(0..10).any(|transition| is_overdue(&mut aborts, transition, 0)));
+        assert!(is_overdue(&mut aborts, 10, 8));
+        aborts.node_fenced("anna");
+        assert!(!is_overdue(&mut aborts, 11, 9));
     }
 }
