@@ -33,6 +33,10 @@ impl Player {
             .option("dc-deadtime", "5s")
             .option("stonith-max-attempts", "2")
             .option("node-action-limit", "32");
+        if *stack == Stack::Pacemaker {
+            // With the default of 30 rotations after each message, corosync takes a third of the CPU time.
+            setup = setup.corosync("totem.seqno_unchanged_const", 3);
+        }
         if shape.nameless {
             let names = (1..=shape.nodes).map(|id| format!("nodelist.node#{id}.name"));
             setup.corosync.extend(names.map(|path| (path, String::new())));
