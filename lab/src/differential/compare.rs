@@ -80,6 +80,9 @@ pub fn compare(scenario: &Scenario, binary: &Path, mut replays: usize) -> Compar
                 context.extend(
                     actions.iter().map(|action| format!("schedulers disagree on {action}")),
                 );
+                context.extend(
+                    log_lines(&players[1]).iter().map(|line| format!("Pacemaker logged {line}")),
+                );
                 listed.extend(explain(&mut facts, &context));
             }
             if facts.is_empty() {
