@@ -67,26 +67,29 @@ fn is_promotable(work: &Work, resource: &str) -> bool {
 pub fn ban(work: &mut Work, matches: &ArgMatches, resource: &str, out: &mut Output) -> u8 {
     let edits = known_node(work, matches, out).and_then(|node| {
         let node = node.map_or_else(|| only_place(work, matches, resource, out), Ok)?;
-        ban_from(work, matches, resource, &node, out)
+        ban_from(work, matches, resource, &node, given(matches, "promoted"), out)
     });
     code(edits.and_then(|edits| work.apply(&edits, out)))
 }
 
-/// The one node on which a resource is active, or else promoted.
+/// Where a resource would move from: where it is promoted, or else active.
+fn origins(work: &Work, resource: &str, only_promoted: bool) -> Vec<String> {
+    let promoted = active(work, resource, true);
+    if only_promoted || !promoted.is_empty() { promoted } else { active(work, resource, false) }
+}
+
 fn only_place(
     work: &Work,
     matches: &ArgMatches,
     resource: &str,
     out: &mut Output,
 ) -> Result<String, u8> {
-    let places = active(work, resource, given(matches, "promoted"));
-    let promoted = active(work, resource, true);
-    for found in [&places, &promoted] {
-        if let [node] = &found[..] {
-            return Ok(node.clone());
-        }
+    let places =
+        origins(work, resource, given(matches, "promoted") && is_promotable(work, resource));
+    if let [node] = &places[..] {
+        return Ok(node.clone());
     }
-    let count = places.len();
+    let count = active(work, resource, false).len();
     out.error(format!(
         "crm_resource: Resource '{resource}' not moved: active in {count} locations.\n\
          To prevent '{resource}' from running on a specific location, specify a node."
@@ -126,9 +129,9 @@ fn ban_from(
     matches: &ArgMatches,
     resource: &str,
     node: &str,
+    promoted: bool,
     out: &mut Output,
 ) -> Result<Vec<Edit>, u8> {
-    let promoted = given(matches, "promoted");
     let ban = limited(Constraint::ban(resource, node), promoted, end(matches, out)?);
     if !out.quiet {
         let (id, what) = (ban.id(), if promoted { "being promoted" } else { "running" });
@@ -190,14 +193,18 @@ fn move_to(
         out.line(format!("Ignoring --promoted option: {resource} is not promotable"));
         promoted = false;
     }
-    let (current, force) = (active(work, resource, promoted), given(matches, "force"));
+    let (current, force) = (origins(work, resource, promoted), given(matches, "force"));
     if current == [node] && !force {
         return Err(failed(out, exit::text(exit::EXISTS), exit::EXISTS));
     }
     let constraint = limited(Constraint::move_to(resource, node), promoted, end(matches, out)?);
     let mut edits = constraint.edits(&work.cib);
-    for other in current.iter().filter(|other| force && *other != node) {
-        edits.extend(ban_from(work, matches, resource, other, out)?);
+    // Banning a clone from all of its other nodes would stop it there.
+    if let [other] = &current[..]
+        && force
+        && other != node
+    {
+        edits.extend(ban_from(work, matches, resource, other, promoted, out)?);
     }
     work.apply(&edits, out)
 }
