@@ -43,7 +43,18 @@ impl Run {
                     cx.tell_node(node, ControllerPeer::DoShutdown);
                 }
             }
+            (_, Task::Notify) if node(&action.head).is_some_and(|it| self.is_connecting(it)) => {
+                self.deferred.insert(action.head.id);
+            }
             _ => self.send_action(cx, action),
+        }
+    }
+
+    pub fn initiate_deferred(&mut self, cx: &mut Context) {
+        for number in std::mem::take(&mut self.deferred) {
+            if let Some(action) = self.action(number).cloned() {
+                self.initiate(cx, &action);
+            }
         }
     }
 
@@ -130,7 +141,12 @@ impl Run {
                     log::error!(
                         "controller: cannot send {} to {through}: the node is not online",
                         head.operation_key
-                    )
+                    );
+                    // A failed notification is ignored, so its timeout would only delay the failover.
+                    if task(action) == Task::Notify {
+                        self.confirm(head.id, false);
+                        return;
+                    }
                 }
             },
         }

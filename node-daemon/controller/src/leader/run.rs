@@ -39,6 +39,8 @@ pub(super) struct Run {
     pub cancels: BTreeMap<(String, String), u32>,
     /// The hosts through which actions were sent to remote nodes, by action number.
     pub routed: BTreeMap<u32, String>,
+    /// Notifications that count as in flight, but wait for the connection to their remote node.
+    pub deferred: BTreeSet<u32>,
     pub shutdown: bool,
     /// Whether the DC calculates another transition after this one, even if this one completes successfully.
     pub is_followed: bool,
@@ -83,6 +85,7 @@ impl Run {
             downed: Vec::new(),
             cancels: BTreeMap::new(),
             routed: BTreeMap::new(),
+            deferred: BTreeSet::new(),
             shutdown: false,
             fences: BTreeMap::new(),
             closing: BTreeMap::new(),
@@ -146,6 +149,12 @@ impl Run {
         }
     }
 
+    /// Whether the connection to a remote node is starting.
+    pub fn is_connecting(&self, node: &str) -> bool {
+        let mut in_flight = self.idle.iter().filter_map(|number| self.action(*number));
+        in_flight.any(|action| task(action) == Task::Start && connection(action) == Some(node))
+    }
+
     pub fn is_fencing(&self) -> bool {
         !self.fences.is_empty() || !self.closing.is_empty()
     }
@@ -162,6 +171,7 @@ impl Run {
     pub fn release_job(&mut self, number: u32) {
         self.deadlines.cancel(&number);
         self.idle.remove(&number);
+        self.deferred.remove(&number);
         let Some(action) = self.action(number).cloned() else { return };
         for node in job_nodes(&action) {
             if let Some((jobs, migrations)) = self.jobs.get_mut(&node) {

@@ -269,6 +269,7 @@ impl Leader {
 impl Run {
     /// Initiates all actions that may run. Also returns how many wait for a limit.
     pub fn fire(&mut self, cx: &mut Context) -> (Progress, u32) {
+        self.initiate_deferred(cx);
         let limits = cx.load.job_limits(&cx.peers, &cx.options);
         let batch = cx.load.batch_limit(&cx.peers, self.batch);
         loop {
