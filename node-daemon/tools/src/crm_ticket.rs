@@ -365,13 +365,15 @@ fn clean_up(
     id: &str,
     out: &mut Output,
 ) -> Result<u8, u8> {
-    let all = read(source, out)?;
-    let Some(ticket) = all.get(id) else {
-        out.error(format!("crm_ticket: No such ticket '{id}'"));
-        return Err(exit::NO_SUCH);
-    };
-    if ticket.is("granted") && !given(matches, "force") {
-        return Err(warn(id, false, out));
+    if !given(matches, "force") {
+        let all = read(source, out)?;
+        let Some(ticket) = all.get(id) else {
+            out.error(format!("crm_ticket: No such ticket '{id}'"));
+            return Err(exit::NO_SUCH);
+        };
+        if ticket.is("granted") {
+            return Err(warn(id, false, out));
+        }
     }
     let path = format!("//cib/status//ticket_state[@id='{}']", quoted(id));
     let call = Call { section: Some(&path), options: XPATH, data: None };

@@ -67,13 +67,8 @@ pub fn agent(matches: &ArgMatches, option: &str, out: &mut Output) -> u8 {
         return usage(out, format!("{named} is not a known resource"));
     };
     let options = matches.get_many::<String>("option").into_iter().flatten();
-    let mut parameters = Vec::new();
-    for option in options {
-        match option.split_once('=') {
-            Some((name, value)) => parameters.push((name.to_owned(), value.to_owned())),
-            None => return usage(out, format!("Invalid parameter definition: {option}")),
-        }
-    }
+    let pairs = options.filter_map(|option| option.split_once('='));
+    let parameters = pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
     let (option, action) = action(option);
     Job { option, action, resource: None, agent, parameters }.run(matches, out)
 }

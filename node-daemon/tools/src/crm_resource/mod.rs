@@ -263,6 +263,12 @@ fn failed(out: &mut Output, text: &str, code: u8) -> u8 {
 fn execute(matches: &ArgMatches, out: &mut Output) -> u8 {
     let command = last_given(matches, &COMMANDS).unwrap_or("list");
     let others: Vec<&String> = matches.get_many("overrides").into_iter().flatten().collect();
+    if let Some(option) =
+        matches.get_many::<String>("option").into_iter().flatten().find(|it| !it.contains('='))
+    {
+        out.error(format!("crm_resource: Invalid parameter definition: {option}"));
+        return exit::USAGE;
+    }
     let runs_agent = local::ACTIONS.iter().any(|(option, _)| *option == command);
     if !others.is_empty() && command != "digests" && !runs_agent {
         let listed = others.iter().enumerate();
