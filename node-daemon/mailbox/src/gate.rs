@@ -56,6 +56,8 @@ pub struct StartGate {
     /// The latest `Sync` of each subsystem.
     syncs: BTreeMap<Room, u64>,
     reported: Summary,
+    discarded_confirmations: Vec<NodeId>,
+
     progress: Stamp,
     /// Something happened since the replica's outputs were last taken.
     is_dirty: bool,
@@ -93,6 +95,7 @@ impl StartGate {
             last_request: 0,
             syncs: BTreeMap::new(),
             reported: Summary::default(),
+            discarded_confirmations: Vec::new(),
             progress: Stamp::default(),
             is_dirty: false,
             outputs: VecDeque::new(),
@@ -319,10 +322,23 @@ impl StartGate {
             self.report_tenures();
         }
         if self.replica.is_idle() {
+            self.log_discarded_confirmations();
             for (room, token) in std::mem::take(&mut self.syncs) {
                 self.notify(room, TenureEvent::Synced(token));
             }
         }
+    }
+
+    fn log_discarded_confirmations(&mut self) {
+        let nodes = self.replica.discarded_confirmations();
+        for node in nodes.iter().filter(|node| !self.discarded_confirmations.contains(node)) {
+            let name = self.name_of(*node);
+            log::warn!(
+                "messaging: {name} was confirmed down before quorum, but may have run since; \
+                 if it is still off, repeat `stonith_admin --confirm {name}`"
+            );
+        }
+        self.discarded_confirmations = nodes;
     }
 
     fn report_tenures(&mut self) {

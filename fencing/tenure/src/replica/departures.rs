@@ -69,6 +69,27 @@ impl Replica {
         }
     }
 
+    /// The nodes whose confirmation from before quorum does not count, once that is decided.
+    #[doc(hidden)]
+    pub fn discarded_confirmations(&self) -> Vec<NodeId> {
+        let is_decided = self.is_idle()
+            && self.has_quorum()
+            && (self.is_informed()
+                || self
+                    .members()
+                    .iter()
+                    .all(|it| *it == self.me || self.departures.reports.contains_key(it)));
+        let confirmed = self
+            .departures
+            .known
+            .iter()
+            .filter(|(_, it)| is_decided && it.cause == Cause::Confirmation);
+        confirmed
+            .map(|(node, _)| *node)
+            .filter(|node| !self.table.state(*node).has_ended())
+            .collect()
+    }
+
     fn departed(&mut self, node: NodeId, cause: Cause) {
         let tenure = self.table.ticket(Holder::Node(node)).tenure;
         let Departures { known, view_began, forgotten, .. } = &mut self.departures;

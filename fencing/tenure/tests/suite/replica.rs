@@ -1,5 +1,7 @@
 //! What the model check leaves out: guests, nodes without a replica, and changes of the node list.
 
+use std::time::Duration;
+
 use cluster_tenure::{
     Claim, Holder, NodeId, Output, Refusal, Replica, Request, Requires, Role, State, StoredClaims,
 };
@@ -217,4 +219,34 @@ fn a_node_that_restarts_uncleanly_counts_as_open_until_its_fencing_is_reported()
     group.0[0].fenced(ticket);
     group.deliver();
     assert_eq!(group.0[0].summary().state(id(2)), State::Closed);
+}
+
+#[test]
+fn a_confirmation_counts_on_all_members_unless_one_has_forgotten_a_later_view() {
+    for (forgotten, state, discarded) in
+        [(5, State::Fenced, vec![]), (15, State::Unknown, vec![id(3)])]
+    {
+        let nodes = [1, 2, 3].map(id);
+        let mut group = Group(Vec::new());
+        for me in 1..=2 {
+            let mut replica = Replica::new(id(me), &nodes, StoredClaims::default());
+            replica.set_forgotten(Duration::from_secs(forgotten));
+            replica.set_time(Duration::from_secs(10));
+            replica.open();
+            group.0.push(replica);
+        }
+        group.0[0].install(1, &nodes[..1]);
+        let ticket = group.0[0].summary().ticket(Holder::Node(id(3)));
+        group.0[0].fenced(ticket.clone());
+        group.0[0].confirm(&ticket);
+        group.deliver();
+        group.0.iter_mut().for_each(|replica| replica.install(2, &nodes[..2]));
+        // Node 1 is current before node 2 has quorum.
+        for member in 0..2 {
+            group.0[member].set_quorate(true);
+            group.deliver();
+        }
+        assert_eq!(group.0[1].summary().state(id(3)), state);
+        assert_eq!(group.0[0].discarded_confirmations(), discarded);
+    }
 }
