@@ -11,6 +11,9 @@ use std::time::SystemTime;
 use crate::machine::clean_command;
 use crate::{Cluster, Outcome};
 
+/// A cluster that does not settle saves thousands.
+const MAX_INPUTS: usize = 40;
+
 /// The actions that only one of the schedulers orders, for the inputs since `begun`.
 pub(super) fn disagreements(
     pacemaker: &Cluster,
@@ -28,7 +31,7 @@ pub(super) fn disagreements(
     let compare = |input: PathBuf| {
         Some(&actions(binary, &input)? ^ &actions("crm_simulate".as_ref(), &input)?)
     };
-    files.filter(is_input).filter_map(compare).flatten().collect()
+    files.filter(is_input).take(MAX_INPUTS).filter_map(compare).flatten().collect()
 }
 
 /// `None` if the simulation fails, which explains nothing.
