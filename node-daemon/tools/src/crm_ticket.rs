@@ -377,11 +377,13 @@ fn clean_up(
     }
     let path = format!("//cib/status//ticket_state[@id='{}']", quoted(id));
     let call = Call { section: Some(&path), options: XPATH, data: None };
-    match source.call(Operation::Delete, &call) {
-        Ok(_) | Err(Failure { code: -6, .. }) => {
+    match source.call(Operation::Query, &call).and_then(|_| source.call(Operation::Delete, &call)) {
+        Ok(_) => {
             out.line(format!("Cleaned up {id}"));
             Ok(exit::OK)
         }
+        // The ticket has no state.
+        Err(Failure { code: -6, .. }) => Ok(exit::OK),
         Err(failure) => Err(fail(&failure, out)),
     }
 }
