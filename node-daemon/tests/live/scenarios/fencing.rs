@@ -154,6 +154,8 @@ fn two_of_five_die_the_dc_among_them() {
     let cluster = Bed::of(5).settled();
     let dc = cluster.settle();
     let with = if dc == "node2" { "node1" } else { "node2" }.to_owned();
+    // Otherwise it can become the DC between the two kills, and the fencing that it orders is rightly repeated.
+    cluster.machine(&with).set_paused(true);
     cluster.kill(&dc);
     cluster.kill(&with);
     let started = cluster.started(|node| node != "node2");
