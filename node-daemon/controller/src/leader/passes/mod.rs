@@ -20,6 +20,7 @@ use crate::task::Task;
 pub(super) struct InputFacts {
     migration_targets: Vec<String>,
     has_interrupted_migration: bool,
+    has_quorum: bool,
     active: redefined::Active,
     /// `None` unless an earlier transition has actions in flight.
     busy: Option<busy::Related>,
@@ -30,6 +31,7 @@ impl InputFacts {
         InputFacts {
             migration_targets: precautions::migration_targets(cib),
             has_interrupted_migration: stale_history::has_interrupted_migration(cib),
+            has_quorum: cib.root().attribute("have-quorum") == Some("1"),
             active: redefined::active(cib),
             busy: busy.map(|busy| busy::Related::to(cib, &busy)),
         }
@@ -45,7 +47,10 @@ pub(super) fn apply(
     let mut actions = transition.synapses().iter().map(|step| &step.action);
     let mut is_followed = input.has_interrupted_migration
         && actions.any(|action| action.resource.is_some() && task(action) == Task::Stop);
-    if let Some(first) = redefined::without_unprobed_starts(&transition, &input.active) {
+    // Without quorum, `freeze` allows a restart but no start in a later transition.
+    if input.has_quorum
+        && let Some(first) = redefined::without_unprobed_starts(&transition, &input.active)
+    {
         (transition, is_followed) = (first, true);
     }
     transition = precautions::without_shutdown_of(transition, &input.migration_targets);
