@@ -1,6 +1,6 @@
 //! The cluster configuration that all members share: the nodes, their addresses, and the key.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use cpg::NodeId;
@@ -10,6 +10,7 @@ use cpg::security::{Cipher, Key, Keyring};
 use quorum::options::{NodeVotes, PROVIDER, Section, Settings};
 use quorum::store::Persistent;
 use quorum::votes::Votes;
+use serde::{Deserialize, Serialize};
 
 /// The time in which a silent node is noticed, unless [`Cluster::token`] says otherwise.
 const TOKEN: Duration = Duration::from_millis(1000);
@@ -44,34 +45,89 @@ pub enum Unusable {
     /// The quorum configuration is invalid.
     #[error("invalid quorum configuration: {0}")]
     Votes(String),
+    /// A node's name is not a host and a port, or is another node's too.
+    #[error("node {0} cannot be reached at {1:?}: it needs its own HOST:PORT")]
+    Name(NodeId, String),
+    /// A [`Member`](crate::Member) was given a host name or a listening address.
+    #[error("only durable::Node supports host names and a separate listening address")]
+    NeedsDurable,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Address {
+    Socket(SocketAddr),
+    /// `HOST:PORT`.
+    Name(String),
+}
+
+impl Address {
+    pub fn name(&self) -> Option<&str> {
+        if let Address::Name(name) = self { Some(name) } else { None }
+    }
+
+    fn socket(&self) -> Option<SocketAddr> {
+        if let Address::Socket(address) = self { Some(*address) } else { None }
+    }
+}
+
+/// `None` unless `name` is a valid `HOST:PORT`.
+fn port_of(name: &str) -> Option<u16> {
+    let (host, port) = name.split_once(':')?;
+    let is_valid = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
+    let is_host = (1..=254).contains(&host.len()) && host.bytes().all(is_valid);
+    port.parse().ok().filter(|port| is_host && *port != 0)
 }
 
 /// The cluster configuration: its nodes, with one vote each, and the shared key. It must be the same on all nodes.
 #[derive(Clone)]
 pub struct Cluster {
     secret: Vec<u8>,
-    nodes: Vec<(u32, SocketAddr)>,
+    nodes: Vec<(u32, Address)>,
+    listen: Option<SocketAddr>,
     token: Duration,
 }
 
 impl std::fmt::Debug for Cluster {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         // Without the key.
-        f.debug_struct("Cluster").field("nodes", &self.nodes).field("token", &self.token).finish()
+        f.debug_struct("Cluster")
+            .field("nodes", &self.nodes)
+            .field("listen", &self.listen)
+            .field("token", &self.token)
+            .finish()
     }
 }
 
 impl Cluster {
     /// Creates a cluster whose members authenticate with this shared key of 128 to 4096 bytes.
     pub fn new(secret: &[u8]) -> Cluster {
-        Cluster { secret: secret.to_owned(), nodes: Vec::new(), token: TOKEN }
+        Cluster { secret: secret.to_owned(), nodes: Vec::new(), listen: None, token: TOKEN }
     }
 
     /// Adds a node that listens at this address: on UDP as a [`Member`](crate::Member), on TCP as a
     /// [`durable::Node`](crate::durable::Node).
     #[must_use]
     pub fn node(mut self, id: u32, address: SocketAddr) -> Cluster {
-        self.nodes.push((id, address));
+        self.nodes.push((id, Address::Socket(address)));
+        self
+    }
+
+    /// Adds a [`durable::Node`](crate::durable::Node) at `HOST:PORT`. A host name need not exist yet, and is resolved
+    /// again while the cluster runs. Its node listens on that port of all interfaces, unless [`Cluster::listen_on`] is set.
+    #[must_use]
+    pub fn host(mut self, id: u32, name: &str) -> Cluster {
+        self.nodes.push((
+            id,
+            name.parse().map_or_else(|_| Address::Name(name.to_owned()), Address::Socket),
+        ));
+        self
+    }
+
+    /// Makes the local [`durable::Node`](crate::durable::Node) listen here instead of at its listed address, as behind
+    /// NAT or a port mapping. This setting may differ between nodes.
+    #[must_use]
+    pub fn listen_on(mut self, address: SocketAddr) -> Cluster {
+        self.listen = Some(address);
         self
     }
 
@@ -98,19 +154,26 @@ impl Cluster {
     /// # Errors
     /// The first problem found.
     pub fn check(&self, me: u32) -> Result<(), Unusable> {
-        for (at, &(number, address)) in self.nodes.iter().enumerate() {
-            let id = self.id(number)?;
-            for &(other, taken) in &self.nodes[..at] {
-                if other == number {
-                    return Err(Unusable::SameId(id));
-                }
-                if taken == address {
-                    return Err(Unusable::SameAddress(self.id(other)?, id, address));
-                }
+        let is_ipv4 =
+            self.nodes.iter().find_map(|(_, at)| at.socket()).is_some_and(|at| at.is_ipv4());
+        for (at, (number, address)) in self.nodes.iter().enumerate() {
+            let (id, earlier) = (self.id(*number)?, &self.nodes[..at]);
+            if earlier.iter().any(|(other, _)| other == number) {
+                return Err(Unusable::SameId(id));
             }
-            let is_mixed = address.is_ipv4() != self.nodes[0].1.is_ipv4();
-            if is_mixed || address.ip().is_unspecified() || address.port() == 0 {
-                return Err(Unusable::Address(id, address));
+            match (address, earlier.iter().find(|(_, taken)| taken == address)) {
+                (Address::Name(name), other) if other.is_some() || port_of(name).is_none() => {
+                    return Err(Unusable::Name(id, name.clone()));
+                }
+                (Address::Socket(at), Some((other, _))) => {
+                    return Err(Unusable::SameAddress(self.id(*other)?, id, *at));
+                }
+                (Address::Socket(at), None)
+                    if at.is_ipv4() != is_ipv4 || at.ip().is_unspecified() || at.port() == 0 =>
+                {
+                    return Err(Unusable::Address(id, *at));
+                }
+                _ => {}
             }
         }
         if !self.ids().any(|id| id == me) {
@@ -118,10 +181,21 @@ impl Cluster {
             return Err(Unusable::Unknown(me, known.join(", ")));
         }
         self.votes(me)?;
-        Ok(self.endpoint(me)?.check()?)
+        Ok(self.ring(me)?.check()?)
     }
 
-    pub(crate) fn sorted_nodes(&self) -> Vec<(u32, SocketAddr)> {
+    /// Where a durable node listens, in the order of preference. Empty only if the check fails.
+    pub(crate) fn listening_addresses(&self, me: u32) -> Vec<SocketAddr> {
+        let own = self.nodes.iter().find(|(id, _)| *id == me).map(|(_, address)| address);
+        match (self.listen, own.and_then(Address::name).and_then(port_of)) {
+            (None, Some(port)) => {
+                vec![(Ipv6Addr::UNSPECIFIED, port).into(), (Ipv4Addr::UNSPECIFIED, port).into()]
+            }
+            (listen, _) => Vec::from_iter(listen.or(own.and_then(Address::socket))),
+        }
+    }
+
+    pub(crate) fn sorted_nodes(&self) -> Vec<(u32, Address)> {
         let mut nodes = self.nodes.clone();
         nodes.sort_unstable();
         nodes
@@ -157,10 +231,18 @@ impl Cluster {
 
     /// What cpg needs to know for one member.
     pub(crate) fn endpoint(&self, me: u32) -> Result<EndpointConfiguration, Unusable> {
+        if self.listen.is_some() || self.nodes.iter().any(|(_, address)| address.name().is_some()) {
+            return Err(Unusable::NeedsDurable);
+        }
+        self.ring(me)
+    }
+
+    fn ring(&self, me: u32) -> Result<EndpointConfiguration, Unusable> {
         let mut peers = Vec::new();
-        for &(number, address) in &self.nodes {
-            let addresses = vec![LinkAddress { link: 0, address }];
-            peers.push(Peer { node: self.id(number)?, addresses });
+        for (number, address) in &self.nodes {
+            let addresses =
+                Vec::from_iter(address.socket().map(|address| LinkAddress { link: 0, address }));
+            peers.push(Peer { node: self.id(*number)?, addresses });
         }
         Ok(EndpointConfiguration::new(self.id(me)?, peers, self.token, Some(self.keyring()?)))
     }
@@ -186,6 +268,16 @@ mod tests {
             assert!(matches!(three.check(1), Err(Unusable::Address(..))), "{address}");
         }
         assert!(matches!(two.clone().token(Duration::ZERO).check(1), Err(Unusable::Ring(_))));
+        let named = two.clone().host(3, "n3.test:7000");
+        assert_eq!(named.check(3), Ok(()));
+        assert!(matches!(named.endpoint(3), Err(Unusable::NeedsDurable)));
+        for name in ["n3.test:7000", "n4.test", "n4.test:0", ":7000", "http://n4:7000", " n4:7000"]
+        {
+            assert!(
+                matches!(named.clone().host(4, name).check(1), Err(Unusable::Name(..))),
+                "{name}"
+            );
+        }
         let short = Cluster::new(b"secret").node(1, at(1)).check(1).unwrap_err();
         assert!(short.to_string().starts_with("invalid cluster key: "), "{short}");
         assert!(!format!("{two:?}").contains("7, 7"), "the key is secret");

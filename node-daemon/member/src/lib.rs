@@ -1,12 +1,8 @@
-//! Membership, leadership and replicated state for a daemon of your own.
+#![doc = include_str!("../README.md")]
 //!
-//! [`durable`] replicates your state machine on disk, with a leader, fencing tokens and membership changes. Start
-//! there.
+//! # A leader without a log
 //!
-//! [`Member`] needs no log: it reports the membership and the leader, and multicasts messages in total order. It is
-//! built on [`cpg`] and [`quorum`], and the rest of this page is about it.
-//!
-//! Example: a lease that at most one of three processes holds at a time.
+//! [`Member`] is built on [`cpg`] and [`quorum`]. This is a lease that at most one of three processes holds at a time:
 //!
 //! ```no_run
 //! use cluster_member::{Cluster, Member};
@@ -28,8 +24,6 @@
 //!     }
 //! }
 //! ```
-//!
-//! # Guarantees
 //!
 //! - [`Member::leads`] and [`Member::may_act`] check the clock on each call. They become false before the other nodes
 //!   can have formed a ring without this member. Work started while they are true must finish quickly or be protected

@@ -27,9 +27,11 @@ pub enum Error {
     /// The state directory was created by the node with this id.
     #[error("the state directory belongs to node {0}")]
     OtherNode(u32),
-    /// The node's log on disk is damaged, or was restored from an old copy. Replace the node with one that has an empty
-    /// state directory.
-    #[error("the log is corrupt: {0}; empty the state directory and replace this node")]
+    /// The node's log on disk is damaged, was restored from an old copy, or contradicts the leader's. It does not open
+    /// again: replace the node with one that has an empty state directory.
+    #[error(
+        "the log is corrupt: {0}; move the state directory aside, start this node again, and call replace_node on a member"
+    )]
     Corrupt(String),
     /// The state, a command or the log cannot be encoded or decoded by this version of the program.
     #[error("incompatible data: {0}")]
@@ -40,6 +42,9 @@ pub enum Error {
     /// The node's thread panicked, usually in [`StateMachine::apply`](super::StateMachine::apply).
     #[error("the node's thread panicked")]
     Panicked,
+    /// A backup cannot be restored.
+    #[error("failed to restore: {0}")]
+    Restore(String),
 }
 
 impl Error {
@@ -55,7 +60,8 @@ pub enum RequestError {
     /// The [request timeout](super::Node::set_request_timeout) expired.
     #[error("request timed out: {0}")]
     Timeout(Stall),
-    /// This node has 4,096 requests or 64 MiB of commands in flight.
+    /// This node has 4,096 requests or 64 MiB of commands in flight, or so many that this one would time out before
+    /// its turn, or it is already writing a backup.
     #[error("too many requests in flight; try again later")]
     Busy,
     /// The encoded command is longer than [`MAX_COMMAND`].
@@ -80,12 +86,18 @@ pub enum RequestError {
     /// The node has stopped after an error.
     #[error("the node has stopped: {0}")]
     Failed(Error),
+    /// The backup was not written, for example because its disk is full. The node keeps running.
+    #[error("the backup failed: {0}")]
+    Backup(String),
 }
 
 impl RequestError {
     /// Whether the failed request may have taken effect or may still do so. If false, retrying it cannot apply it
     /// twice.
     pub fn may_take_effect(&self) -> bool {
-        !matches!(self, Self::Busy | Self::TooLong(_) | Self::Encoding(_) | Self::Refused(_))
+        !matches!(
+            self,
+            Self::Busy | Self::TooLong(_) | Self::Encoding(_) | Self::Refused(_) | Self::Backup(_)
+        )
     }
 }

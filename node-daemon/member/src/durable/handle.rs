@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::task::{Context, Poll};
@@ -12,7 +13,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::core::Lease;
 use super::machine::encode_command;
 use super::node::now;
-use super::request::Request;
+use super::request::{Reply, Request};
 use super::roster::Change;
 use super::{
     Error, Event, FencingToken, Node, Pending, RequestError, StateMachine, Status, replicated,
@@ -24,6 +25,7 @@ const QUEUED_EVENTS: usize = 1024;
 
 enum Call<T> {
     Request(Request<T>),
+    Backup(PathBuf, Reply<()>),
     StepDown,
     /// Dropped once the effects of earlier calls are published.
     Sync(oneshot::Sender<()>),
@@ -80,7 +82,7 @@ impl Subscriptions {
 struct Shared<S> {
     id: u32,
     state: Arc<RwLock<S>>,
-    waker: mio::Waker,
+    waker: Arc<mio::Waker>,
     subscriptions: Mutex<Subscriptions>,
 }
 
@@ -134,14 +136,15 @@ where
     ///
     /// # Errors
     /// When the thread cannot be started.
-    pub fn spawn(self) -> Result<Handle<S>, Error> {
+    pub fn spawn(mut self) -> Result<Handle<S>, Error> {
+        self.serialize_in_background();
         let mut subscriptions =
             Subscriptions { subscribers: vec![], first: None, is_closed: false };
         subscriptions.first = Some(subscriptions.add());
         let shared = Arc::new(Shared {
             id: self.id(),
             state: self.core.replicated.state.clone(),
-            waker: self.transport.waker().map_err(Error::system)?,
+            waker: self.transport.waker.clone(),
             subscriptions: Mutex::new(subscriptions),
         });
         let (calls, mut receiver) = mpsc::channel(QUEUED_CALLS);
@@ -174,6 +177,7 @@ where
             for _ in 0..=QUEUED_CALLS {
                 match calls.try_recv() {
                     Ok(Call::Request(request)) => self.submit((request, ())),
+                    Ok(Call::Backup(path, reply)) => self.start_backup(path, reply),
                     Ok(Call::StepDown) => {
                         self.step_down();
                         self.publish(publisher, shared);
@@ -232,6 +236,10 @@ impl<S: StateMachine> Handle<S> {
         (request, pending): (Request<S::Output>, Pending<T>),
     ) -> Result<T, RequestError> {
         self.call(Call::Request(request)).await;
+        self.result(pending).await
+    }
+
+    async fn result<T>(&self, pending: Pending<T>) -> Result<T, RequestError> {
         let result = pending.await;
         if matches!(result, Err(RequestError::Shutdown)) {
             self.stopped().await.map_err(RequestError::Failed)?;
@@ -292,6 +300,24 @@ impl<S: StateMachine> Handle<S> {
     /// When the change is refused or times out.
     pub async fn replace_node(&self, id: u32, address: SocketAddr) -> Result<(), RequestError> {
         self.change(Change::Replace(id, address)).await
+    }
+
+    /// Undoes a replacement that has not completed; see [`Node::cancel_replacement`].
+    ///
+    /// # Errors
+    /// When the change is refused or times out.
+    pub async fn cancel_replacement(&self, id: u32) -> Result<(), RequestError> {
+        self.change(Change::CancelReplacement(id)).await
+    }
+
+    /// Writes a backup while the node keeps serving; see [`Node::backup`].
+    ///
+    /// # Errors
+    /// When no leader confirms that this node is current, or the file cannot be written.
+    pub async fn backup(&self, path: impl AsRef<Path>) -> Result<(), RequestError> {
+        let (reply, pending) = Reply::new();
+        self.call(Call::Backup(path.as_ref().to_owned(), reply)).await;
+        self.result(pending).await
     }
 
     /// Removes a node from the cluster; see [`Node::remove_node`].

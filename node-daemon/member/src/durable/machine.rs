@@ -1,5 +1,7 @@
 //! The application's replicated state machine, and the encoding of its state and commands.
 
+use std::io::{self, Read, Write};
+
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -8,11 +10,18 @@ use super::RequestError;
 
 /// Longest command, in bytes of CBOR.
 pub const MAX_COMMAND: usize = 1 << 20;
+/// Most levels of nested maps, sequences and enums.
+const COMMAND_DEPTH: usize = 256;
+const STATE_DEPTH: usize = 4096;
+/// Bytes of stack for a state of that depth. Only the pages that are used take memory.
+pub(super) const STATE_STACK: usize = 64 << 20;
 
 /// The state that all nodes replicate.
 ///
 /// The state and its commands are stored as CBOR, so the next version of your program must be able to deserialize what
 /// this one serialized. Give new fields `#[serde(default)]`, and propose a new command only once all nodes know it.
+///
+/// A value must be the same after serializing and deserializing it. In CBOR, `Some(None)` and `Some(())` become `None`.
 pub trait StateMachine: Serialize + DeserializeOwned {
     /// A change of the state.
     type Command: Serialize + DeserializeOwned;
@@ -25,28 +34,79 @@ pub trait StateMachine: Serialize + DeserializeOwned {
     fn apply(&mut self, command: Self::Command) -> Self::Output;
 }
 
-pub(super) fn encode(value: &impl Serialize, mut into: Vec<u8>) -> Result<Bytes, String> {
-    ciborium::into_writer(value, &mut into).map_err(|error| match error {
+struct Counted<W>(W, usize);
+
+impl<W: Write> Write for Counted<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.write(bytes).inspect(|length| self.1 += length)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
+}
+
+/// Returns the number of bytes written.
+pub(super) fn encode(value: &impl Serialize, into: impl Write) -> Result<usize, String> {
+    let mut counted = Counted(into, 0);
+    ciborium::into_writer(value, &mut counted).map_err(|error| match error {
         ciborium::ser::Error::Value(reason) => reason,
         ciborium::ser::Error::Io(error) => error.to_string(),
     })?;
-    Ok(into.into())
+    Ok(counted.1)
 }
 
-pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-    ciborium::from_reader(bytes).map_err(|error| match error {
-        ciborium::de::Error::Semantic(_, reason) => reason,
-        ciborium::de::Error::RecursionLimitExceeded => "nested more than 256 levels deep".into(),
-        ciborium::de::Error::Syntax(_) | ciborium::de::Error::Io(_) => "invalid CBOR".into(),
+fn decode<T: DeserializeOwned>(bytes: impl Read, depth: usize) -> Result<T, String> {
+    use ciborium::de::Error;
+    ciborium::de::from_reader_with_recursion_limit(bytes, depth).map_err(|error| match error {
+        Error::Semantic(_, reason) => reason,
+        Error::RecursionLimitExceeded => format!("nested more than {depth} levels deep"),
+        Error::Syntax(_) | Error::Io(_) => "invalid CBOR".into(),
     })
 }
 
+pub(super) fn decode_state<S: StateMachine>(bytes: impl Read) -> Result<S, String> {
+    stacker::maybe_grow(STATE_STACK / 2, STATE_STACK, || decode(bytes, STATE_DEPTH))
+}
+
+pub(super) fn decode_command<S: StateMachine>(bytes: &[u8]) -> Result<S::Command, String> {
+    decode(bytes, COMMAND_DEPTH)
+}
+
 pub(super) fn encode_command<S: StateMachine>(command: &S::Command) -> Result<Bytes, RequestError> {
-    let bytes = encode(command, Vec::new()).map_err(RequestError::Encoding)?;
-    if bytes.len() > MAX_COMMAND {
+    let mut bytes = Vec::new();
+    if encode(command, &mut bytes).map_err(RequestError::Encoding)? > MAX_COMMAND {
         return Err(RequestError::TooLong(bytes.len()));
     }
     // Once committed, a command that cannot be decoded would stop every node.
-    decode::<S::Command>(&bytes).map_err(RequestError::Encoding)?;
-    Ok(bytes)
+    decode_command::<S>(&bytes).map_err(RequestError::Encoding)?;
+    Ok(bytes.into())
+}
+
+/// A state's size in two encodings, of which only postcard has a byte for each `Some`. Sizes do not depend on the order
+/// of a hash map.
+pub(super) struct Sizes {
+    cbor: usize,
+    /// `None` for a collection of unknown length, as with `#[serde(flatten)]`.
+    postcard: Option<usize>,
+}
+
+fn postcard_size(state: &impl Serialize) -> Option<usize> {
+    postcard::serialize_with_flavor(state, postcard::ser_flavors::Size::default()).ok()
+}
+
+impl Sizes {
+    pub fn new(state: &impl Serialize, cbor: usize) -> Sizes {
+        Sizes { cbor, postcard: postcard_size(state) }
+    }
+
+    /// Fails if CBOR has lost part of the state. A copy that the application's own deserializer has changed passes.
+    pub fn compare(&self, copy: &impl Serialize) -> Result<(), String> {
+        if postcard_size(copy) < self.postcard && encode(copy, io::sink())? == self.cbor {
+            return Err(
+                "the state has a value such as Some(None), which CBOR turns into None".into()
+            );
+        }
+        Ok(())
+    }
 }

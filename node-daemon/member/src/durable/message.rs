@@ -1,4 +1,6 @@
 //! Messages between nodes, and the entries of the log. Both are postcard, so fields and variants keep their order.
+//!
+//! A node of protocol 2 is recognised by the [`Details`] after its greetings. No other node is sent a later variant.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -7,7 +9,8 @@ use bytes::Bytes;
 use raft::eraftpb::{self, EntryType, MessageType};
 use serde::{Deserialize, Serialize};
 
-use super::roster::{Change, Instance};
+use super::roster::{Change, Instance, Roster};
+use crate::cluster::Address;
 
 /// Drawn when a cluster is created. It separates clusters that share a key.
 pub(super) type ClusterId = u64;
@@ -40,6 +43,63 @@ pub(super) enum Body {
         sent: Duration,
         duration: Duration,
     },
+    /// Since protocol 2. `term` is the leader's.
+    Piece {
+        term: u64,
+        transfer: u64,
+        number: u64,
+        piece: Piece,
+    },
+    /// Since protocol 2.
+    PiecesReceived {
+        transfer: u64,
+        count: u64,
+    },
+}
+
+/// Each lane has its own connection, so that heartbeats, votes and acknowledgements never wait behind data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Lane {
+    Control,
+    Data,
+}
+
+impl Body {
+    pub fn lane(&self) -> Lane {
+        use MessageType::{MsgAppend, MsgSnapshot};
+        match self {
+            Body::Propose(_) | Body::Piece { .. } => Lane::Data,
+            Body::Raft(message) if matches!(message.kind(), Some(MsgAppend | MsgSnapshot)) => {
+                Lane::Data
+            }
+            _ => Lane::Control,
+        }
+    }
+}
+
+/// An image travels as a start, its parts and an end.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Piece {
+    /// With the position of the image's snapshot.
+    Start(Position),
+    Part(Part),
+    /// With the membership after the image's last entry.
+    End(Roster),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Part {
+    Snapshot(Bytes),
+    Entries(Vec<Entry>),
+}
+
+/// Follows a [`Hello`] in its message, where protocol 1 ignores it.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Details {
+    /// As configured, with host names.
+    pub listed: Vec<(u32, Address)>,
+    /// The position of the backup that the sender was opened with.
+    pub backup: Option<Position>,
 }
 
 /// Sent to all connected nodes at each heartbeat, members or not.
@@ -73,12 +133,12 @@ pub(super) enum Operation {
 }
 
 /// A log entry. Its index follows from its position.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Entry {
-    term: u64,
+    pub term: u64,
     /// The content is a `Step`. Otherwise it is a [`Batch`], or empty at the start of a term.
-    is_step: bool,
-    content: Bytes,
+    pub is_step: bool,
+    pub content: Bytes,
 }
 
 impl From<&eraftpb::Entry> for Entry {
@@ -101,11 +161,17 @@ impl Entry {
     }
 }
 
-/// The replicated state as of one entry.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Snapshot {
+/// Identifies a log entry.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(super) struct Position {
     pub index: u64,
     pub term: u64,
+}
+
+/// The replicated state as of one entry, as protocol 1 sends it.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Snapshot {
+    pub position: Position,
     pub data: Bytes,
 }
 
@@ -142,8 +208,20 @@ pub(super) struct RaftMessage {
 }
 
 impl RaftMessage {
-    /// Converts a message of the `raft` crate to the wire form. Any snapshot in it is left out, and the caller must
-    /// attach it.
+    pub fn of_snapshot(term: u64, snapshot: Snapshot) -> RaftMessage {
+        let message =
+            eraftpb::Message { msg_type: MessageType::MsgSnapshot, term, ..Default::default() };
+        RaftMessage {
+            snapshot: Some(snapshot),
+            ..RaftMessage::new(&message).expect("snapshots travel")
+        }
+    }
+
+    fn kind(&self) -> Option<MessageType> {
+        KINDS.get(usize::from(self.kind)).copied()
+    }
+
+    /// Converts a message of the `raft` crate to the wire form, without any snapshot.
     pub fn new(message: &eraftpb::Message) -> Option<RaftMessage> {
         Some(RaftMessage {
             kind: KINDS.iter().position(|kind| *kind == message.msg_type)? as u8,
@@ -160,10 +238,9 @@ impl RaftMessage {
         })
     }
 
-    /// Converts the wire form back to a message of the `raft` crate; `None` if it is malformed. The caller must attach
-    /// any snapshot.
+    /// Converts the wire form back to a message of the `raft` crate; `None` if it is malformed.
     pub fn into_raft(self, from: Instance, to: Instance) -> Option<eraftpb::Message> {
-        let msg_type = *KINDS.get(usize::from(self.kind))?;
+        let msg_type = self.kind()?;
         if msg_type == MessageType::MsgReadIndex && self.entries.is_empty() {
             return None;
         }
@@ -184,5 +261,16 @@ impl RaftMessage {
             entries: self.entries.into_iter().zip(indices).map(|(one, at)| one.at(at)).collect(),
             ..Default::default()
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `raft` parses protobuf only in proposals. The exception for RUSTSEC-2024-0437 rests on this.
+    #[test]
+    fn no_raft_proposal_is_accepted_from_the_network() {
+        assert!(!KINDS.contains(&MessageType::MsgPropose));
     }
 }

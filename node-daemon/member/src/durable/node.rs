@@ -3,15 +3,20 @@
 use std::net::SocketAddr;
 use std::ops::Deref;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use ring::rand::SystemRandom;
 use rustix::time::{ClockId, clock_gettime};
 
+use super::background::Snapshots;
+use super::backup::{self, Backup};
 use super::core::{Core, Settings};
 use super::machine::encode_command;
-use super::request::Request;
+use super::message::Position;
+use super::request::{Reply, Request};
+use super::resolver::Resolver;
 use super::roster::{Change, MAX_NODES};
 use super::storage::Directory;
 use super::transport::{self, Transport};
@@ -34,7 +39,9 @@ pub(super) fn now() -> Duration {
 pub struct Node<S: StateMachine> {
     pub(super) core: Core<S>,
     pub(super) transport: Transport,
-    disk: Directory,
+    snapshots: Snapshots,
+    resolver: Resolver,
+    backup: Option<Backup>,
     next_maintenance: Duration,
     has_requests: bool,
     failure: Option<Error>,
@@ -54,34 +61,63 @@ impl<S: StateMachine> Node<S> {
         directory: impl AsRef<Path>,
         initial: S,
     ) -> Result<Node<S>, Error> {
+        Node::start(cluster, me, directory.as_ref(), initial, None)
+    }
+
+    /// Opens node `me` of a new cluster that starts with the state in `backup`, and has higher fencing tokens than the
+    /// cluster that wrote it. `backup` is a file from [`Node::backup`], or the file `log` of a stopped node.
+    ///
+    /// Call it on the node with the lowest id; the others may call it or [`Node::open`]. The nodes and the key need not be
+    /// the old ones. The state is durable once a request has succeeded, and later starts use `open`.
+    ///
+    /// # Errors
+    /// As [`Node::open`], and when the backup is damaged or `directory` already belongs to a cluster.
+    pub fn restore(
+        cluster: &Cluster,
+        me: u32,
+        directory: impl AsRef<Path>,
+        backup: impl AsRef<Path>,
+    ) -> Result<Node<S>, Error> {
+        let (state, position) = backup::read(backup.as_ref())?;
+        Node::start(cluster, me, directory.as_ref(), state, Some(position))
+    }
+
+    fn start(
+        cluster: &Cluster,
+        me: u32,
+        directory: &Path,
+        initial: S,
+        backup: Option<Position>,
+    ) -> Result<Node<S>, Error> {
         cluster.check(me)?;
         let listed = cluster.sorted_nodes();
         if listed.len() > MAX_NODES {
             return Err(Unusable::Votes(format!("a cluster has at most {MAX_NODES} nodes")).into());
         }
-        let own = listed.iter().find(|(id, _)| *id == me).expect("the check found this node");
-        let mut disk = Directory::open(directory.as_ref())?;
-        let listener = transport::listen(own.1)?;
+        let disk = Arc::new(Directory::lock(directory)?);
+        let listener = transport::listen(&cluster.listening_addresses(me))?;
         let seed = ring::rand::generate(&SystemRandom::new())
             .map(|bytes| u64::from_le_bytes(bytes.expose()))
             .map_err(|_| Error::system(std::io::Error::other("failed to get random numbers")))?;
         let (timeout, compaction) =
             (cluster.timeout(), COMPACTION + seed as usize % (COMPACTION / 2));
-        // Terms are the fencing tokens, which should also rise when a lost cluster is created again.
-        let first_term = UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as u64).max(1);
-        let settings = Settings { id: me, listed, timeout, compaction, first_term, seed };
-        let core = Core::open(settings, &mut disk, initial, now())?;
+        let clock = UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as u64);
+        let first_term = backup::first_term(clock, backup);
+        let settings = Settings { id: me, listed, timeout, compaction, first_term, backup, seed };
+        let core = Core::open(settings, disk, initial, now)?;
         let transport = Transport::new(listener, cluster.secret(), core.instance(), timeout)
             .map_err(Error::system)?;
         let mut node = Node {
             core,
             transport,
-            disk,
+            snapshots: Snapshots::default(),
+            resolver: Resolver::default(),
+            backup: None,
             next_maintenance: Duration::ZERO,
             has_requests: false,
             failure: None,
         };
-        // This replays the log.
+
         node.turn(Some(Duration::ZERO))?;
         Ok(node)
     }
@@ -99,6 +135,15 @@ impl<S: StateMachine> Node<S> {
     /// Sets how long a request may take; 10 s by default. With `Duration::MAX` requests wait for ever.
     pub fn set_request_timeout(&mut self, timeout: Duration) {
         self.core.request_timeout = timeout;
+    }
+
+    /// Serializes snapshots on another thread, so that the node keeps its leadership and its connections however long
+    /// that takes. Otherwise [`Node::turn`] blocks meanwhile. `Node::spawn` does this for you.
+    pub fn serialize_in_background(&mut self)
+    where
+        S: Send + Sync + 'static,
+    {
+        self.snapshots.share(self.core.replicated.state.clone());
     }
 
     /// How long an event loop may wait for this node's file descriptor to become readable before it must call
@@ -135,10 +180,14 @@ impl<S: StateMachine> Node<S> {
             }
             if now >= node.next_maintenance {
                 node.next_maintenance = now + node.core.failure_timeout() / 10;
+                node.resolver.advance(now, &mut node.core, &node.transport.waker);
                 node.transport.maintain(now, &node.core.addresses());
             }
             node.has_requests = false;
-            node.core.process(now, &mut node.transport, &mut node.disk)?;
+            node.snapshots.advance(&mut node.core, &node.transport.waker);
+            node.core.process(now, &mut node.transport)?;
+            node.backup =
+                node.backup.take().and_then(|it| it.advance(&node.core, &node.transport.waker));
             node.transport.warnings.drain(..).for_each(|warning| node.core.warn(warning));
             Ok(())
         })
@@ -153,6 +202,9 @@ impl<S: StateMachine> Node<S> {
         {
             log::error!("member: {error}; the node has stopped");
             self.core.fail_requests(&RequestError::Failed(error.clone()));
+            if let Some(backup) = self.backup.take() {
+                backup.reply.send(Err(RequestError::Failed(error.clone())));
+            }
             self.failure = Some(error);
         }
         self.failure.clone().map_or(Ok(()), Err)
@@ -194,6 +246,27 @@ impl<S: StateMachine> Node<S> {
     /// Replaces node `id` with a process that has an empty state directory, at the same address or another.
     pub fn replace_node(&mut self, id: u32, address: SocketAddr) -> Pending<()> {
         self.submit(Request::change(Change::Replace(id, address)))
+    }
+
+    /// Undoes [`Node::replace_node`] before the new process votes: the old one stays, at its old address.
+    pub fn cancel_replacement(&mut self, id: u32) -> Pending<()> {
+        self.submit(Request::change(Change::CancelReplacement(id)))
+    }
+
+    /// Writes a backup for [`Node::restore`] while the node keeps serving. It has every command that was acknowledged on
+    /// any node before this call. An existing file is replaced only by a complete one.
+    pub fn backup(&mut self, path: impl AsRef<Path>) -> Pending<()> {
+        let (reply, pending) = Reply::new();
+        self.start_backup(path.as_ref().to_owned(), reply);
+        pending
+    }
+
+    pub(super) fn start_backup(&mut self, path: PathBuf, reply: Reply<()>) {
+        if self.backup.is_some() {
+            return reply.send(Err(RequestError::Busy));
+        }
+        self.backup =
+            Backup::new(path, self.barrier(), reply).advance(&self.core, &self.transport.waker);
     }
 
     /// Removes a node from the cluster; it may be dead, the leader, or this node. The removal is delayed for as long as
@@ -270,7 +343,7 @@ impl<S: StateMachine> Node<S> {
         while self.core.is_resigning() {
             self.turn(None)?;
         }
-        self.unless_failed(|node| node.core.store_commit(&mut node.disk))
+        self.unless_failed(|node| node.core.store_commit())
     }
 }
 

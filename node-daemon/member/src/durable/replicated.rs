@@ -2,19 +2,21 @@
 //! have been applied.
 
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::machine::{decode, encode};
-use super::message::{Batch, Operation, to_bytes};
-use super::roster::{Instance, Roster, Step};
+use super::machine::{Sizes, decode_command, decode_state, encode};
+use super::message::{Batch, Entry, Operation, to_bytes};
+use super::roster::{Change, Instance, Roster, Step};
+use super::storage::{Chunks, Image};
 use super::{Error, StateMachine};
 
 /// The last request of one node that was applied.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
-struct Session {
+pub(super) struct Session {
     boot: u64,
     last: u64,
 }
@@ -23,7 +25,7 @@ type Sessions = BTreeMap<Instance, Session>;
 
 pub(super) enum Outcome<T> {
     Command(T),
-    Change(Result<(), String>),
+    Change(Change, Result<(), String>),
 }
 
 pub(super) struct Replicated<S> {
@@ -49,26 +51,69 @@ pub(super) fn roster_of(snapshot: &[u8]) -> Option<Roster> {
     postcard::take_from_bytes(snapshot).ok().map(|(roster, _)| roster)
 }
 
+/// The outer error is the file's, and the inner one the decoder's.
+pub(super) fn decode_snapshot<S: StateMachine>(
+    mut chunks: Chunks,
+) -> Result<Result<(Roster, Sessions, S), String>, Error> {
+    let first = chunks.read()?.unwrap_or_default();
+    match postcard::take_from_bytes(&first) {
+        Ok(((roster, sessions), rest)) => chunks.stream(first.slice_ref(rest), |stream| {
+            decode_state(stream).map(|state| (roster, sessions, state))
+        }),
+        Err(error) => Ok(Err(error.to_string())),
+    }
+}
+
+fn unencodable(reason: String) -> Error {
+    Error::Incompatible(format!("failed to encode the state: {reason}"))
+}
+
 impl<S: StateMachine> Replicated<S> {
-    pub fn new(state: S) -> Replicated<S> {
+    /// The state of a new cluster, as the other nodes will decode it.
+    pub fn initial(state: S) -> Result<Replicated<S>, Error> {
+        let mut bytes = Vec::new();
+        let sizes = Sizes::new(&state, encode(&state, &mut bytes).map_err(unencodable)?);
+        drop(state);
+        let state = decode_state(&bytes[..]).map_err(|reason| {
+            Error::Incompatible(format!("the initial state cannot be read back: {reason}"))
+        })?;
+        sizes.compare(&state).map_err(Error::Incompatible)?;
         let state = Arc::new(RwLock::new(state));
-        Replicated { state, roster: Roster::default(), sessions: Sessions::new() }
+        Ok(Replicated { state, roster: Roster::default(), sessions: Sessions::new() })
     }
 
-    /// Serialises a snapshot: the cluster membership and each sender's last applied request as postcard, then the
-    /// application's state as CBOR.
-    pub fn snapshot(&self) -> Result<Bytes, Error> {
-        encode(&*read(&self.state), to_bytes(&(&self.roster, &self.sessions)))
-            .map_err(|reason| Error::Incompatible(format!("failed to encode the state: {reason}")))
+    pub fn from_image(mut image: Image) -> Result<Replicated<S>, Error> {
+        let (roster, sessions, state) =
+            decode_snapshot(image.snapshot)?.map_err(|reason| undecodable("the state", reason))?;
+        let mut replicated = Replicated { state: Arc::new(RwLock::new(state)), roster, sessions };
+        while let Some(entries) = image.entries.read()? {
+            entries.iter().try_for_each(|entry| replicated.apply(entry, |_, _, _| {}).map(drop))?;
+        }
+        Ok(replicated)
     }
 
-    pub fn restore(&mut self, snapshot: &[u8]) -> Result<(), Error> {
-        let ((roster, sessions), state) = postcard::take_from_bytes(snapshot)
-            .map_err(|error| undecodable("a snapshot", error))?;
-        let state = decode(state).map_err(|reason| undecodable("the state", reason))?;
-        *self.state.write().unwrap_or_else(PoisonError::into_inner) = state;
-        (self.roster, self.sessions) = (roster, sessions);
+    /// Readers see the old state until the new one is complete.
+    pub fn load(&mut self, image: Image) -> Result<(), Error> {
+        let mut new = Replicated::from_image(image)?;
+        (self.roster, self.sessions) = (take(&mut new.roster), take(&mut new.sessions));
+        *self.state.write().unwrap_or_else(PoisonError::into_inner) = new.into_state();
         Ok(())
+    }
+
+    pub fn into_state(self) -> S {
+        let lock = Arc::into_inner(self.state).expect("no handle shares this state");
+        lock.into_inner().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A snapshot is the membership and each sender's last applied request as postcard, then the state as CBOR.
+    pub fn snapshot_prefix(&self) -> Vec<u8> {
+        to_bytes(&(&self.roster, &self.sessions))
+    }
+
+    pub fn snapshot(&self) -> Result<Bytes, Error> {
+        let mut bytes = self.snapshot_prefix();
+        encode(&*read(&self.state), &mut bytes).map_err(unencodable)?;
+        Ok(bytes.into())
     }
 
     /// The sequence number of the last applied request from the process that `instance` and its start counter `boot`
@@ -77,12 +122,32 @@ impl<S: StateMachine> Replicated<S> {
         self.sessions.get(&instance).filter(|one| one.boot == boot).map_or(0, |one| one.last)
     }
 
-    /// Applies the operations of a log entry, skipping any that is not the next in its sender's sequence. Senders
-    /// resend requests until they see them applied, so this ensures that each takes effect once and in order.
+    /// Applies a log entry, and returns it if it is a membership step. `applied` is given each operation's sender with its
+    /// start counter, its sequence number and its outcome.
     pub fn apply(
         &mut self,
+        entry: &Entry,
+        applied: impl FnMut((Instance, u64), u64, Outcome<S::Output>),
+    ) -> Result<Option<Step>, Error> {
+        let invalid = |error| undecodable("a log entry", error);
+        if entry.is_step {
+            let step = postcard::from_bytes(&entry.content).map_err(invalid)?;
+            self.roster.step(step);
+            self.sessions.retain(|instance, _| self.roster.members.contains_key(instance));
+            return Ok(Some(step));
+        }
+        if !entry.content.is_empty() {
+            self.apply_batch(postcard::from_bytes(&entry.content).map_err(invalid)?, applied)?;
+        }
+        Ok(None)
+    }
+
+    /// Applies the operations of a log entry, skipping any that is not the next in its sender's sequence. Senders
+    /// resend requests until they see them applied, so this ensures that each takes effect once and in order.
+    fn apply_batch(
+        &mut self,
         batch: Batch,
-        mut applied: impl FnMut(u64, Outcome<S::Output>),
+        mut applied: impl FnMut((Instance, u64), u64, Outcome<S::Output>),
     ) -> Result<(), Error> {
         if !self.roster.members.contains_key(&batch.from) {
             return Ok(());
@@ -101,19 +166,15 @@ impl<S: StateMachine> Replicated<S> {
             }
             session.last = number;
             let outcome = match operation {
-                Operation::Change(change) => Outcome::Change(self.roster.change(change)),
+                Operation::Change(change) => Outcome::Change(change, self.roster.change(change)),
                 Operation::Command(bytes) => {
-                    let command = decode(&bytes).map_err(|why| undecodable("a command", why))?;
+                    let command =
+                        decode_command::<S>(&bytes).map_err(|why| undecodable("a command", why))?;
                     Outcome::Command(state.apply(command))
                 }
             };
-            applied(number, outcome);
+            applied((batch.from, batch.boot), number, outcome);
         }
         Ok(())
-    }
-
-    pub fn step(&mut self, step: Step) {
-        self.roster.step(step);
-        self.sessions.retain(|instance, _| self.roster.members.contains_key(instance));
     }
 }

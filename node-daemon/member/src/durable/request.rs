@@ -17,6 +17,8 @@ const MAX_REQUESTS: usize = 4096;
 const MAX_BYTES: usize = 64 << 20;
 /// A batch ends with the command that exceeds this size.
 const BATCH_BYTES: usize = 256 << 10;
+/// While this many bytes are sent and not applied, further writes wait on their own node.
+const WINDOW: usize = 2 << 20;
 
 /// The future result of a request to a node. Poll it with [`Pending::take`], pass it to the node's `wait` method, or
 /// `.await` it.
@@ -110,6 +112,12 @@ impl<T> Request<T> {
     }
 }
 
+struct Write<T> {
+    request: Request<T>,
+    since: Duration,
+    first_sent: Option<Duration>,
+}
+
 struct Barrier {
     reply: Reply<()>,
     since: Duration,
@@ -121,11 +129,14 @@ struct Barrier {
 /// Requests are kept with the time of their submission.
 pub(super) struct Requests<T> {
     /// Commands and changes that are not yet applied. They are numbered from `first`.
-    writes: VecDeque<(Duration, Request<T>)>,
+    writes: VecDeque<Write<T>>,
     first: u64,
     /// How many of `writes` the present leader was sent.
     sent: usize,
+    sent_bytes: usize,
     bytes: usize,
+    /// How long the last write took after it was sent, if the window was full. [`Requests::shed`] takes it.
+    latency: Option<Duration>,
     /// Changes that were accepted, until the Raft configuration shows them.
     changes: Vec<(Duration, Change, Reply<()>)>,
     barriers: VecDeque<Barrier>,
@@ -135,7 +146,17 @@ pub(super) struct Requests<T> {
 impl<T> Requests<T> {
     pub fn new() -> Requests<T> {
         let (writes, changes, barriers) = Default::default();
-        Requests { writes, first: 1, sent: 0, bytes: 0, changes, barriers, next_query: 1 }
+        Requests {
+            writes,
+            first: 1,
+            sent: 0,
+            sent_bytes: 0,
+            bytes: 0,
+            latency: None,
+            changes,
+            barriers,
+            next_query: 1,
+        }
     }
 
     pub fn push(&mut self, now: Duration, request: Request<T>) {
@@ -148,7 +169,7 @@ impl<T> Requests<T> {
             return self.barriers.push_back(Barrier { reply, since: now, query, index: None });
         }
         self.bytes += request.size();
-        self.writes.push_back((now, request));
+        self.writes.push_back(Write { request, since: now, first_sent: None });
     }
 
     /// The sequence number of this node's oldest write request that has not completed.
@@ -160,19 +181,40 @@ impl<T> Requests<T> {
         self.sent > 0
     }
 
+    pub fn sent_bytes(&self) -> usize {
+        self.sent_bytes
+    }
+
     pub fn resend(&mut self) {
-        self.sent = 0;
+        (self.sent, self.sent_bytes) = (0, 0);
+    }
+
+    /// Refuses the waiting writes that would time out if they were sent now. Under lasting overload each write would
+    /// otherwise be sent just before its timeout, and none would succeed.
+    pub fn shed(&mut self, now: Duration, timeout: Duration) {
+        let Some(latency) = self.latency.take() else { return };
+        let is_late = |write: &Write<T>| {
+            write.first_sent.is_none()
+                && now.saturating_sub(write.since) + latency * 3 / 2 > timeout
+        };
+        while self.writes.get(self.sent).is_some_and(is_late)
+            && let Some(Write { request, .. }) = self.writes.remove(self.sent)
+        {
+            self.bytes -= request.size();
+            request.fail(RequestError::Busy);
+        }
     }
 
     /// The next batch of operations to send to the leader, with the sequence number of the first.
-    pub fn next_batch(&mut self) -> Option<(u64, Vec<Operation>)> {
-        let (mut operations, mut size) = (Vec::new(), 0);
-        for (_, request) in self.writes.range(self.sent..) {
-            operations.extend(request.operation());
-            size += request.size();
-            if size >= BATCH_BYTES {
+    pub fn next_batch(&mut self, now: Duration) -> Option<(u64, Vec<Operation>)> {
+        let (mut operations, limit) = (Vec::new(), WINDOW.min(self.sent_bytes + BATCH_BYTES));
+        for write in self.writes.range_mut(self.sent..) {
+            if self.sent_bytes >= limit {
                 break;
             }
+            operations.extend(write.request.operation());
+            write.first_sent.get_or_insert(now);
+            self.sent_bytes += write.request.size();
         }
         let first = self.first + self.sent as u64;
         self.sent += operations.len();
@@ -180,23 +222,33 @@ impl<T> Requests<T> {
     }
 
     fn pop_write(&mut self) -> Option<(Duration, Request<T>)> {
-        let write = self.writes.pop_front()?;
+        let Write { request, since, .. } = self.writes.pop_front()?;
         self.first += 1;
         self.sent = self.sent.saturating_sub(1);
-        self.bytes -= write.1.size();
-        Some(write)
+        self.sent_bytes = self.sent_bytes.saturating_sub(request.size());
+        self.bytes -= request.size();
+        Some((since, request))
     }
 
-    pub fn applied(&mut self, number: u64, outcome: Outcome<T>) {
+    fn measure_latency(&mut self, now: Duration) {
+        if let Some(sent) = self.writes.front().and_then(|write| write.first_sent)
+            && self.sent_bytes >= WINDOW
+        {
+            self.latency = Some(now.saturating_sub(sent));
+        }
+    }
+
+    pub fn applied(&mut self, now: Duration, number: u64, outcome: Outcome<T>) {
         // A lower number has timed out.
         if number != self.first {
             return;
         }
+        self.measure_latency(now);
         match (self.pop_write(), outcome) {
             (Some((_, Request::Command(_, reply))), Outcome::Command(output)) => {
                 reply.send(Ok(output));
             }
-            (Some((since, Request::Change(change, reply))), Outcome::Change(result)) => {
+            (Some((since, Request::Change(change, reply))), Outcome::Change(_, result)) => {
                 match result {
                     Ok(()) => self.changes.push((since, change, reply)),
                     Err(reason) => reply.send(Err(RequestError::Refused(reason))),
@@ -250,6 +302,15 @@ impl<T> Requests<T> {
         }
     }
 
+    /// Fails the requests for a replacement that was cancelled, which would otherwise count as complete.
+    pub fn cancelled(&mut self, node: u32) {
+        let is_meant =
+            |change| matches!(change, Change::Add(id, _) | Change::Replace(id, _) if id == node);
+        for (.., reply) in self.changes.extract_if(.., |(_, change, _)| is_meant(*change)) {
+            reply.send(Err(RequestError::Refused("the replacement was cancelled".to_owned())));
+        }
+    }
+
     /// Completes the requests to remove `node`, for a node that learns of its own removal from a peer.
     pub fn complete_removal(&mut self, node: u32) {
         let removal = Change::Remove(node);
@@ -261,7 +322,7 @@ impl<T> Requests<T> {
     /// Fails all pending requests that were submitted at or before `cutoff`. `error` builds each error; its argument is
     /// the membership change, if the request is one that the cluster has accepted.
     pub fn fail_until(&mut self, cutoff: Duration, error: impl Fn(Option<Change>) -> RequestError) {
-        while self.writes.front().is_some_and(|(since, _)| *since <= cutoff)
+        while self.writes.front().is_some_and(|write| write.since <= cutoff)
             && let Some((_, request)) = self.pop_write()
         {
             request.fail(error(None));

@@ -20,6 +20,9 @@ pub(super) const MAX_NODES: usize = 32;
 pub(super) struct Instance(pub u64);
 
 impl Instance {
+    /// The owner of a backup.
+    pub const NONE: Instance = Instance(0);
+
     pub fn new(node: u32, random: u32) -> Instance {
         Instance(u64::from(random) << 32 | u64::from(node))
     }
@@ -35,6 +38,22 @@ pub(super) enum Change {
     Add(u32, SocketAddr),
     Replace(u32, SocketAddr),
     Remove(u32),
+    /// Since protocol 2.
+    CancelReplacement(u32),
+    /// Since protocol 2.
+    Move(Instance, SocketAddr),
+}
+
+impl Change {
+    pub fn node(self) -> u32 {
+        match self {
+            Change::Add(node, _)
+            | Change::Replace(node, _)
+            | Change::Remove(node)
+            | Change::CancelReplacement(node) => node,
+            Change::Move(instance, _) => instance.node(),
+        }
+    }
 }
 
 /// A change of the Raft configuration.
@@ -113,9 +132,20 @@ impl Roster {
         }
     }
 
+    /// The voter whose replacement has been requested, but does not vote yet.
+    pub fn being_replaced(&self, node: u32) -> Option<Instance> {
+        let new = self.wanted.get(&node)?.instance;
+        self.voters()
+            .find(|old| old.node() == node)
+            .filter(|_| new.is_none_or(|new| !self.votes(new)))
+    }
+
     pub fn is_complete(&self, change: Change) -> bool {
         match change {
-            Change::Add(node, _) | Change::Replace(node, _) => self.role(node) == Some(Role::Voter),
+            Change::Add(node, _) | Change::Replace(node, _) | Change::CancelReplacement(node) => {
+                self.role(node) == Some(Role::Voter)
+            }
+            Change::Move(..) => true,
             Change::Remove(node) => self.role(node).is_none(),
         }
     }
@@ -130,8 +160,25 @@ impl Roster {
     /// Applies a membership change request, or returns why it is refused. Repeating a request that is in progress has
     /// no effect.
     pub fn change(&mut self, change: Change) -> Result<(), String> {
-        let (Change::Add(node, _) | Change::Replace(node, _) | Change::Remove(node)) = change;
+        let node = change.node();
         match (change, self.wanted.get(&node).copied()) {
+            (Change::Move(instance, address), _) => {
+                self.members.entry(instance).and_modify(|member| member.address = address);
+                if self.is_wanted(instance) {
+                    self.wanted.insert(node, Wanted { address, instance: Some(instance) });
+                }
+                Ok(())
+            }
+            (Change::CancelReplacement(_), _) => {
+                let old = self.being_replaced(node);
+                let old =
+                    old.ok_or_else(|| format!("node {node} is not waiting for a replacement"))?;
+                self.wanted.insert(
+                    node,
+                    Wanted { address: self.members[&old].address, instance: Some(old) },
+                );
+                Ok(())
+            }
             (Change::Add(_, address), Some(known)) if known.address == address => Ok(()),
             (Change::Add(..), Some(known)) => {
                 Err(format!("node {node} is already a member, at {}", known.address))

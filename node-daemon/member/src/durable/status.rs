@@ -45,7 +45,7 @@ pub struct Status {
 pub struct NodeStatus {
     /// The node's id.
     pub id: u32,
-    /// The address on which the node listens.
+    /// The address at which the node is reached, as the cluster has stored it.
     pub address: SocketAddr,
     /// Whether the node is a voter, is joining or is leaving.
     pub role: Role,
@@ -147,6 +147,8 @@ pub enum Stall {
     RemovalUnsafe(u32),
     /// There is a leader and a quorum, but the request took too long.
     Slow,
+    /// A node was opened with a backup that this node, whose state the new cluster would start with, does not have.
+    BackupMismatch(u32),
 }
 
 impl fmt::Display for Stall {
@@ -169,7 +171,7 @@ impl fmt::Display for Stall {
                 write!(
                     f,
                     "node {node} has lost its state directory; call replace_node on a member, or if a majority of the \
-                     directories is lost, create a new cluster from a survivor's state"
+                     directories is lost, restore a backup or a survivor's log"
                 )
             }
             Stall::Removed => write!(
@@ -189,11 +191,16 @@ impl fmt::Display for Stall {
             }
             Stall::AwaitingNode(node) => write!(
                 f,
-                "waiting for node {node}; start it at its address with an empty state directory, or remove it"
+                "waiting for node {node}; start it at its address with an empty state directory, or call cancel_replacement \
+                 or remove_node"
             ),
             Stall::RemovalUnsafe(node) => write!(
                 f,
                 "removing node {node} would lose quorum; start or remove the unreachable nodes first"
+            ),
+            Stall::BackupMismatch(node) => write!(
+                f,
+                "a new cluster starts with the state of node {node}; restore the same backup there"
             ),
             Stall::Slow => write!(f, "the cluster is slow; check the load, disks and network"),
         }

@@ -1,6 +1,7 @@
 //! The durable replicated state machine: simulated, on sockets, and as processes in network namespaces.
 
 mod history;
+mod operations;
 mod processes;
 mod registers;
 mod scenarios;

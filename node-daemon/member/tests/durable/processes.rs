@@ -29,7 +29,16 @@ fn node_program() -> PathBuf {
     std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples/register-node")
 }
 
+fn previous_release() -> PathBuf {
+    let target = node_program().ancestors().nth(3).unwrap().to_owned();
+    let program = target.join("previous-release/debug/examples/register-node");
+    assert!(program.exists(), "run .ci/previous-release first");
+    program
+}
+
 struct Harness {
+    /// The nodes that start as the previous release.
+    old: Vec<u32>,
     lab: Lab,
     mutation: &'static str,
     children: BTreeMap<u32, Child>,
@@ -42,8 +51,9 @@ struct Harness {
 }
 
 impl Harness {
-    fn new(mutation: &'static str) -> Harness {
+    fn new(mutation: &'static str, old: &[u32]) -> Harness {
         let mut harness = Harness {
+            old: old.to_vec(),
             lab: Lab::default(),
             mutation,
             children: BTreeMap::new(),
@@ -69,7 +79,7 @@ impl Harness {
         let mut child = self
             .machine(node)
             .network_command("setsid")
-            .arg(node_program())
+            .arg(if self.old.contains(&node) { previous_release() } else { node_program() })
             .arg(node.to_string())
             .arg(self.lab.folder().join(node.to_string()))
             .arg(self.mutation)
@@ -163,6 +173,17 @@ impl Harness {
         }
     }
 
+    fn replace(&mut self, node: u32) {
+        self.await_recovery();
+        self.kill(node);
+        std::fs::remove_dir_all(self.lab.folder().join(node.to_string())).unwrap();
+        self.start(node);
+        self.load(700..900);
+        self.send(node % 3 + 1, &format!("replacement replace {node}"));
+        self.is_replaced = false;
+        self.load_until(|harness| harness.is_replaced);
+    }
+
     fn fault(&mut self) {
         let node = self.random.u32(1..=3);
         match self.random.u8(..6) {
@@ -187,16 +208,7 @@ impl Harness {
                 self.load(0..900);
                 run(&format!("kill -CONT {pid}"));
             }
-            3 => {
-                self.await_recovery();
-                self.kill(node);
-                std::fs::remove_dir_all(self.lab.folder().join(node.to_string())).unwrap();
-                self.start(node);
-                self.load(700..900);
-                self.send(node % 3 + 1, &format!("replacement replace {node}"));
-                self.is_replaced = false;
-                self.load_until(|harness| harness.is_replaced);
-            }
+            3 => self.replace(node),
             _ => {
                 self.machine(node).set_partition(1);
                 self.load(0..1500);
@@ -234,14 +246,35 @@ impl Drop for Harness {
 #[ignore = "needs root for network namespaces"]
 fn a_history_of_real_processes_is_linearizable() {
     let length = Duration::from_secs(setting("DURABLE_SECONDS", 15));
-    assert!(Harness::new("none").history(length).is_linearizable());
+    assert!(Harness::new("none", &[]).history(length).is_linearizable());
+}
+
+#[test]
+#[ignore = "needs root for network namespaces, and .ci/previous-release"]
+fn a_cluster_of_two_releases_is_linearizable() {
+    let mut harness = Harness::new("none", &NODES);
+    // Each release sends the state to the other, and opens the other's directory.
+    for (old, node, is_replaced) in
+        [(&[1, 2][..], 3, true), (&[1], 2, false), (&[1], 1, true), (&[1, 3], 3, false)]
+    {
+        harness.await_recovery();
+        harness.load(200..300);
+        harness.old = old.to_vec();
+        if is_replaced {
+            harness.replace(node);
+        } else {
+            harness.kill(node);
+            harness.start(node);
+        }
+    }
+    assert!(harness.history(Duration::from_secs(setting("DURABLE_SECONDS", 8))).is_linearizable());
 }
 
 #[test]
 #[ignore = "needs root for network namespaces"]
 fn a_stale_read_and_a_lost_write_are_caught_on_real_processes() {
     for mutation in ["stale-read", "lost-write"] {
-        let mut harness = Harness::new(mutation);
+        let mut harness = Harness::new(mutation, &[]);
         harness.load_until(|harness| harness.history.completed_writes() > 20);
         harness.machine(3).set_partition(1);
         harness.load_until(|harness| harness.history.completed_writes() > 500);

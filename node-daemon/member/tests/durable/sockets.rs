@@ -3,12 +3,13 @@
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
-use std::time::Duration;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use cluster_member::Cluster;
 use cluster_member::durable::{
-    Error, Event, Handle, MAX_COMMAND, Node, RequestError, Stall, StateMachine,
+    Error, Event, FencingToken, Handle, MAX_COMMAND, Node, RequestError, Stall, StateMachine,
 };
 use serde::{Deserialize, Serialize};
 
@@ -152,13 +153,143 @@ async fn an_old_copy_of_the_directory_is_refused() {
     let (one, two) = (start(1), start(2));
     one.propose(Swap(0, 1)).await.unwrap();
     let (leader, follower) = if one.status().leader == Some(2) { (two, one) } else { (one, two) };
-    let log = directory.path().join(format!("{}/log", follower.id()));
-    let copy = std::fs::read(&log).unwrap();
+    let own = directory.path().join(follower.id().to_string());
+    let copy = ["synced", "log"].map(|name| (name, std::fs::read(own.join(name)).unwrap()));
     leader.propose(Swap(0, 2)).await.unwrap();
     follower.shutdown().await.unwrap();
-    std::fs::write(&log, copy).unwrap();
+    copy.into_iter().for_each(|(name, bytes)| std::fs::write(own.join(name), bytes).unwrap());
     let exit = tokio::time::timeout(DEADLINE, start(follower.id()).stopped()).await;
     assert!(matches!(exit, Ok(Err(Error::Corrupt(_)))), "{exit:?}");
+    let again = Node::open(&cluster, follower.id(), own, Registers::default());
+    assert!(matches!(again, Err(Error::Corrupt(_))));
+}
+
+async fn token<S: StateMachine>(nodes: &[Handle<S>]) -> FencingToken {
+    until(|| nodes.iter().find_map(Handle::leadership)).await
+}
+
+async fn until<T>(mut find: impl FnMut() -> Option<T>) -> T {
+    let end = Instant::now() + DEADLINE;
+    loop {
+        if let Some(found) = find() {
+            return found;
+        }
+        assert!(Instant::now() < end, "timeout");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}
+
+async fn shut_down<S: StateMachine>(nodes: &[Handle<S>]) {
+    for node in nodes {
+        node.read(|_| ()).await.unwrap();
+    }
+    for node in nodes {
+        node.shutdown().await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_backup_or_a_log_is_restored_into_a_new_cluster_with_higher_tokens() {
+    let (directory, old) = (tempfile::tempdir().unwrap(), cluster(1, &addresses::<3>()));
+    let path = |name: &str| directory.path().join(name);
+    let nodes = [1, 2, 3].map(|id| spawn::<Registers>(&old, id, directory.path()));
+    nodes[0].propose(Swap(0, 1)).await.unwrap();
+    assert!(matches!(nodes[1].backup(path("missing/backup")).await, Err(RequestError::Backup(_))));
+    nodes[1].backup(path("backup")).await.unwrap();
+    for node in &nodes {
+        node.step_down().await;
+        node.propose(Swap(0, 2)).await.unwrap();
+    }
+    let mut highest = token(&nodes).await;
+    shut_down(&nodes).await;
+
+    for (source, value) in [("backup", 1), ("3/log", 2)] {
+        let (root, new) = (tempfile::tempdir().unwrap(), cluster(2, &addresses::<2>()));
+        let restore = |id: u32| {
+            Node::<Registers>::restore(&new, id, root.path().join(id.to_string()), path(source))
+        };
+        let (empty, two) =
+            (spawn::<Registers>(&new, 1, root.path()), restore(2).unwrap().spawn().unwrap());
+        expect_event(&two, |event| *event == Event::Stalled(Stall::BackupMismatch(1))).await;
+        empty.shutdown().await.unwrap();
+        let nodes = [restore(1).unwrap().spawn().unwrap(), two];
+        let token = token(&nodes).await;
+        assert!(token > std::mem::replace(&mut highest, token));
+        assert_eq!(nodes[1].propose(Swap(0, 3)).await.unwrap(), value);
+        shut_down(&nodes).await;
+        assert!(matches!(restore(1), Err(Error::Restore(_))));
+    }
+    let whole = std::fs::read(path("backup")).unwrap();
+    for length in 0..whole.len() {
+        std::fs::write(path("cut"), &whole[..length]).unwrap();
+        let cut = Node::<Registers>::restore(&old, 1, path("unused"), path("cut"));
+        assert!(matches!(cut, Err(Error::Restore(_))), "{length} bytes");
+    }
+}
+
+#[tokio::test]
+async fn nodes_move_to_a_host_name_and_to_an_address_that_they_do_not_listen_on() {
+    let (directory, all) = (tempfile::tempdir().unwrap(), addresses::<4>());
+    let nodes = [1, 2].map(|id| spawn::<Registers>(&cluster(1, &all[..2]), id, directory.path()));
+    nodes[0].propose(Swap(0, 1)).await.unwrap();
+    shut_down(&nodes).await;
+
+    // Below the ephemeral ports, which other tests' connections from this host take.
+    let free = |port| TcpListener::bind(("127.0.0.1", port)).ok()?.local_addr().ok();
+    let named = (fastrand::u16(10_000..20_000)..30_000).find_map(free).unwrap();
+    let moved = cluster(1, &all[2..3]).host(2, &format!("localhost:{}", named.port()));
+    let nodes = [(1, all[3]), (2, named)]
+        .map(|(id, at)| spawn::<Registers>(&moved.clone().listen_on(at), id, directory.path()));
+    assert_eq!(nodes[1].propose(Swap(0, 2)).await.unwrap(), 1);
+    until(|| {
+        nodes[0].status().nodes.iter().map(|node| node.address).eq([all[2], named]).then_some(())
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_node_serves_while_its_snapshot_is_being_serialized() {
+    static IS_BLOCKED: AtomicBool = AtomicBool::new(false);
+    static IS_RELEASED: AtomicBool = AtomicBool::new(false);
+
+    #[derive(Default, Serialize, Deserialize)]
+    struct Slow(#[serde(serialize_with = "block")] usize);
+
+    fn block<S: serde::Serializer>(count: &usize, to: S) -> Result<S::Ok, S::Error> {
+        while *count > 0 && !IS_RELEASED.load(SeqCst) {
+            IS_BLOCKED.store(true, SeqCst);
+            std::thread::sleep(Duration::from_millis(5));
+        }
+        count.serialize(to)
+    }
+
+    impl StateMachine for Slow {
+        type Command = Bytes;
+        type Output = ();
+
+        fn apply(&mut self, _: Bytes) {
+            self.0 += 1;
+        }
+    }
+
+    let (directory, cluster) = (tempfile::tempdir().unwrap(), cluster(1, &addresses::<1>()));
+    let node: Handle<Slow> = spawn(&cluster, 1, directory.path());
+    let write = async {
+        for _ in 0..15 {
+            node.propose(vec![1; 900_000].into()).await.unwrap();
+        }
+    };
+    let watch = async {
+        until(|| IS_BLOCKED.load(SeqCst).then_some(())).await;
+        tokio::time::sleep(2 * TIMEOUT).await;
+        until(|| node.leadership()).await;
+        IS_RELEASED.store(true, SeqCst);
+    };
+    tokio::join!(write, watch);
+    until(|| directory.path().join("1/log").metadata().ok().filter(|log| log.len() < 8 << 20))
+        .await;
+    node.shutdown().await.unwrap();
+    assert_eq!(spawn::<Slow>(&cluster, 1, directory.path()).read_local(|state| state.0), 15);
 }
 
 #[test]

@@ -101,8 +101,9 @@ impl<S: StateMachine> Core<S> {
             };
         }
         let listed = &self.settings.listed;
-        if let Some((other, _)) = self.peers.iter().find(|(_, peer)| peer.hello.listed != *listed) {
-            return Stall::NodeListMismatch(other.node());
+        if let Some(stall) = self.peers.iter().find_map(|(id, peer)| self.mismatch(id.node(), peer))
+        {
+            return stall;
         }
         let others = listed.iter().map(|(node, _)| *node).filter(|node| *node != me);
         let missing: Vec<u32> = others.filter(|node| self.peer(*node).is_none()).collect();
@@ -171,19 +172,19 @@ impl<S: StateMachine> Core<S> {
         }
     }
 
-    /// The list in `Cluster` only creates the cluster, so an edit of it must not pass in silence.
+    /// The ids in `Cluster` only create the cluster, so an edit of them must not pass in silence.
     fn report_other_lists(&mut self, nodes: &[NodeStatus]) {
         if self.reported.has_compared_lists || self.applied() < self.leader_applied() {
             return;
         }
         self.reported.has_compared_lists = true;
         let stored = nodes.iter().filter(|node| node.role != Role::Leaving);
-        let stored: Vec<_> = stored.map(|node| (node.id, node.address)).collect();
-        if stored != self.settings.listed {
-            let list: Vec<_> = stored.iter().map(|(id, at)| format!("{id} at {at}")).collect();
+        if stored.clone().map(|node| node.id).ne(self.settings.listed.iter().map(|node| node.0)) {
+            let list: Vec<_> =
+                stored.map(|node| format!("{} at {}", node.id, node.address)).collect();
             self.warn(format!(
                 "the configured node list is ignored because the cluster has other nodes ({}); \
-                 update the list, or use add_node, replace_node and remove_node",
+                 update the list, or use add_node and remove_node",
                 list.join(", ")
             ));
         }

@@ -93,7 +93,7 @@ impl<S: StateMachine> Core<S> {
     pub fn lease(&self) -> Option<Lease> {
         let term = self.own_term().filter(|term| term.resignation.is_none())?;
         let lease = Lease { token: FencingToken(term.number), until: self.granted_until()? };
-        (self.log().applied_term() == term.number).then_some(lease)
+        (self.log().applied_position().term == term.number).then_some(lease)
     }
 
     /// The leader, if it has been in contact within the failure timeout.

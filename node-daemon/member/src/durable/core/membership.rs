@@ -3,9 +3,9 @@
 
 use super::Core;
 use crate::durable::message::to_bytes;
-use crate::durable::request::Request;
+
 use crate::durable::roster::{Change, Instance, Step, Wanted};
-use crate::durable::{RequestError, Role, StateMachine};
+use crate::durable::{Role, StateMachine};
 
 /// A learner becomes a voter when it lacks at most this many committed entries.
 const PROMOTION_LAG: u64 = 64;
@@ -15,28 +15,36 @@ impl<S: StateMachine> Core<S> {
         self.is_removed || (self.applied() > 0 && !self.roster().members.contains_key(&self.me))
     }
 
-    /// Why a request is not even queued.
-    pub(super) fn refusal(&self, request: &Request<S::Output>) -> Option<RequestError> {
-        if self.was_removed() {
-            return Some(RequestError::Removed);
-        }
-        let Request::Change(
-            change @ (Change::Add(node, address) | Change::Replace(node, address)),
-            _,
-        ) = request
-        else {
-            return None;
+    /// Compares a change with the running processes. Returns the change to propose, or why there is none.
+    pub(super) fn admit(&self, change: Change) -> Result<Change, String> {
+        let (node, address) = match (change, self.not_upgraded()) {
+            (Change::Add(node, address) | Change::Replace(node, address), _) => (node, address),
+            (Change::CancelReplacement(_), Some(old)) => {
+                let old = old.node();
+                return Err(format!(
+                    "a replacement can be cancelled once node {old} runs this release"
+                ));
+            }
+            _ => return Ok(change),
         };
-        let is_voter = self.roster().role(*node) == Some(Role::Voter);
-        let wanted =
-            self.roster().wanted.get(node).filter(|one| is_voter && one.address == *address)?;
-        let running = if *node == self.me.node() { self.me } else { self.peer(*node)?.0 };
-        let reason = match (change, wanted.instance == Some(running)) {
+        let mut running = self.peers.keys().chain([&self.me]).filter(|one| one.node() == node);
+        let is_there = |one: &&Instance| self.announced(**one).contains(&address);
+        // A process with a new directory may have followed the member within the failure timeout.
+        let latest = self.peer(node).map(|(instance, _)| instance);
+        let Some(&running) = latest.as_ref().filter(is_there).or_else(|| running.find(is_there))
+        else {
+            return Ok(change);
+        };
+        if self.roster().being_replaced(node) == Some(running) {
+            return self.admit(Change::CancelReplacement(node));
+        }
+        let reason = match (change, self.roster().is_wanted(running)) {
+            _ if self.roster().role(node) != Some(Role::Voter) => return Ok(change),
             (Change::Replace(..), true) => "is reachable and has its state directory",
             (Change::Add(..), false) => "is a member that has lost its state directory; replace it",
-            _ => return None,
+            _ => return Ok(change),
         };
-        Some(RequestError::Refused(format!("node {node} {reason}")))
+        Err(format!("node {node} {reason}"))
     }
 
     /// The last index that the leader knows a member to have.
@@ -82,7 +90,10 @@ impl<S: StateMachine> Core<S> {
                 let (instance, peer) = self.peer(node)?;
                 let is_new =
                     peer.cluster.is_none() && !self.roster().members.contains_key(&instance);
-                (is_new && peer.listens_at(node, wanted.address))
+                // A named host may have a new address since the request.
+                let is_named =
+                    peer.details.listed.iter().any(|(id, at)| *id == node && at.name().is_some());
+                (is_new && (is_named || self.announced(instance).contains(&wanted.address)))
                     .then_some(Step::AddLearner(instance, wanted.address))
             }
         }

@@ -4,38 +4,51 @@
 //! Pass in messages and requests, then call [`Core::process`], and call it again by [`Core::deadline`] at the latest.
 //! After an error the core must not be used again, because its in-memory state may be ahead of its disk.
 
+mod addresses;
+mod compaction;
 mod diagnosis;
 mod election;
 mod membership;
 mod peers;
+mod proposals;
 mod replication;
+mod transfer;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use raft::RawNode;
 
+use self::compaction::Compaction;
+pub(super) use self::compaction::{SnapshotJob, UncheckedSnapshot};
 use self::diagnosis::Reported;
 use self::election::Election;
 pub(super) use self::election::Lease;
 use self::peers::Peer;
-use super::message::{Body, Message, to_bytes};
+use self::proposals::Proposals;
+use self::replication::start_raft;
+use self::transfer::Transfers;
+use super::message::{Body, Details, Lane, Message, Position, to_bytes};
 use super::replicated::Replicated;
 use super::request::{Request, Requests};
 use super::roster::{Instance, Roster};
-use super::storage::{Disk, Log};
-use super::{Error, Event, RequestError, StateMachine};
+use super::storage::{Disk, File, Image, Log};
+use super::{Error, Event, Pending, RequestError, StateMachine};
+use crate::cluster::Address;
 
 /// Heartbeats per failure timeout.
 const HEARTBEATS: u32 = 10;
 const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Delivers messages in order or drops them, and never duplicates one.
+/// Delivers a message at most once. Messages of one lane usually keep their order.
 pub(super) trait Network {
-    fn send(&mut self, to: Instance, message: Bytes);
-    /// To every connected node.
+    fn send(&mut self, to: Instance, lane: Lane, message: Bytes);
+    /// The bytes that wait in the data lane to a node.
+    fn backlog(&self, to: Instance) -> usize;
+    /// To every connected node, in the control lane.
     fn broadcast(&mut self, message: Bytes);
     /// Starts to transmit what was sent so far.
     fn flush(&mut self);
@@ -45,13 +58,15 @@ pub(super) trait Network {
 pub(super) struct Settings {
     pub id: u32,
     /// The ids and addresses of the nodes in the `Cluster` configuration, by ascending id.
-    pub listed: Vec<(u32, SocketAddr)>,
+    pub listed: Vec<(u32, Address)>,
     /// The failure timeout, after which a silent node counts as dead.
     pub timeout: Duration,
-    /// The minimum number of bytes written to the Raft log between two snapshots.
+    /// The minimum number of bytes written to the Raft log between two snapshots, and the size of its cache.
     pub compaction: usize,
     /// The initial Raft term if this node creates a new cluster; at least 1.
     pub first_term: u64,
+    /// The position of the backup that the initial state comes from.
+    pub backup: Option<Position>,
     pub seed: u64,
 }
 
@@ -71,28 +86,19 @@ pub(super) struct Core<S: StateMachine> {
     next_heartbeat: Duration,
     /// The commit index at the last heartbeat.
     earlier_commit: u64,
-    /// Term and leader to which requests were last sent.
-    route: (u64, u64),
-    /// The oldest write in flight, and since when it has been that.
-    oldest_write: (u64, Duration),
+    /// The last entry that Raft has released to the state machine.
+    applicable: u64,
+    proposals: Proposals,
+    transfers: Transfers,
+    compaction: Compaction,
+    /// The members and peers whose last greeting was of protocol 2.
+    upgraded: BTreeSet<Instance>,
+    resolved: BTreeMap<String, Vec<SocketAddr>>,
+    pending_move: Option<Pending<()>>,
     /// A peer has reported that this node was removed.
     is_removed: bool,
     reported: Reported,
     events: VecDeque<Event>,
-}
-
-fn start_raft(log: Log) -> Result<RawNode<Log>, Error> {
-    let config = raft::Config {
-        id: log.instance().0,
-        applied: log.applied,
-        pre_vote: true,
-        max_size_per_msg: 512 << 10,
-        max_inflight_msgs: 32,
-        max_uncommitted_size: 64 << 20,
-        ..raft::Config::default()
-    };
-    RawNode::new(&config, log, &slog::Logger::root(slog::Discard, slog::o!()))
-        .map_err(|error| Error::Corrupt(error.to_string()))
 }
 
 impl<S: StateMachine> Core<S> {
@@ -100,19 +106,26 @@ impl<S: StateMachine> Core<S> {
     /// node until it has joined a cluster.
     pub fn open(
         settings: Settings,
-        disk: &mut impl Disk,
+        disk: Arc<dyn Disk>,
         initial: S,
-        now: Duration,
+        clock: impl FnOnce() -> Duration,
     ) -> Result<Core<S>, Error> {
         let mut random = fastrand::Rng::with_seed(settings.seed);
-        let (mut log, snapshot) = Log::open(disk, Instance::new(settings.id, random.u32(..)))?;
-        let mut replicated = Replicated::new(initial);
-        // A state that cannot be read back must fail now, not after it has replaced the log.
-        let data = snapshot.map_or_else(|| replicated.snapshot(), |stored| Ok(stored.data))?;
-        replicated.restore(&data)?;
+        let (mut log, torn) = Log::open(disk, Instance::new(settings.id, random.u32(..)))?;
+        if settings.backup.is_some() && log.meta.cluster.is_some() {
+            let reason =
+                "the state directory already belongs to a cluster; open it, or use an empty one";
+            return Err(Error::Restore(reason.to_owned()));
+        }
+        let replicated = match log.applied {
+            0 => Replicated::initial(initial)?,
+            _ => Replicated::from_image(log.image())?,
+        };
         log.configuration = replicated.roster.conf_state();
         log.meta.boot += 1;
-        log.append(disk, Vec::new())?;
+        log.append(Vec::new())?;
+        // Replaying the log may have taken long.
+        let now = clock();
         // The previous process may have granted a lease just before it ended.
         let promised = if log.meta.cluster.is_some() { now + settings.timeout } else { now };
         let mut core = Core {
@@ -129,13 +142,23 @@ impl<S: StateMachine> Core<S> {
             now,
             next_heartbeat: now,
             earlier_commit: 0,
-            route: (0, 0),
-            oldest_write: (0, now),
+            applicable: 0,
+            proposals: Proposals::default(),
+            transfers: Transfers::default(),
+            compaction: Compaction::default(),
+            upgraded: BTreeSet::new(),
+            resolved: BTreeMap::new(),
+            pending_move: None,
             is_removed: false,
             reported: Reported::default(),
             events: VecDeque::new(),
         };
         core.schedule_first_campaign();
+        if torn > 0 {
+            core.warn(format!(
+                "dropped {torn} bytes of an interrupted write at the end of the log"
+            ));
+        }
         Ok(core)
     }
 
@@ -159,10 +182,23 @@ impl<S: StateMachine> Core<S> {
         self.log().applied
     }
 
+    /// The image of the applied state.
+    pub fn image(&self) -> Image {
+        self.log().image()
+    }
+
+    pub fn take_replaced_file(&mut self) -> Option<Arc<dyn File>> {
+        self.raft.mut_store().replaced.take()
+    }
+
     pub fn submit(&mut self, now: Duration, request: Request<S::Output>) {
-        match self.refusal(&request) {
-            Some(error) => request.fail(error),
-            None => self.requests.push(now, request),
+        match request {
+            request if self.was_removed() => request.fail(RequestError::Removed),
+            Request::Change(change, reply) => match self.admit(change) {
+                Ok(change) => self.requests.push(now, Request::Change(change, reply)),
+                Err(reason) => reply.send(Err(RequestError::Refused(reason))),
+            },
+            request => self.requests.push(now, request),
         }
     }
 
@@ -173,7 +209,7 @@ impl<S: StateMachine> Core<S> {
     /// Handles a message from another node. `now` must have been read from the clock after the message arrived.
     pub fn receive(&mut self, now: Duration, from: Instance, bytes: &[u8]) -> Result<(), Error> {
         self.advance_clock(now);
-        let Ok(Message { cluster, body }) = postcard::from_bytes(bytes) else {
+        let Ok((Message { cluster, body }, rest)) = postcard::take_from_bytes(bytes) else {
             let node = from.node();
             self.warn(format!("ignoring a message from node {node}, which runs a later release"));
             return Ok(());
@@ -184,10 +220,18 @@ impl<S: StateMachine> Core<S> {
         }
         let is_ours = cluster.is_some() && cluster == self.log().meta.cluster;
         match body {
-            Body::Hello(hello) => self.on_hello(from, cluster, hello),
+            Body::Hello(hello) => {
+                self.on_hello(from, cluster, hello, postcard::from_bytes(rest).ok())
+            }
             _ if !is_ours => {}
             Body::Raft(message) => self.on_raft(from, message)?,
             Body::Propose(batch) => self.on_forwarded(from, batch),
+            Body::Piece { term, transfer, number, piece } => {
+                self.on_piece(from, term, (transfer, number), piece)?;
+            }
+            Body::PiecesReceived { transfer, count } => {
+                self.on_pieces_received(from, transfer, count)
+            }
             Body::LeaseRequest { term, sent } => self.on_lease_request(from, term, sent),
             Body::LeaseGrant { term, sent, duration } => {
                 self.on_lease_grant(from, term, sent, duration);
@@ -199,64 +243,74 @@ impl<S: StateMachine> Core<S> {
 
     /// When to call [`Core::process`] at the latest.
     pub fn deadline(&self) -> Duration {
+        if self.compaction.is_copying() {
+            return self.now;
+        }
         self.election_deadline().map_or(self.next_heartbeat, |at| at.min(self.next_heartbeat))
     }
 
     /// Handles expired timers, then writes pending log entries, sends pending messages and applies committed entries.
-    pub fn process(
-        &mut self,
-        now: Duration,
-        network: &mut impl Network,
-        disk: &mut impl Disk,
-    ) -> Result<(), Error> {
+    pub fn process(&mut self, now: Duration, network: &mut impl Network) -> Result<(), Error> {
         self.advance_clock(now);
         let is_heartbeat = now >= self.next_heartbeat;
-        self.bootstrap(disk)?;
+        self.bootstrap()?;
         if is_heartbeat {
             self.next_heartbeat = now + self.settings.timeout / HEARTBEATS;
             self.forget_silent_peers();
             network.broadcast(self.encode(self.hello()));
             self.expire_requests();
+            self.store_new_address();
+            self.drop_abandoned_image()?;
         }
         self.run_election_timers(is_heartbeat);
         let mut repeat_reads = is_heartbeat;
         loop {
+            self.apply_committed()?;
             self.track_leadership();
             self.reconcile();
-            self.send_requests(std::mem::take(&mut repeat_reads));
+            self.send_requests(network, std::mem::take(&mut repeat_reads));
             for (to, body) in std::mem::take(&mut self.outbox) {
-                network.send(to, self.encode(body));
+                self.send(network, to, body);
             }
             if !self.raft.has_ready() {
                 break;
             }
-            self.handle_ready(network, disk)?;
+            self.handle_ready(network)?;
         }
+        self.log().read_error.get().cloned().map_or(Ok(()), Err)?;
+        self.send_images(network)?;
         network.flush();
+        self.limit_appends(network);
         self.complete_requests();
         if is_heartbeat {
             let commit = self.log().meta.commit;
             if std::mem::replace(&mut self.earlier_commit, commit) == commit {
-                self.store_commit(disk)?;
+                self.store_commit()?;
             }
         }
-        if self.log().needs_compaction(self.settings.compaction) {
-            let snapshot = self.snapshot()?;
-            self.raft.mut_store().compact(disk, snapshot)?;
-        }
+        self.continue_compaction()?;
         self.report();
         Ok(())
     }
 
     /// Writes the Raft commit index to disk. Normally it is stored with the next log entries; an idle node stores it
     /// separately, so that after a restart it can replay all committed entries without a leader.
-    pub fn store_commit(&mut self, disk: &mut impl Disk) -> Result<(), Error> {
+    pub fn store_commit(&mut self) -> Result<(), Error> {
         let log = self.raft.mut_store();
-        if log.meta.commit > log.stored_commit { log.append(disk, Vec::new()) } else { Ok(()) }
+        if log.meta.commit > log.stored_commit() { log.append(Vec::new()) } else { Ok(()) }
     }
 
     fn encode(&self, body: Body) -> Bytes {
-        to_bytes(&Message { cluster: self.log().meta.cluster, body }).into()
+        let message = Message { cluster: self.log().meta.cluster, body };
+        if !matches!(message.body, Body::Hello(_)) {
+            return to_bytes(&message).into();
+        }
+        let Settings { listed, backup, .. } = self.settings.clone();
+        to_bytes(&(message, Details { listed, backup })).into()
+    }
+
+    fn send(&self, network: &mut impl Network, to: Instance, body: Body) {
+        network.send(to, body.lane(), self.encode(body));
     }
 
     fn expire_requests(&mut self) {

@@ -1,15 +1,14 @@
 //! Tracks which peers are reachable and what they report about themselves, whether or not they are members. A new
 //! cluster is created based on these reports.
 
-use std::collections::BTreeSet;
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::{Core, HEARTBEATS, start_raft};
-use crate::durable::message::{Body, ClusterId, Hello, Snapshot};
+use crate::cluster::Address;
+use crate::durable::message::{Body, ClusterId, Details, Hello, Part, Position};
 use crate::durable::roster::{Instance, MAX_NODES, Roster};
-use crate::durable::storage::{Disk, Log};
-use crate::durable::{Error, StateMachine};
+use crate::durable::storage::{Log, RECEIVED};
+use crate::durable::{Error, Stall, StateMachine};
 
 const MAX_PEERS: usize = 4 * MAX_NODES;
 
@@ -17,37 +16,27 @@ pub(super) struct Peer {
     heard: Duration,
     pub cluster: Option<ClusterId>,
     pub hello: Hello,
-}
-
-impl Peer {
-    pub fn listens_at(&self, node: u32, address: SocketAddr) -> bool {
-        self.hello.listed.contains(&(node, address))
-    }
+    pub details: Details,
+    /// The state is too large for one message.
+    pub needs_pieces: bool,
 }
 
 impl<S: StateMachine> Core<S> {
-    /// The addresses of the peers to which the transport should stay connected.
-    pub fn addresses(&self) -> BTreeSet<SocketAddr> {
-        let roster = self.roster();
-        let mut nodes: Vec<(u32, SocketAddr)> = Vec::new();
-        nodes.extend(roster.wanted.iter().map(|(node, wanted)| (*node, wanted.address)));
-        nodes.extend(roster.members.iter().map(|(id, member)| (id.node(), member.address)));
-        // The stored membership may be out of date after a long absence.
-        if self.leader().is_none() {
-            nodes.extend(&self.settings.listed);
-        }
-        nodes.into_iter().filter(|(node, _)| *node != self.me.node()).map(|node| node.1).collect()
-    }
-
     pub(super) fn hello(&self) -> Body {
         Body::Hello(Hello {
-            listed: self.settings.listed.clone(),
+            listed: self.resolved_list(),
             applied: self.applied(),
             members: self.roster().members.keys().copied().collect(),
         })
     }
 
-    pub(super) fn on_hello(&mut self, from: Instance, cluster: Option<ClusterId>, hello: Hello) {
+    pub(super) fn on_hello(
+        &mut self,
+        from: Instance,
+        cluster: Option<ClusterId>,
+        hello: Hello,
+        details: Option<Details>,
+    ) {
         let (own, node) = (self.log().meta.cluster, from.node());
         if own.is_some() && cluster == own {
             // An instance is never added again, so its absence from a later state is final.
@@ -65,7 +54,40 @@ impl<S: StateMachine> Core<S> {
         if is_new {
             self.outbox.push((from, self.hello()));
         }
-        self.peers.insert(from, Peer { heard: self.now, cluster, hello });
+        _ = if details.is_some() {
+            self.upgraded.insert(from)
+        } else {
+            self.upgraded.remove(&from)
+        };
+        let details = details.unwrap_or_else(|| {
+            let listed = hello.listed.iter().map(|(node, at)| (*node, Address::Socket(*at)));
+            Details { listed: listed.collect(), backup: None }
+        });
+        let needs_pieces = self.peers.get(&from).is_some_and(|peer| peer.needs_pieces);
+        self.peers.insert(from, Peer { heard: self.now, cluster, hello, details, needs_pieces });
+    }
+
+    pub(super) fn is_upgraded(&self, instance: Instance) -> bool {
+        instance == self.me || self.upgraded.contains(&instance)
+    }
+
+    /// A member that might stop on a log entry of protocol 2.
+    pub(super) fn not_upgraded(&self) -> Option<Instance> {
+        self.roster().members.keys().copied().find(|member| !self.is_upgraded(*member))
+    }
+
+    /// Why this node and a peer cannot be founders of one cluster.
+    pub(super) fn mismatch(&self, node: u32, peer: &Peer) -> Option<Stall> {
+        if peer.details.listed != self.settings.listed && peer.hello.listed != self.resolved_list()
+        {
+            return Some(Stall::NodeListMismatch(node));
+        }
+        // Only the state of the lowest node is used, and a backup must not be dropped silently.
+        let (lowest, own, theirs) =
+            (self.settings.listed[0].0, self.settings.backup, peer.details.backup);
+        let is_dropped =
+            (lowest == self.me.node() && theirs.is_some()) || (lowest == node && own.is_some());
+        (is_dropped && own != theirs).then_some(Stall::BackupMismatch(lowest))
     }
 
     pub(super) fn note_peer(&mut self, from: Instance) {
@@ -90,6 +112,8 @@ impl<S: StateMachine> Core<S> {
 
     pub(super) fn forget_silent_peers(&mut self) {
         self.peers.retain(|_, peer| self.now < peer.heard + self.settings.timeout);
+        let members = &self.replicated.roster.members;
+        self.upgraded.retain(|one| members.contains_key(one) || self.peers.contains_key(one));
     }
 
     pub(super) fn is_reachable(&self, instance: Instance) -> bool {
@@ -107,28 +131,31 @@ impl<S: StateMachine> Core<S> {
     /// The lowest node creates the cluster once all listed nodes are there, with the same list and no cluster.
     ///
     /// With less than all, nodes that lost their disks could create an empty cluster beside the real one.
-    pub(super) fn bootstrap(&mut self, disk: &mut impl Disk) -> Result<(), Error> {
+    pub(super) fn bootstrap(&mut self) -> Result<(), Error> {
         let listed = &self.settings.listed;
         if self.log().meta.cluster.is_some() || listed[0].0 != self.me.node() {
             return Ok(());
         }
-        let founder = |&(node, address): &(u32, SocketAddr)| {
-            if node == self.me.node() {
-                return Some((self.me, address));
-            }
-            let (instance, peer) = self.peer(node)?;
-            (peer.cluster.is_none() && peer.hello.listed == *listed).then_some((instance, address))
+        let founder = |&(node, _): &(u32, Address)| {
+            let fits = |(_, peer): &(_, &Peer)| {
+                peer.cluster.is_none() && self.mismatch(node, peer).is_none()
+            };
+            let instance =
+                if node == self.me.node() { self.me } else { self.peer(node).filter(fits)?.0 };
+            Some((instance, *self.announced(instance).first()?))
         };
         let Some(founders) = listed.iter().map(founder).collect::<Option<Vec<_>>>() else {
             return Ok(());
         };
         self.replicated.roster = Roster::new(founders);
-        let mut log = Log::clone(self.log());
-        let term = self.settings.first_term;
+        let (log, term) = (self.raft.mut_store(), self.settings.first_term);
         (log.meta.cluster, log.meta.term, log.meta.commit) = (Some(self.random.u64(..)), term, 1);
+        let mut draft = log.draft(RECEIVED, Position { index: 1, term })?;
+        draft.add(&Part::Snapshot(self.replicated.snapshot()?))?;
+        log.install(draft, Vec::new())?;
+        // Raft owns its storage, and reads the configuration only when it starts.
+        let (mut log, _) = Log::open(log.disk.clone(), self.me)?;
         log.configuration = self.roster().conf_state();
-        let snapshot = Snapshot { index: 1, term, data: self.replicated.snapshot()? };
-        log.install(disk, snapshot, Vec::new())?;
         self.raft = start_raft(log)?;
         Ok(())
     }

@@ -1,16 +1,52 @@
-//! Submits requests to Raft, and passes Raft's output to the disk, the network and the state machine.
+//! Drives the `raft` crate: checks its input, and passes its output to the disk, the network and the state machine.
 
-use bytes::Bytes;
 use raft::eraftpb::{self, EntryType, MessageType};
-use raft::{INVALID_ID, SnapshotStatus};
+use raft::{GetEntriesContext, INVALID_ID, ProgressState, RawNode};
 
 use super::{Core, Network};
-use crate::durable::message::{Batch, Body, RaftMessage, Snapshot, to_bytes};
-use crate::durable::replicated::{roster_of, undecodable};
-use crate::durable::roster::{Instance, Step};
-use crate::durable::storage::Disk;
-use crate::durable::transport::MAX_MESSAGE;
+use crate::durable::message::{Body, Entry, RaftMessage};
+use crate::durable::replicated::Outcome;
+use crate::durable::roster::{Change, Instance};
+use crate::durable::storage::Log;
 use crate::durable::{Error, StateMachine};
+
+/// Unacknowledged appends to one member.
+const APPENDS_IN_FLIGHT: usize = 32;
+/// No more entries are sent to a member while this many bytes wait for its connection.
+const MAX_BACKLOG: usize = 2 << 20;
+
+/// Passes the messages of `raft` to the `log` crate. They name instances, not nodes, so most are for debugging.
+struct RaftLogger;
+
+impl slog::Drain for RaftLogger {
+    type Ok = ();
+    type Err = slog::Never;
+
+    fn log(&self, record: &slog::Record<'_>, _: &slog::OwnedKVList) -> Result<(), slog::Never> {
+        let level = match record.level() {
+            slog::Level::Critical | slog::Level::Error => log::Level::Error,
+            slog::Level::Warning | slog::Level::Info => log::Level::Debug,
+            // These contain users' commands.
+            slog::Level::Debug | slog::Level::Trace => return Ok(()),
+        };
+        log::log!(target: "raft", level, "{}", record.msg());
+        Ok(())
+    }
+}
+
+pub(super) fn start_raft(log: Log) -> Result<RawNode<Log>, Error> {
+    let config = raft::Config {
+        id: log.instance().0,
+        applied: log.applied,
+        pre_vote: true,
+        max_size_per_msg: 512 << 10,
+        max_inflight_msgs: APPENDS_IN_FLIGHT,
+        max_uncommitted_size: 64 << 20,
+        ..raft::Config::default()
+    };
+    RawNode::new(&config, log, &slog::Logger::root(RaftLogger, slog::o!()))
+        .map_err(|error| Error::Corrupt(error.to_string()))
+}
 
 fn has_step(entries: &[eraftpb::Entry]) -> bool {
     entries.iter().any(|entry| entry.entry_type == EntryType::EntryConfChange)
@@ -19,81 +55,83 @@ fn has_step(entries: &[eraftpb::Entry]) -> bool {
 impl<S: StateMachine> Core<S> {
     pub(super) fn on_raft(&mut self, from: Instance, mut wire: RaftMessage) -> Result<(), Error> {
         let snapshot = wire.snapshot.take();
-        let Some(mut message) = wire.into_raft(from, self.me) else { return Ok(()) };
-        if self.is_barred_by_lease(&message) {
-            return Ok(());
+        let Some(message) = wire.into_raft(from, self.me) else { return Ok(()) };
+        if let Some(snapshot) = snapshot {
+            return self.on_whole_state(from, message.term, snapshot);
         }
-        if let Some(Snapshot { index, term, data }) = snapshot {
-            let Some(roster) = roster_of(&data) else { return Ok(()) };
-            let metadata = message.mut_snapshot().mut_metadata();
-            (metadata.index, metadata.term) = (index, term);
-            metadata.set_conf_state(roster.conf_state());
-            message.mut_snapshot().data = data;
+        if let Some(reason) = self.contradiction(&message) {
+            return Err(self.log().mark_corrupt(reason));
         }
-        // A heartbeat commits only what this node has acknowledged.
-        if message.msg_type == MessageType::MsgHeartbeat
-            && message.commit > self.raft.raft.raft_log.last_index()
-        {
-            let reason = "acknowledged entries are missing, as after restoring an old copy";
-            return Err(Error::Corrupt(reason.to_owned()));
-        }
-        let (kind, term) = (message.msg_type, message.term);
-        if let Err(error) = self.raft.step(message) {
-            log::debug!("member: ignoring a message from node {}: {error}", from.node());
-        }
-        if matches!(kind, MessageType::MsgAppend | MessageType::MsgSnapshot) {
-            self.note_leader(term);
+        // Only a member that has diverged acknowledges entries that the leader lacks.
+        let is_impossible = message.msg_type == MessageType::MsgAppendResponse
+            && message.term == self.raft.raft.term
+            && message.index > self.raft.raft.raft_log.last_index();
+        if !is_impossible && !self.is_barred_by_lease(&message) {
+            self.step(message);
         }
         Ok(())
     }
 
-    pub(super) fn on_forwarded(&mut self, from: Instance, batch: Bytes) {
-        // Once committed, an entry that cannot be decoded would stop every node.
-        let is_valid = postcard::from_bytes(&batch).is_ok_and(|batch: Batch| batch.from == from);
-        if is_valid && self.is_leader() {
-            self.append(batch.into());
-        }
-    }
-
-    fn append(&mut self, batch: Vec<u8>) {
-        if let Err(error) = self.raft.propose(Vec::new(), batch) {
-            log::debug!("member: dropped a proposal, which its sender repeats: {error}");
-        }
-    }
-
-    /// Sends new requests to the leader, and all of them again if the leader changed or they seem lost.
-    pub(super) fn send_requests(&mut self, mut repeat_reads: bool) {
-        let route = (self.raft.raft.term, self.raft.raft.leader_id);
-        if route.1 == INVALID_ID || self.applied() == 0 {
-            return;
-        }
-        let floor = self.requests.floor();
-        if self.oldest_write.0 != floor || !self.requests.has_sent_writes() {
-            self.oldest_write = (floor, self.now);
-        }
-        if route != self.route || self.now >= self.oldest_write.1 + self.settings.timeout {
-            (self.route, self.oldest_write.1, repeat_reads) = (route, self.now, true);
-            self.requests.resend();
-        }
-        let boot = self.log().meta.boot;
-        while let Some((first, operations)) = self.requests.next_batch() {
-            let batch = to_bytes(&Batch { from: self.me, boot, floor, first, operations });
-            if self.is_leader() {
-                self.append(batch);
-            } else {
-                self.outbox.push((Instance(route.1), Body::Propose(batch.into())));
+    /// Why a leader's message shows that this node or a majority has lost synced data.
+    fn contradiction(&self, message: &eraftpb::Message) -> Option<&'static str> {
+        let log = &self.raft.raft.raft_log;
+        let conflicts = |(index, term): (u64, u64)| match log.term(index) {
+            _ if index > log.committed => false,
+            Ok(own) if own > 0 => own != term,
+            _ => term > log.commit_info().1,
+        };
+        match message.msg_type {
+            // A heartbeat commits only what this node has acknowledged.
+            MessageType::MsgHeartbeat if message.commit > log.last_index() => {
+                Some("acknowledged entries are missing, as after restoring an old copy")
             }
-        }
-        if let Some(query) = self.requests.next_query(repeat_reads) {
-            self.raft.read_index(to_bytes(&(self.me, boot, query)));
+            MessageType::MsgAppend if message.term >= self.raft.raft.term => {
+                let entries = message.entries.iter().map(|entry| (entry.index, entry.term));
+                (entries.chain([(message.index, message.log_term)]).any(conflicts)
+                    || self.has_committed_others(&message.entries))
+                .then_some(
+                    "it has committed entries that the leader lacks, so another node has lost data \
+                     (keep a copy of this log to recover them)",
+                )
+            }
+            _ => None,
         }
     }
 
-    pub(super) fn handle_ready(
-        &mut self,
-        network: &mut impl Network,
-        disk: &mut impl Disk,
-    ) -> Result<(), Error> {
+    /// A node that has lost its votes can elect a second leader of one term, so equal terms prove nothing.
+    fn has_committed_others(&self, entries: &[eraftpb::Entry]) -> bool {
+        let log = &self.raft.raft.raft_log;
+        let known =
+            || entries.iter().filter(|it| (log.first_index()..=log.committed).contains(&it.index));
+        let Some((first, last)) = known().next().zip(known().next_back()) else { return false };
+        let own = log.slice(first.index, last.index + 1, None, GetEntriesContext::empty(true));
+        own.is_ok_and(|own| own.iter().zip(known()).any(|(a, b)| Entry::from(a) != Entry::from(b)))
+    }
+
+    pub(super) fn step(&mut self, message: eraftpb::Message) {
+        let (kind, term, from) = (message.msg_type, message.term, Instance(message.from));
+        if let Err(error) = self.raft.step(message) {
+            log::debug!("member: ignoring a message from node {}: {error}", from.node());
+        }
+        // After a late rejection, `raft` 0.7 can probe below the matched index for ever.
+        if let Some(progress) = self.raft.raft.mut_prs().get_mut(from.0) {
+            progress.next_idx = progress.next_idx.max(progress.matched + 1);
+        }
+        if matches!(kind, MessageType::MsgAppend | MessageType::MsgSnapshot) {
+            self.note_leader(term);
+        }
+    }
+
+    /// Raft counts messages, not bytes, and sends one more after each heartbeat however slow the link is.
+    pub(super) fn limit_appends(&mut self, network: &impl Network) {
+        for member in self.replicated.roster.members.keys() {
+            let limit = if network.backlog(*member) < MAX_BACKLOG { APPENDS_IN_FLIGHT } else { 0 };
+            self.raft.raft.adjust_max_inflight_msgs(member.0, limit);
+        }
+    }
+
+    /// Raft must not be stepped between `ready` and `advance_append`.
+    pub(super) fn handle_ready(&mut self, network: &mut impl Network) -> Result<(), Error> {
         let mut ready = self.raft.ready();
         let meta = &mut self.raft.mut_store().meta;
         let before = (meta.term, meta.vote);
@@ -106,16 +144,16 @@ impl<S: StateMachine> Core<S> {
         let mut messages = ready.take_messages();
         if !has_voted && !commits_step {
             // The followers write while the leader does.
-            self.transmit(std::mem::take(&mut messages), network)?;
+            self.transmit(std::mem::take(&mut messages), network);
             network.flush();
         }
         if !ready.snapshot().is_empty() {
-            self.install(ready.snapshot(), ready.entries().clone(), disk)?;
+            self.install(ready.take_entries())?;
         } else if ready.must_sync() || commits_step {
-            self.raft.mut_store().append(disk, ready.take_entries())?;
+            self.raft.mut_store().append(ready.take_entries())?;
         }
         messages.append(&mut ready.take_persisted_messages());
-        self.transmit(messages, network)?;
+        self.transmit(messages, network);
         network.flush();
         if has_voted && self.log().meta.vote != INVALID_ID {
             self.wait_for_leader();
@@ -128,82 +166,61 @@ impl<S: StateMachine> Core<S> {
             }
         }
 
-        // Entries are applied last: `advance_append` panics in a leader that has applied its own removal.
-        let mut committed = ready.take_committed_entries();
+        let committed = ready.committed_entries().last().map(|entry| entry.index);
         let mut rest = self.raft.advance_append(ready);
         if let Some(commit) = rest.commit_index() {
             self.raft.mut_store().meta.commit = commit;
         }
         if has_step(rest.committed_entries()) {
-            self.raft.mut_store().append(disk, Vec::new())?;
+            self.raft.mut_store().append(Vec::new())?;
         }
-        committed.append(&mut rest.take_committed_entries());
-        self.apply(committed)?;
-        self.raft.advance_apply();
-        self.transmit(rest.take_messages(), network)
+        let committed = rest.committed_entries().last().map(|entry| entry.index).or(committed);
+        self.applicable = committed.unwrap_or(self.applicable);
+        self.transmit(rest.take_messages(), network);
+        Ok(())
     }
 
-    fn transmit(
-        &mut self,
-        messages: Vec<eraftpb::Message>,
-        network: &mut impl Network,
-    ) -> Result<(), Error> {
+    fn transmit(&self, messages: Vec<eraftpb::Message>, network: &mut impl Network) {
         for message in messages {
-            let Some(mut wire) = RaftMessage::new(&message) else { continue };
-            if message.msg_type == MessageType::MsgSnapshot {
-                let snapshot = self.snapshot()?;
-                // If it is lost, the follower rejects the next append and is sent another.
-                self.raft.report_snapshot(message.to, SnapshotStatus::Finish);
-                if snapshot.data.len() > MAX_MESSAGE - 1024 {
-                    let node = Instance(message.to).node();
-                    self.warn(format!("node {node} cannot catch up: the state exceeds 1 GiB"));
-                    continue;
-                }
-                wire.snapshot = Some(snapshot);
+            let (to, progress) = (Instance(message.to), self.raft.raft.prs().get(message.to));
+            // Raft repeats a probe after each heartbeat, with its entries.
+            let is_repeated = message.msg_type == MessageType::MsgAppend
+                && progress.is_some_and(|progress| progress.state == ProgressState::Probe)
+                && network.backlog(to) > 0;
+            if !is_repeated
+                && message.msg_type != MessageType::MsgSnapshot
+                && let Some(wire) = RaftMessage::new(&message)
+            {
+                self.send(network, to, Body::Raft(wire));
             }
-            network.send(Instance(message.to), self.encode(Body::Raft(wire)));
         }
-        Ok(())
     }
 
-    pub(super) fn snapshot(&self) -> Result<Snapshot, Error> {
-        let (index, term) = (self.applied(), self.log().applied_term());
-        Ok(Snapshot { index, term, data: self.replicated.snapshot()? })
-    }
-
-    fn install(
-        &mut self,
-        snapshot: &eraftpb::Snapshot,
-        entries: Vec<eraftpb::Entry>,
-        disk: &mut impl Disk,
-    ) -> Result<(), Error> {
-        self.replicated.restore(&snapshot.data)?;
-        let (index, term) = (snapshot.get_metadata().index, snapshot.get_metadata().term);
-        let log = self.raft.mut_store();
-        log.install(disk, Snapshot { index, term, data: snapshot.data.clone() }, entries)?;
-        self.requests.skipped(self.replicated.last_applied(self.me, log.meta.boot));
-        Ok(())
-    }
-
-    fn apply(&mut self, entries: Vec<eraftpb::Entry>) -> Result<(), Error> {
-        let invalid = |error| undecodable("a log entry", error);
-        for entry in entries {
-            if entry.entry_type == EntryType::EntryConfChange {
-                let step: Step = postcard::from_bytes(&entry.context).map_err(invalid)?;
+    /// Call it outside `handle_ready`: `advance_append` panics in a leader that has applied its own removal.
+    pub(super) fn apply_committed(&mut self) -> Result<(), Error> {
+        // An accepted snapshot has already replaced Raft's configuration.
+        if self.raft.snap().is_some() {
+            return Ok(());
+        }
+        let process = (self.me, self.log().meta.boot);
+        while self.applied() < self.applicable && !self.compaction.holds_state() {
+            let entry = self.log().next_to_apply();
+            let step = self.replicated.apply(&entry, |sender, number, outcome| {
+                if let Outcome::Change(Change::CancelReplacement(node), Ok(())) = outcome {
+                    self.requests.cancelled(node);
+                }
+                if sender == process {
+                    self.requests.applied(self.now, number, outcome);
+                }
+            })?;
+            if let Some(step) = step {
                 let changed = self.raft.apply_conf_change(&step.conf_change());
                 changed.map_err(|error| Error::Corrupt(format!("{step:?}: {error}")))?;
-                self.replicated.step(step);
-            } else if !entry.data.is_empty() {
-                let batch: Batch = postcard::from_bytes(&entry.data).map_err(invalid)?;
-                let is_own = (batch.from, batch.boot) == (self.me, self.log().meta.boot);
-                self.replicated.apply(batch, |number, outcome| {
-                    if is_own {
-                        self.requests.applied(number, outcome);
-                    }
-                })?;
             }
-            self.raft.mut_store().applied = entry.index;
+            self.raft.mut_store().applied += 1;
         }
+        self.raft.advance_apply_to(self.applied());
+        self.raft.mut_store().trim_cache(self.settings.compaction);
         Ok(())
     }
 }

@@ -1,25 +1,35 @@
 //! Format 1 of the log file. Numbers are little-endian.
 //!
 //! ```text
-//! header  magic (8), format (4), instance (8), CRC-32 of these (4)
-//! record  length (8), CRC-32 of the length (4), CRC-32 of the content (4), content (postcard)
+//! header   magic (8), format (4), instance (8), CRC-32 of these (4)
+//! record   length (8), CRC-32 of the length (4), CRC-32 of the content (4), content
+//! content  `Head`, the snapshot's bytes if it announces any, index of the first entry, entries (postcard)
 //! ```
 //!
-//! The header and the first record are written atomically, and each later record is synced before the next. So only
-//! the last can be torn, and an invalid record before a valid one is corruption. The checksums of records start from
-//! that of the header, so that a command cannot imitate a record.
+//! Only the first record has a snapshot. A file is complete before it becomes the log, and each later record is synced
+//! before the next is written, so only the last can be torn. The checksums of records start from that of the header, so
+//! that a command cannot imitate a record.
 
+use crc32fast::Hasher;
 use serde::{Deserialize, Serialize};
 
 use crate::durable::Error;
-use crate::durable::message::{ClusterId, Entry, Snapshot};
-use crate::durable::replicated::undecodable;
+use crate::durable::message::{ClusterId, Position, to_bytes};
 use crate::durable::roster::Instance;
 
 const MAGIC: [u8; 8] = *b"USTDYLOG";
 const FORMAT: u32 = 1;
-const HEADER: usize = 24;
-const FRAME: usize = 16;
+pub(super) const HEADER: u64 = 24;
+pub(super) const FRAME: u64 = 16;
+/// The length and its checksum.
+const LENGTH: u64 = 12;
+/// No encoded [`Head`] is longer.
+pub(super) const MAX_HEAD: u64 = 96;
+/// The smallest unit that a disk writes.
+pub(in crate::durable) const SECTOR: u64 = 512;
+/// A snapshot's size is a varint that is padded to this many bytes, so that it can be filled in afterwards.
+const SIZE_BYTES: u32 = 5;
+pub(super) const MAX_SNAPSHOT: u64 = (1 << (7 * SIZE_BYTES)) - 1;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(in crate::durable) struct Meta {
@@ -31,19 +41,44 @@ pub(in crate::durable) struct Meta {
     pub commit: u64,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Record {
-    pub meta: Meta,
-    pub snapshot: Option<Snapshot>,
-    /// The Raft log index of the first element of `entries`.
-    pub first: u64,
-    pub entries: Vec<Entry>,
+impl Meta {
+    /// For the records of a new file before its last: a file that ends with one of them lacks committed entries.
+    pub(super) const INCOMPLETE: Meta =
+        Meta { cluster: None, boot: 0, term: 0, vote: 0, commit: u64::MAX };
 }
 
-#[derive(Clone)]
+#[derive(Serialize, Deserialize)]
+pub(super) struct Head {
+    /// That of the last record counts.
+    pub meta: Meta,
+    /// With its size in bytes.
+    pub snapshot: Option<(Position, u64)>,
+}
+
+/// An encoded [`Head`] whose length does not depend on `size`.
+pub(super) fn snapshot_head(position: Position, size: u64) -> Vec<u8> {
+    let mut bytes = to_bytes(&(Meta::INCOMPLETE, Some(position)));
+    let digit = |at| ((size >> (7 * at)) as u8 & 0x7f) | (u8::from(at + 1 < SIZE_BYTES) << 7);
+    bytes.extend((0..SIZE_BYTES).map(digit));
+    bytes
+}
+
+#[derive(Clone, Copy)]
 pub(super) struct Codec {
     pub instance: Instance,
     salt: u32,
+}
+
+fn header_fields(instance: Instance) -> Vec<u8> {
+    [&MAGIC[..], &FORMAT.to_le_bytes(), &instance.0.to_le_bytes()].concat()
+}
+
+fn parse_header(bytes: &[u8]) -> Option<(u32, Instance)> {
+    let (fields, sum) = bytes.split_last_chunk()?;
+    let (format, instance) = fields.strip_prefix(&MAGIC)?.split_first_chunk()?;
+    let instance = Instance(u64::from_le_bytes(instance.try_into().ok()?));
+    (u32::from_le_bytes(*sum) == crc32fast::hash(fields))
+        .then(|| (u32::from_le_bytes(*format), instance))
 }
 
 impl Codec {
@@ -51,113 +86,78 @@ impl Codec {
         Codec { instance, salt: crc32fast::hash(&header_fields(instance)) }
     }
 
+    pub fn from_header(bytes: &[u8]) -> Result<Codec, Error> {
+        match parse_header(bytes) {
+            Some((FORMAT, instance)) => Ok(Codec::new(instance)),
+            Some((format, _)) => Err(Error::Incompatible(format!(
+                "the log has format {format}, and this release reads {FORMAT}"
+            ))),
+            None => Err(Error::Corrupt("invalid header".to_owned())),
+        }
+    }
+
     pub fn header(&self) -> Vec<u8> {
         [&header_fields(self.instance)[..], &self.salt.to_le_bytes()].concat()
     }
 
-    fn checksum(&self, bytes: &[u8]) -> [u8; 4] {
-        let mut hasher = crc32fast::Hasher::new_with_initial(self.salt);
-        hasher.update(bytes);
-        hasher.finalize().to_le_bytes()
+    pub fn hasher(&self, start: &[u8]) -> Hasher {
+        let mut hasher = Hasher::new_with_initial(self.salt);
+        hasher.update(start);
+        hasher
     }
 
-    /// Appends a record to `bytes`.
-    pub fn record(&self, record: &Record, mut bytes: Vec<u8>) -> Vec<u8> {
-        let start = bytes.len();
-        bytes.resize(start + FRAME, 0);
-        let mut bytes = postcard::to_extend(record, bytes).expect("a record is serializable");
-        let (frame, content) = bytes[start..].split_at_mut(FRAME);
-        let length = (content.len() as u64).to_le_bytes();
-        frame[..8].copy_from_slice(&length);
-        frame[8..12].copy_from_slice(&self.checksum(&length));
-        frame[12..].copy_from_slice(&self.checksum(content));
-        bytes
+    pub fn frame(&self, length: u64, checksum: u32) -> Vec<u8> {
+        let length = length.to_le_bytes();
+        let sums = [self.hasher(&length).finalize(), checksum].map(u32::to_le_bytes);
+        [&length[..], &sums[0], &sums[1]].concat()
     }
 
-    /// The content of the valid record at the start of `bytes`.
-    fn content<'b>(&self, bytes: &'b [u8]) -> Option<&'b [u8]> {
-        let (length, rest) = bytes.split_first_chunk::<8>()?;
-        let (sums, rest) = rest.split_first_chunk::<8>()?;
-        let content = rest.get(..usize::try_from(u64::from_le_bytes(*length)).ok()?)?;
-        let is_valid = !content.is_empty()
-            && sums[..4] == self.checksum(length)
-            && sums[4..] == self.checksum(content);
-        is_valid.then_some(content)
+    /// The length and checksum of the content, if `bytes` start with a valid frame.
+    pub fn parse_frame(&self, bytes: &[u8]) -> Option<(u64, u32)> {
+        let (length, rest) = bytes.split_first_chunk()?;
+        let (length_sum, rest) = rest.split_first_chunk()?;
+        let frame = (u64::from_le_bytes(*length), u32::from_le_bytes(*rest.first_chunk()?));
+        (frame.0 > 0 && self.hasher(length).finalize().to_le_bytes() == *length_sum)
+            .then_some(frame)
+    }
+
+    fn starts_with_record(&self, bytes: &[u8]) -> bool {
+        self.parse_frame(bytes).is_some_and(|(length, checksum)| {
+            let content = bytes[FRAME as usize..].get(..length as usize);
+            content.is_some_and(|content| self.hasher(content).finalize() == checksum)
+        })
+    }
+
+    /// Whether an interrupted write explains the invalid record at `offset`. `rest` is the file from there on.
+    pub fn is_torn(&self, offset: u64, rest: &[u8]) -> bool {
+        let is_blank = |part: &[u8]| part.iter().all(|byte| *byte == 0);
+        let lacks_part = match self.parse_frame(rest) {
+            Some((length, _)) => rest
+                .get(..length.saturating_add(FRAME) as usize)
+                .is_none_or(|record| losable_parts(offset, record).any(is_blank)),
+            None => {
+                let touched = (offset % SECTOR + LENGTH).div_ceil(SECTOR) as usize;
+                // No record's content has only one byte that is not zero.
+                rest.iter().skip(FRAME as usize).filter(|byte| **byte != 0).nth(1).is_none()
+                    || sectors(offset, rest).take(touched).any(is_blank)
+            }
+        };
+        lacks_part && !(1..rest.len()).any(|at| self.starts_with_record(&rest[at..]))
     }
 }
 
-fn header_fields(instance: Instance) -> Vec<u8> {
-    [&MAGIC[..], &FORMAT.to_le_bytes(), &instance.0.to_le_bytes()].concat()
+fn sectors(offset: u64, bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let (first, rest) = bytes.split_at(bytes.len().min((SECTOR - offset % SECTOR) as usize));
+    std::iter::once(first).chain(rest.chunks(SECTOR as usize))
 }
 
-pub(super) struct Contents {
-    pub codec: Codec,
-    pub records: Vec<Record>,
-    /// The length of the log file's valid part, up to the end of its last valid record, in bytes.
-    pub length: usize,
+/// The parts of a record that an interrupted write can leave as zeros: any sector, and its end.
+fn losable_parts(offset: u64, record: &[u8]) -> impl Iterator<Item = &[u8]> {
+    sectors(offset, record).chain(record.rchunks(8).next())
 }
 
-fn parse_header(bytes: &[u8]) -> Option<(u32, Instance)> {
-    let (format, rest) = bytes.strip_prefix(&MAGIC)?.split_first_chunk()?;
-    let (instance, rest) = rest.split_first_chunk()?;
-    let sum = u32::from_le_bytes(*rest.first_chunk()?);
-    (sum == crc32fast::hash(&bytes[..HEADER - 4]))
-        .then(|| (u32::from_le_bytes(*format), Instance(u64::from_le_bytes(*instance))))
-}
-
-pub(super) fn parse(bytes: &[u8]) -> Result<Contents, Error> {
-    let header = parse_header(bytes);
-    let (format, instance) = header.ok_or_else(|| Error::Corrupt("invalid header".to_owned()))?;
-    if format != FORMAT {
-        let reason = format!("the log has format {format}, and this release reads {FORMAT}");
-        return Err(Error::Incompatible(reason));
-    }
-    let (codec, mut records, mut length) = (Codec::new(instance), Vec::new(), HEADER);
-    while let Some(content) = codec.content(&bytes[length..]) {
-        records.push(postcard::from_bytes(content).map_err(|why| undecodable("a record", why))?);
-        length += FRAME + content.len();
-    }
-    // The rest is mostly preallocated zeros, and no record starts with those.
-    let end = bytes.iter().rposition(|byte| *byte != 0).unwrap_or(0);
-    if records.is_empty() || (length + 1..end).any(|at| codec.content(&bytes[at..]).is_some()) {
-        return Err(Error::Corrupt(format!("invalid record at byte {length}")));
-    }
-    Ok(Contents { codec, records, length })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// A file of three records, and where each ends.
-    fn file() -> (Vec<u8>, Vec<usize>) {
-        let codec = Codec::new(Instance::new(1, 7));
-        let (mut bytes, mut ends) = (codec.header(), Vec::new());
-        for boot in 1..=3 {
-            let meta = Meta { boot, ..Meta::default() };
-            bytes =
-                codec.record(&Record { meta, snapshot: None, first: 0, entries: vec![] }, bytes);
-            ends.push(bytes.len());
-        }
-        (bytes, ends)
-    }
-
-    #[test]
-    fn a_torn_last_record_is_dropped() {
-        let (bytes, ends) = file();
-        for cut in ends[1]..ends[2] {
-            let contents = parse(&bytes[..cut]).unwrap();
-            assert_eq!((contents.records.len(), contents.length), (2, ends[1]), "cut at {cut}");
-        }
-    }
-
-    #[test]
-    fn damage_before_the_last_record_is_an_error() {
-        let (bytes, ends) = file();
-        for at in 0..ends[1] {
-            let mut damaged = bytes.clone();
-            damaged[at] ^= 0x10;
-            assert!(matches!(parse(&damaged), Err(Error::Corrupt(_))), "byte {at}");
-        }
-    }
+/// Whether this record would pass for a torn one after a bit has flipped, because it contains zeros.
+pub(super) fn could_seem_torn(offset: u64, record: &[u8]) -> bool {
+    let set_bits = |sum: u32, byte: &u8| Some(sum + byte.count_ones()).filter(|sum| *sum <= 1);
+    losable_parts(offset, record).any(|part| part.iter().try_fold(0, set_bits).is_some())
 }

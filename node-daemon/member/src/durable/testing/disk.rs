@@ -1,62 +1,145 @@
-//! A simulated log file whose power can fail in the middle of a write.
+//! A simulated state directory whose power can fail in the middle of a write.
 
+use std::collections::BTreeMap;
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::durable::Error;
-use crate::durable::storage::Disk;
+use crate::durable::storage::{Disk, File, SECTOR};
 
-pub(super) struct MemoryDisk {
-    file: Option<Vec<u8>>,
-    random: fastrand::Rng,
-    pub fails_next_write: bool,
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[derive(Default)]
+pub(in crate::durable) struct MemoryDisk {
+    files: Mutex<BTreeMap<String, Arc<MemoryFile>>>,
+    fails_syncs: Arc<AtomicBool>,
+}
+
+struct MemoryFile {
+    content: Mutex<Content>,
+    fails_syncs: Arc<AtomicBool>,
+}
+
+#[derive(Default)]
+struct Content {
+    bytes: Vec<u8>,
+    synced_size: usize,
+    /// The synced bytes of the sectors that have been overwritten since, by offset.
+    overwritten: BTreeMap<usize, Vec<u8>>,
+}
+
+impl Content {
+    fn sync(&mut self) {
+        (self.synced_size, self.overwritten) = (self.bytes.len(), BTreeMap::new());
+    }
+
+    /// Keeps some of the unsynced sectors, and part of the growth.
+    fn cut_power(&mut self, random: &mut fastrand::Rng) {
+        for (number, sector) in self.bytes.chunks_mut(SECTOR as usize).enumerate() {
+            let offset = number * SECTOR as usize;
+            let old = self.overwritten.get(&offset).map(Vec::as_slice);
+            if let Some(old) = old.or((offset >= self.synced_size).then_some(&[]))
+                && random.bool()
+            {
+                sector.copy_from_slice(&[old, &[0; SECTOR as usize]].concat()[..sector.len()]);
+            }
+        }
+        self.bytes.truncate(random.usize(self.synced_size..=self.bytes.len()));
+        self.sync();
+    }
 }
 
 impl MemoryDisk {
-    pub fn new(random: fastrand::Rng) -> MemoryDisk {
-        MemoryDisk { file: None, random, fails_next_write: false }
+    pub fn set_failing(&self, fails: bool) {
+        self.fails_syncs.store(fails, Ordering::Relaxed);
     }
 
-    fn result(&self) -> Result<(), Error> {
-        if self.fails_next_write {
-            Err(Error::system(io::Error::other("power cut")))
-        } else {
-            Ok(())
-        }
+    pub fn is_failing(&self) -> bool {
+        self.fails_syncs.load(Ordering::Relaxed)
     }
 
-    /// What a power cut leaves of a write: all of it, a prefix, or some of its sectors.
-    fn tear(&mut self, bytes: &mut Vec<u8>) {
-        match self.random.u8(..3) {
-            0 => {}
-            1 => bytes.truncate(self.random.usize(..bytes.len())),
-            _ => bytes.chunks_mut(16).filter(|_| self.random.bool()).for_each(|lost| lost.fill(0)),
-        }
+    pub fn cut_power(&self, random: &mut fastrand::Rng) {
+        lock(&self.files).values().for_each(|file| lock(&file.content).cut_power(random));
+    }
+
+    /// Changes a file behind the node's back.
+    pub fn damage(&self, name: &str, change: impl FnOnce(&mut Vec<u8>)) {
+        let file = lock(&self.files)[name].clone();
+        let mut content = lock(&file.content);
+        change(&mut content.bytes);
+        content.sync();
     }
 }
 
 impl Disk for MemoryDisk {
-    fn read(&mut self) -> Result<Option<Vec<u8>>, Error> {
-        Ok(self.file.clone())
+    fn open(&self, name: &str) -> Result<Option<Arc<dyn File>>, Error> {
+        Ok(lock(&self.files).get(name).map(|file| file.clone() as _))
     }
 
-    fn truncate(&mut self, length: usize) -> Result<(), Error> {
-        self.file.get_or_insert_default().truncate(length);
+    fn create(&self, name: &str) -> Result<Arc<dyn File>, Error> {
+        let file = Arc::new(MemoryFile {
+            content: Mutex::default(),
+            fails_syncs: self.fails_syncs.clone(),
+        });
+        lock(&self.files).insert(name.to_owned(), file.clone());
+        Ok(file)
+    }
+
+    fn rename(&self, from: &str, to: &str) -> Result<(), Error> {
+        let mut files = lock(&self.files);
+        let file =
+            files.remove(from).ok_or_else(|| Error::system(io::ErrorKind::NotFound.into()))?;
+        files.insert(to.to_owned(), file);
         Ok(())
     }
 
-    fn append(&mut self, bytes: &[u8]) -> Result<(), Error> {
-        let mut written = bytes.to_vec();
-        if self.fails_next_write {
-            self.tear(&mut written);
-        }
-        self.file.get_or_insert_default().extend(written);
-        self.result()
+    fn remove(&self, name: &str) -> Result<(), Error> {
+        lock(&self.files).remove(name);
+        Ok(())
+    }
+}
+
+impl File for MemoryFile {
+    fn size(&self) -> Result<u64, Error> {
+        Ok(lock(&self.content).bytes.len() as u64)
     }
 
-    fn replace(&mut self, bytes: &[u8]) -> Result<(), Error> {
-        if !self.fails_next_write || self.random.bool() {
-            self.file = Some(bytes.to_vec());
+    fn read(&self, offset: u64, length: u64) -> Result<Vec<u8>, Error> {
+        let bytes = lock(&self.content)
+            .bytes
+            .get(offset as usize..(offset + length) as usize)
+            .map(Vec::from);
+        bytes.ok_or_else(|| Error::system(io::ErrorKind::UnexpectedEof.into()))
+    }
+
+    fn write(&self, offset: u64, new: &[u8]) -> Result<(), Error> {
+        let Content { bytes, synced_size, overwritten } = &mut *lock(&self.content);
+        let (start, end, sector) = (offset as usize, offset as usize + new.len(), SECTOR as usize);
+        for at in (start - start % sector..end.min(*synced_size)).step_by(sector) {
+            overwritten
+                .entry(at)
+                .or_insert_with(|| bytes[at..(at + sector).min(*synced_size)].to_vec());
         }
-        self.result()
+        bytes.append(&mut vec![0; end.saturating_sub(bytes.len())]);
+        bytes[start..end].copy_from_slice(new);
+        Ok(())
+    }
+
+    fn truncate(&self, size: u64) -> Result<(), Error> {
+        let mut content = lock(&self.content);
+        content.bytes.truncate(size as usize);
+        content.sync();
+        Ok(())
+    }
+
+    fn sync(&self) -> Result<(), Error> {
+        if self.fails_syncs.load(Ordering::Relaxed) {
+            return Err(Error::system(io::Error::other("power cut")));
+        }
+        lock(&self.content).sync();
+        Ok(())
     }
 }

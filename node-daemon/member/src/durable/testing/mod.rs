@@ -2,43 +2,34 @@
 
 mod disk;
 mod faults;
+mod host;
 mod network;
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+
 use std::ops::Deref;
 use std::time::Duration;
 
-use self::disk::MemoryDisk;
+#[cfg(test)]
+pub(super) use self::disk::MemoryDisk;
+use self::host::Host;
 use self::network::{Endpoint, Wires};
 use super::core::{Core, Settings};
 use super::machine::encode_command;
 use super::request::{Reply, Request};
 use super::roster::{Change, MAX_NODES};
-use super::{Event, FencingToken, Pending, RequestError, StateMachine, Status, replicated};
+use super::{Error, Event, FencingToken, Pending, RequestError, StateMachine, Status, replicated};
+use crate::cluster::Address;
 
 const TIMEOUT: Duration = Duration::from_secs(1);
 /// So small that every test makes and transfers snapshots.
 const COMPACTION: usize = 1024;
 
-struct Host<S: StateMachine> {
-    listed: Vec<(u32, SocketAddr)>,
-    disk: MemoryDisk,
-    core: Option<Core<S>>,
-    paused_until: Duration,
-    /// It has requests that it has not processed.
-    is_busy: bool,
-    reads: Vec<Read<S>>,
-}
-
-/// Completes a read if its barrier has a result, and then returns true.
-type Read<S> = Box<dyn FnMut(&S) -> bool>;
-
 /// Runs your [`StateMachine`] on the real protocol under faults. The same seed and calls give the same run.
 ///
 /// Time passes only in [`run_for`](Self::run_for), [`wait`](Self::wait) and [`settle`](Self::settle). The failure
-/// timeout is 1 s. Every method panics, naming the seed, if it is given an unknown node, if a node fails, or if two
-/// nodes lead at once.
+/// timeout is 1 s. Every method panics, naming the seed, if it is given an unknown node, if a node fails although no
+/// disk was damaged, or if two nodes lead at once.
 pub struct TestCluster<S: StateMachine> {
     seed: u64,
     random: fastrand::Rng,
@@ -48,10 +39,7 @@ pub struct TestCluster<S: StateMachine> {
     wires: Wires,
     /// The highest token so far, and who had it.
     latest_leader: Option<(FencingToken, u32)>,
-}
-
-fn address(node: u32) -> SocketAddr {
-    (node.to_be_bytes(), 7400).into()
+    has_damage: bool,
 }
 
 impl<S: StateMachine> TestCluster<S> {
@@ -67,6 +55,7 @@ impl<S: StateMachine> TestCluster<S> {
             now: TIMEOUT,
             hosts: BTreeMap::new(),
             latest_leader: None,
+            has_damage: false,
         };
         (1..=nodes).for_each(|node| cluster.install(node, (1..=nodes).collect()));
         cluster.run_for(TIMEOUT);
@@ -75,19 +64,13 @@ impl<S: StateMachine> TestCluster<S> {
 
     /// Starts a node on an empty disk.
     fn install(&mut self, node: u32, mut listed: Vec<u32>) {
-        self.wires.disconnect(node);
+        self.wires.disconnect(node, self.now);
         listed.push(node);
         listed.sort_unstable();
         listed.dedup();
-        let host = Host {
-            listed: listed.into_iter().map(|node| (node, address(node))).collect(),
-            disk: MemoryDisk::new(self.random.fork()),
-            core: None,
-            paused_until: Duration::ZERO,
-            is_busy: false,
-            reads: Vec::new(),
-        };
-        self.hosts.insert(node, host);
+        // A node's host name is its id.
+        let listed = listed.into_iter().map(|node| (node, Address::Name(node.to_string())));
+        self.hosts.insert(node, Host::new(listed.collect()));
         self.start(node);
     }
 
@@ -129,6 +112,16 @@ impl<S: StateMachine> TestCluster<S> {
     /// A node's status, or `None` while it is down.
     pub fn status(&self, node: u32) -> Option<&Status> {
         self.core(node).map(Core::status)
+    }
+
+    /// Why a node has stopped or failed to open, after damage to a disk.
+    pub fn failure(&mut self, node: u32) -> Option<Error> {
+        self.host(node).failure.clone()
+    }
+
+    /// The bytes that all nodes have sent to `node` so far.
+    pub fn bytes_sent_to(&self, node: u32) -> u64 {
+        self.wires.traffic.get(&node).copied().unwrap_or(0)
     }
 
     /// The next queued event of `node`; see [`Node::next_event`](super::Node::next_event).
@@ -182,12 +175,17 @@ impl<S: StateMachine> TestCluster<S> {
         if id != 0 && !self.hosts.contains_key(&id) {
             self.install(id, self.nodes());
         }
-        self.submit(via, Request::change(Change::Add(id, address(id))))
+        self.submit(via, Request::change(Change::Add(id, self.wires.address(id))))
     }
 
     /// Asks node `via` to replace node `id`; see [`TestCluster::wipe`].
     pub fn replace_node(&mut self, via: u32, id: u32) -> Pending<()> {
-        self.submit(via, Request::change(Change::Replace(id, address(id))))
+        self.submit(via, Request::change(Change::Replace(id, self.wires.address(id))))
+    }
+
+    /// Asks node `via` to keep node `id` after all; see [`Node::cancel_replacement`](super::Node::cancel_replacement).
+    pub fn cancel_replacement(&mut self, via: u32, id: u32) -> Pending<()> {
+        self.submit(via, Request::change(Change::CancelReplacement(id)))
     }
 
     /// Asks node `via` to remove node `id`, which keeps running.
@@ -207,7 +205,7 @@ impl<S: StateMachine> TestCluster<S> {
         }
         let (initial, now, seed) = ((self.initial)(), self.now, self.random.u64(..));
         let host = self.host(node);
-        host.disk.fails_next_write = false;
+        host.disk.set_failing(false);
         let listed = host.listed.clone();
         let settings = Settings {
             id: node,
@@ -215,13 +213,24 @@ impl<S: StateMachine> TestCluster<S> {
             timeout: TIMEOUT,
             compaction: COMPACTION,
             first_term: 1,
+            backup: None,
             seed,
         };
-        match Core::open(settings, &mut host.disk, initial, now) {
-            Ok(core) => (host.core, host.paused_until) = (Some(core), now),
-            Err(error) => panic!("seed {}: node {node} failed to open: {error}", self.seed),
+        match Core::open(settings, host.disk.clone(), initial, || now) {
+            Ok(core) => {
+                (host.core, host.paused_until, host.next_lookup, host.failure) =
+                    (Some(core), now, now, None)
+            }
+            Err(error) => self.fail(node, error),
         }
         self.run_node(node);
+    }
+
+    fn fail(&mut self, node: u32, error: Error) {
+        let is_expected = self.has_damage && matches!(error, Error::Corrupt(_));
+        assert!(is_expected, "seed {}: node {node} failed: {error}", self.seed);
+        self.crash(node);
+        self.host(node).failure = Some(error);
     }
 
     /// Runs the cluster for a span of virtual time.
@@ -248,7 +257,7 @@ impl<S: StateMachine> TestCluster<S> {
     /// Runs the node that is due next, if that is before `end`.
     fn step(&mut self, end: Duration) -> bool {
         let due = |(node, host): (&u32, &Host<S>)| {
-            let timer = if host.is_busy { self.now } else { host.core.as_ref()?.deadline() };
+            let timer = host.deadline()?;
             let input = self.wires.next_arrival(*node).unwrap_or(timer);
             Some((timer.min(input).max(host.paused_until), *node))
         };
@@ -260,23 +269,31 @@ impl<S: StateMachine> TestCluster<S> {
     }
 
     fn run_node(&mut self, node: u32) {
-        let (now, seed) = (self.now, self.seed);
+        let now = self.now;
         let host = self.hosts.get_mut(&node).expect("the node is due");
         host.is_busy = false;
+        host.advance_snapshot(now);
         let Some(core) = &mut host.core else { return };
+        if now >= host.next_lookup {
+            host.next_lookup = now + TIMEOUT / 2;
+            for name in core.names() {
+                let address = self.wires.address(name.parse().expect("a name is a node id"));
+                core.on_resolved(name, vec![address]);
+            }
+        }
         self.wires.connect(node, core.instance(), core.addresses());
         let mut result = Ok(());
         while let Some((from, message)) = self.wires.take(node, now) {
             result = result.and_then(|()| core.receive(now, from, &message));
         }
         let mut endpoint = Endpoint::new(&mut self.wires, node, now);
-        match result.and_then(|()| core.process(now, &mut endpoint, &mut host.disk)) {
+        match result.and_then(|()| core.process(now, &mut endpoint)) {
             Ok(()) => {
                 host.reads.retain_mut(|read| !read(&replicated::read(&core.replicated.state)));
                 self.check_leaders();
             }
-            Err(_) if host.disk.fails_next_write => self.crash(node),
-            Err(error) => panic!("seed {seed}: node {node} failed: {error}"),
+            Err(_) if host.disk.is_failing() => self.crash(node),
+            Err(error) => self.fail(node, error),
         }
     }
 

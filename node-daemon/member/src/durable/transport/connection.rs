@@ -89,7 +89,7 @@ pub(super) struct Connection {
     decrypted: BytesMut,
     /// Lengths and messages, to be encrypted as the socket takes them.
     queue: VecDeque<Bytes>,
-    queued: usize,
+    pub queued: usize,
     encrypted: BytesMut,
     is_idle: bool,
 }

@@ -1,8 +1,8 @@
 //! Encrypted TCP connections between nodes, multiplexed on one `mio` poll.
 //!
-//! Each node connects to the addresses that it knows, and accepts any peer that has the shared key. A message uses the
-//! oldest connection to its recipient, whichever side opened it, so a node can answer a peer whose address it does not
-//! know yet.
+//! Each node connects to the addresses that it knows, and accepts any peer that has the shared key. The two oldest
+//! connections with a peer carry the two lanes, whichever side opened them, so a node can answer a peer whose address it
+//! does not know yet.
 
 mod connection;
 
@@ -14,17 +14,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use mio::net::{TcpListener, TcpStream};
-use mio::{Events, Interest, Poll, Token};
+use mio::{Events, Interest, Poll, Token, Waker};
 
 use self::connection::{Connection, Credentials, Failure};
 use super::Error;
 use super::core::Network;
+use super::message::Lane;
 use super::roster::Instance;
 
-/// Longest message, in bytes. Only snapshots come near it.
+/// Longest message, in bytes. Only snapshots of protocol 1 come near it.
 pub(super) const MAX_MESSAGE: usize = 1 << 30;
 const LISTENER: Token = Token(0);
-#[cfg(feature = "tokio")]
 const WAKER: Token = Token(1);
 /// Beyond this many accepted connections that have not proven the key, the oldest is closed.
 const MAX_HANDSHAKES: usize = 64;
@@ -32,6 +32,7 @@ const MAX_CONNECTIONS: usize = 256;
 
 pub(super) struct Transport {
     poll: Poll,
+    pub waker: Arc<Waker>,
     ready: Events,
     listener: TcpListener,
     credentials: Credentials,
@@ -44,8 +45,14 @@ pub(super) struct Transport {
     pub warnings: Vec<String>,
 }
 
-pub(super) fn listen(address: SocketAddr) -> Result<TcpListener, Error> {
-    TcpListener::bind(address).map_err(|error| Error::Listen(address, Arc::new(error)))
+/// Listens on the first of `addresses`, or on the next if the host lacks that kind.
+pub(super) fn listen(addresses: &[SocketAddr]) -> Result<TcpListener, Error> {
+    match TcpListener::bind(addresses[0]) {
+        Err(error) if addresses.len() > 1 && error.kind() != io::ErrorKind::AddrInUse => {
+            listen(&addresses[1..])
+        }
+        result => result.map_err(|error| Error::Listen(addresses[0], Arc::new(error))),
+    }
 }
 
 impl Transport {
@@ -58,6 +65,7 @@ impl Transport {
         let poll = Poll::new()?;
         poll.registry().register(&mut listener, LISTENER, Interest::READABLE)?;
         Ok(Transport {
+            waker: Arc::new(Waker::new(poll.registry(), WAKER)?),
             poll,
             ready: Events::with_capacity(2 * MAX_CONNECTIONS),
             listener,
@@ -74,9 +82,23 @@ impl Transport {
         self.poll.registry()
     }
 
-    #[cfg(feature = "tokio")]
-    pub fn waker(&self) -> io::Result<mio::Waker> {
-        mio::Waker::new(self.poll.registry(), WAKER)
+    fn with(&self, peer: Instance) -> impl Iterator<Item = usize> {
+        self.connections
+            .iter()
+            .filter(move |(_, one)| one.peer() == Some(peer))
+            .map(|(token, _)| *token)
+    }
+
+    /// Data has the oldest connection, so that it keeps its order when the second one opens.
+    fn route(&self, to: Instance, lane: Lane) -> Option<usize> {
+        self.with(to).take(if lane == Lane::Data { 1 } else { 2 }).last()
+    }
+
+    /// Whether an address has no connection, or only one with a peer that does not dial back.
+    fn needs_connection(&self, address: SocketAddr) -> bool {
+        let mut dialled =
+            self.connections.values().filter(|one| one.is_outgoing && one.address == address);
+        dialled.all(|one| one.peer().is_some_and(|peer| self.with(peer).count() < 2))
     }
 
     /// Whether a socket still has unread input for which the edge-triggered `mio` poll will not report another event.
@@ -127,8 +149,7 @@ impl Transport {
         });
         self.redial.retain(|address, at| addresses.contains(address) && now < *at);
         for address in addresses {
-            let is_dialled = |one: &Connection| one.is_outgoing && one.address == *address;
-            if !self.redial.contains_key(address) && !self.connections.values().any(is_dialled) {
+            if !self.redial.contains_key(address) && self.needs_connection(*address) {
                 match TcpStream::connect(*address) {
                     Ok(stream) => self.add(stream, *address, true, now),
                     Err(error) => log::debug!("member: failed to connect to {address}: {error}"),
@@ -201,15 +222,21 @@ impl Transport {
 }
 
 impl Network for Transport {
-    fn send(&mut self, to: Instance, message: Bytes) {
-        if let Some(connection) = self.connections.values_mut().find(|c| c.peer() == Some(to)) {
+    fn send(&mut self, to: Instance, lane: Lane, message: Bytes) {
+        if let Some(connection) =
+            self.route(to, lane).and_then(|token| self.connections.get_mut(&token))
+        {
             connection.queue(message);
         }
     }
 
+    fn backlog(&self, to: Instance) -> usize {
+        self.route(to, Lane::Data).map_or(0, |token| self.connections[&token].queued)
+    }
+
     fn broadcast(&mut self, message: Bytes) {
         let peers: BTreeSet<_> = self.connections.values().filter_map(Connection::peer).collect();
-        peers.into_iter().for_each(|peer| self.send(peer, message.clone()));
+        peers.into_iter().for_each(|peer| self.send(peer, Lane::Control, message.clone()));
     }
 
     fn flush(&mut self) {
