@@ -1,53 +1,6 @@
-//! Totally ordered group messaging with extended virtual synchrony over unreliable datagrams.
+#![doc = include_str!("../README.md")]
 //!
-//! Every node of a cluster delivers the same messages in the same order, and sees nodes and processes join and leave at
-//! the same position in that order. The protocol is the Totem single ring with an accelerated token; process groups
-//! with views are built on top.
-//!
-//! Three nodes in memory, one group:
-//!
-//! ```
-//! use cpg::group::{Event, GroupName};
-//! use cpg::memory::Cluster;
-//! use cpg::{Guarantee, NodeId};
-//! use std::time::Duration;
-//!
-//! # fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! let mut cluster = Cluster::new(3);
-//! cluster.run_for(Duration::from_secs(2)); // the nodes find each other
-//! let nodes: Vec<NodeId> = (1..=3).filter_map(NodeId::new).collect();
-//! assert_eq!(cluster.ring(nodes[0]).map(|(_, members)| members), Some(nodes.clone()));
-//!
-//! let name = GroupName::new("accounts")?;
-//! let first = cluster.join(nodes[0], 100, name.clone())?;
-//! let second = cluster.join(nodes[1], 200, name)?;
-//! cluster.multicast(first, Guarantee::Agreed, "credit 5")?;
-//! cluster.multicast(second, Guarantee::Safe, "debit 3")?;
-//! cluster.run_for(Duration::from_secs(1));
-//!
-//! // Both members see the same messages in the same order.
-//! let mut messages = |group| {
-//!     let mut seen = vec![];
-//!     while let Some(event) = cluster.next_event(group) {
-//!         if let Event::Message(message) = event {
-//!             seen.push(message.payload);
-//!         }
-//!     }
-//!     seen
-//! };
-//! assert_eq!(messages(first), messages(second));
-//!
-//! // A node dies: the survivors get a view without its processes.
-//! cluster.kill(nodes[1]);
-//! cluster.run_for(Duration::from_secs(2));
-//! let Some(Event::View(view)) = cluster.next_event(first) else { panic!("a view comes next") };
-//! assert_eq!(view.members.len(), 1);
-//! assert_eq!(view.left[0].0.node, nodes[1]);
-//! # Ok(())
-//! # }
-//! ```
-//!
-//! # Layers
+//! ## Layers
 //!
 //! | module | what it does | without I/O |
 //! |---|---|---|
@@ -64,7 +17,7 @@
 //! output is sent. Queues are bounded: client messages are rejected with [`group::Refusal::TryAgain`], and everything
 //! else is bounded by the protocol's windows.
 //!
-//! # Differences from corosync
+//! ## Differences from corosync
 //!
 //! - The accelerated ring is the default; `accelerated: 0` in [`ring::FlowLimits`] selects the original Totem protocol.
 //! - Ring sequence numbers are persisted before use and reserved in advance, so that no ring waits for the disk. Ring
@@ -102,7 +55,7 @@
 //!   ([`node::Node::tell_stable`]), whereas safe delivery delays all members until then.
 //! - A client that stops reading is disconnected with a specific error ([`group::Inbox`]).
 //!
-//! # Responsibilities of the application
+//! ## Responsibilities of the application
 //!
 //! - Events arrive in one stream, which must be drained after every call. An application that forwards them to slower
 //!   clients gives each a [`group::Inbox`], and closes clients that fall behind ([`node::Node::close`]).

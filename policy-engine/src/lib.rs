@@ -1,9 +1,8 @@
-//! The scheduler: computes a transition from a CIB snapshot, and simulates transitions offline.
+#![doc = include_str!("../README.md")]
 //!
-//! [`plan()`] is the main entry point: a pure function from a CIB (a [`cib_model::Document`]) and a time to a [`Plan`],
-//! which lists the resources to start, stop, move or promote, the nodes to fence, and the order of those actions. It
-//! makes the same decisions as Pacemaker 3.0 (feature set [`FEATURE_SET`](transition::FEATURE_SET)), down to the
-//! numbering of actions.
+//! ## Entry points
+//!
+//! Besides [`plan()`]:
 //!
 //! - [`simulate()`] applies events and runs transitions until the cluster is stable. The module of that name also has
 //!   the equivalent of `crm_simulate`.
@@ -13,7 +12,7 @@
 //! - [`fence_devices()`] lists the fence devices that a node may use.
 //! - [`transition::executor`] executes a transition, in both the simulator and the live controller.
 //!
-//! # Stages
+//! ## Stages
 //!
 //! Each stage is a folder of `src`. It borrows the results of the earlier stages and owns its own.
 //!

@@ -1,58 +1,6 @@
-#![forbid(unsafe_code)]
-//! Quorum and leader election: votes, partitions, tie-breakers, and the election of the designated controller (DC).
+#![doc = include_str!("../README.md")]
 //!
-//! To prevent split brain, at most one partition of a cluster may act. [`Votes`] turns the views and ordered messages
-//! of a group messaging layer into one quorum state per ring, *quorate* or not, on which all members of the ring agree.
-//! [`Election`](election::Election) then elects one member as the leader. Both are state machines without I/O: time is
-//! an argument and actions are returned as values, so the same code runs in a daemon and in a simulation.
-//!
-//! ```
-//! use std::time::Duration;
-//! use quorum::id::{NodeId, RingId};
-//! use quorum::options::{Entry, NodeVotes, Section, Settings};
-//! use quorum::store::Persistent;
-//! use quorum::votes::{Input, Output, View, Votes};
-//!
-//! // Three nodes with one vote each.
-//! let id = |n| NodeId::new(n).unwrap();
-//! let nodes: Vec<_> = (1..=3).map(|n| NodeVotes { id: id(n), votes: 1 }).collect();
-//! let entry = Entry { key: "provider", value: "corosync_votequorum", line: 9 };
-//! let section = Section::parse([entry])?;
-//! let mut members: Vec<Votes> = (1..=2)
-//!     .map(|n| Settings::start(id(n), &section, &nodes))
-//!     .map(|settings| settings.map(|(s, _notices)| Votes::new(s, Persistent::default())))
-//!     .collect::<Result<_, _>>()?;
-//! assert!(!members[0].is_quorate(), "one of three may not act");
-//!
-//! // Two of them form a ring; whatever one multicasts is delivered to both in the same order.
-//! let now = Duration::ZERO;
-//! let ring = RingId { sequence: 4, representative: id(1) };
-//! for (n, member) in (1..).zip(&mut members) {
-//!     member.handle(now, Input::View(View::new(ring, vec![id(1), id(2)], vec![id(n)])?));
-//! }
-//! loop {
-//!     let mut ordered = Vec::new();
-//!     for (n, member) in (1..).zip(&mut members) {
-//!         while let Some(output) = member.poll_output() {
-//!             if let Output::Multicast(bytes) = output {
-//!                 ordered.push((id(n), bytes));
-//!             }
-//!         }
-//!     }
-//!     if ordered.is_empty() {
-//!         break;
-//!     }
-//!     for (from, bytes) in ordered {
-//!         for member in &mut members {
-//!             member.handle(now, Input::Message { from, bytes: bytes.clone() });
-//!         }
-//!     }
-//! }
-//! assert!(members.iter().all(|member| member.is_quorate()), "two of three may");
-//! # Ok::<(), Box<dyn std::error::Error>>(())
-//! ```
-//!
-//! # Differences from corosync's votequorum
+//! ## Differences from corosync's votequorum
 //! The results are those that operators know from votequorum (the crate's scenario tests cover every option), but they
 //! are computed so that members cannot disagree:
 //!
@@ -68,10 +16,8 @@
 //! - With a nodelist and explicit `device.votes`, the device's votes are expected from the start, not only once they
 //!   have been seen.
 //! - Requests are validated again when they are delivered in the total order, and answered only then.
-//!
-//! A quorum state is valid only as long as its ring. Before acting on it, check the ring's deadline (`cpg`'s
-//! `Protocol::token_deadline`), and start nothing after that time. A node that stalls in the middle of an action still
-//! continues until its next check, so take over another node's resources only after fencing it.
+
+#![forbid(unsafe_code)]
 
 pub mod id;
 pub mod memory;

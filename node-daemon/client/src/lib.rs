@@ -1,30 +1,8 @@
-//! Queries, watches and administers a running Understudy cluster from one of its nodes.
+#![doc = include_str!("../README.md")]
 //!
-//! [`Cluster`] has a call for each task of an administrator, and returns a typed [`Status`]. A
-//! [`Watch`] reports changes, reconnects, and has a descriptor for event loops. The caller must be
-//! root, the user `hacluster` or a member of the group `haclient`.
+//! ## Low-level protocols
 //!
-//! ```no_run
-//! use std::time::Duration;
-//! use cluster_client::{Cluster, Event};
-//!
-//! let cluster = Cluster::local();
-//! cluster.move_to("web", "node2")?;
-//! let status = cluster.wait_idle(Duration::from_secs(60))?;
-//! println!("web is active on {:?}", status.active_on("web"));
-//!
-//! for event in cluster.watch()? {
-//!     match event {
-//!         Event::Changed(update) => update.changes().iter().for_each(|change| println!("{change}")),
-//!         Event::Resynced(update) => println!("after a gap: {:?}", update.changes()),
-//!         Event::Disconnected(error) => eprintln!("reconnecting: {error}"),
-//!         _ => {}
-//!     }
-//! }
-//! # Ok::<(), cluster_client::Error>(())
-//! ```
-//!
-//! For anything else, such as creating resources, the modules speak each daemon's XML protocol:
+//! For tasks that [`Cluster`] lacks, such as creating resources, the modules speak each daemon's XML protocol:
 //! [`cib`], [`controller`], [`attributes`], [`fencer`] and [`supervisor`]. Their errors convert to
 //! [`Error`]. The messages are Pacemaker's, but Pacemaker's own daemons use a shared-memory
 //! transport that this crate lacks.

@@ -168,6 +168,13 @@ fn every_listing_compiles_or_runs() {
     assert!(errors.is_empty(), "{}", errors.join("\n\n"));
 }
 
+/// The other crates' READMEs run as doctests.
+#[test]
+fn the_client_readme_shows_the_example_that_the_live_tests_run() {
+    let shown = &pages::listings("node-daemon/client/README.md")[0].text;
+    assert_eq!(shown, source("node-daemon/client/examples/drain.rs").split_once("\n\n").unwrap().1);
+}
+
 #[test]
 fn wrong_listings_are_reported() {
     for (language, text) in [
