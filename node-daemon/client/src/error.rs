@@ -33,7 +33,7 @@ pub enum ErrorKind {
     Timeout,
     /// The user may not connect, or may not make this request.
     PermissionDenied,
-    /// There is no such resource, node or fence device.
+    /// There is no such resource, node or other object in the CIB.
     NotFound,
     /// Several settings match, such as the same name in two sets with rules.
     Ambiguous,
@@ -45,6 +45,8 @@ pub enum ErrorKind {
     Failed,
     /// The daemon's answer is malformed or unexpected.
     Protocol,
+    /// No fence device can fence the node, or the device's agent is not installed.
+    NoFenceDevice,
 }
 
 /// The details from which the CLI tools derive Pacemaker's messages and exit codes.

@@ -75,14 +75,14 @@ impl Fence {
             ],
         );
         let ended = self.connect(cluster)?.fence(&order)?;
-        check(ended, &format!("fencing ({}) of {}", self.action, self.node))
+        check(ended, cluster, &self.node, &format!("fencing ({}) of {}", self.action, self.node))
     }
 
     pub(crate) fn confirm(&self, cluster: &Cluster) -> Result<()> {
         let order =
             element("stonith_admin", &[("st_target", &self.node), ("st_device_action", "off")]);
         let ended = self.connect(cluster)?.call("st_fence", MANUAL, Some(&order))?;
-        check(ended, &format!("confirming that {} is off", self.node))
+        check(ended, cluster, &self.node, &format!("confirming that {} is off", self.node))
     }
 
     fn connect(&self, cluster: &Cluster) -> Result<Fencer> {
@@ -95,13 +95,16 @@ fn seconds(time: Duration) -> u32 {
     time.as_nanos().div_ceil(1_000_000_000).min(i32::MAX as u128) as u32
 }
 
-fn check(ended: Ended, subject: &str) -> Result<()> {
+fn check(ended: Ended, cluster: &Cluster, node: &str, subject: &str) -> Result<()> {
     if ended.is_ok() {
         return Ok(());
     }
+    // Asked only after a failure: a device may fence a host that the CIB does not list.
+    let is_unknown = || cluster.status().is_ok_and(|status| status.known_node(node).is_err());
     let (kind, cause) = match ended.error_number() {
-        -19 => (ErrorKind::NotFound, "no fence device can fence this node"),
-        -2 => (ErrorKind::NotFound, "the fence agent is not installed"),
+        -19 if is_unknown() => (ErrorKind::NotFound, "the cluster has no such node"),
+        -19 => (ErrorKind::NoFenceDevice, "no fence device can fence this node"),
+        -2 => (ErrorKind::NoFenceDevice, "the fence agent is not installed"),
         -13 => (ErrorKind::PermissionDenied, "permission denied"),
         -62 | -110 => (ErrorKind::Timeout, "timed out"),
         -22 | -71 | -95 => (ErrorKind::Rejected, ended.error()),

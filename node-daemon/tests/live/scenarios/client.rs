@@ -103,7 +103,8 @@ fn resources_are_stopped_moved_and_drained() {
 
 #[test]
 fn attributes_are_set_and_nodes_are_fenced() {
-    let cluster = Bed::three().on_loopback().settled();
+    let devices = Some(cluster_lab::cib::fence_device("F", "node1 node3", &[]));
+    let cluster = Bed { devices, ..Bed::three() }.on_loopback().settled();
     let (client, other) = (client(&cluster, "node1"), client(&cluster, "node2"));
     client.set_attribute("node3", "load", "7", Lifetime::Transient).unwrap();
     let load = |lifetime| other.attribute("node3", "load", lifetime).unwrap();
@@ -121,6 +122,8 @@ fn attributes_are_set_and_nodes_are_fenced() {
 
     let error = client.fence(Fence::off("node9")).unwrap_err();
     assert_eq!(error.kind(), ErrorKind::NotFound, "{error}");
+    let error = client.fence(Fence::off("node2")).unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::NoFenceDevice, "{error}");
     cluster.fencing(FenceMode::Fails);
     let error = client.fence(Fence::off("node3").timeout(TIMEOUT / 24)).unwrap_err();
     assert!(error.to_string().starts_with("fencing (off) of node3 failed: "), "{error}");
