@@ -1,7 +1,8 @@
 //! An owned, editable cluster configuration, and its conversion to and from the CIB.
 //!
 //! A [`Configuration`] mirrors the TOML format (feature `toml`): ids are optional, and common cases have short forms.
-//! Each field has a builder method of the same name. The types work with any self-describing serde format.
+//! Each field has a builder method of the same name. A second call extends a list; for any other field or key it
+//! replaces the value, and `cluster-policy` then warns. The types work with any self-describing serde format.
 //! [`Configuration::render`] applies a configuration to the CIB of a running cluster and preserves run-time state such
 //! as standby and target roles.
 //!

@@ -6,9 +6,9 @@ use std::marker::PhantomData;
 use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{self, Deserialize, Deserializer, MapAccess, SeqAccess, Unexpected, Visitor};
 
-use super::Error;
 use super::read::Reader;
 use super::sets::Settings;
+use super::{Error, KeyPath};
 use crate::Element;
 use crate::scalar::parse_boolean;
 
@@ -36,7 +36,10 @@ macro_rules! record {
             [$($builders)* $(
                 $(#[doc = $doc])* #[must_use]
                 pub fn $field(mut self, value: impl Into<$type>) -> Self {
-                    self.$field = Some(value.into());
+                    let old = self.$field.replace(value.into());
+                    if old.is_some() && old != self.$field {
+                        self.replaced.0.push((stringify!($field), None));
+                    }
                     self
                 }
             )*]
@@ -67,7 +70,10 @@ macro_rules! record {
             [$($builders)* $(
                 $(#[$doc])* #[must_use]
                 pub fn $field(mut self, name: impl Into<String>, value: impl Into<$type>) -> Self {
-                    self.$field.insert(name.into(), value.into());
+                    let name = name.into();
+                    if self.$field.insert(name.clone(), value.into()).is_some() {
+                        self.replaced.0.push((stringify!($field), Some(name)));
+                    }
                     self
                 }
             )*]
@@ -84,7 +90,10 @@ macro_rules! record {
             [$($builders)* $(
                 $(#[$doc])* #[must_use]
                 pub fn $field(mut self, name: impl Into<String>, value: impl Into<crate::configuration::Value>) -> Self {
-                    self.$field.insert(name, value);
+                    let name = name.into();
+                    if self.$field.replace(name.clone(), value.into()).is_some() {
+                        self.replaced.0.push((stringify!($field), Some(name)));
+                    }
                     self
                 }
             )*]
@@ -98,7 +107,11 @@ macro_rules! record {
         #[cfg_attr(test, derive(schemars::JsonSchema))]
         #[serde(default, deny_unknown_fields, rename_all = "kebab-case", expecting = "a table")]
         #[non_exhaustive]
-        pub struct $name { $($fields)* }
+        pub struct $name {
+            $($fields)*
+            #[serde(skip)]
+            pub(in crate::configuration) replaced: crate::configuration::record::Replaced,
+        }
 
         impl $name { $($builders)* }
 
@@ -111,6 +124,10 @@ macro_rules! record {
 
             fn settings(&self) -> Vec<(&'static str, &'static str, &crate::configuration::Settings)> {
                 vec![$((stringify!($setting), $setting_xml, &self.$setting)),*]
+            }
+
+            fn replaced(&self) -> &crate::configuration::record::Replaced {
+                &self.replaced
             }
 
             #[allow(unused_variables, clippy::needless_update)]
@@ -139,7 +156,28 @@ pub(super) trait Record: Sized {
     /// Field name, XML element name and content.
     fn settings(&self) -> Vec<(&'static str, &'static str, &Settings)>;
 
+    fn replaced(&self) -> &Replaced;
+
     fn read(reader: &mut Reader<'_>, element: Element<'_>) -> Result<Self, Error>;
+}
+
+/// The field, and the key in it, of each value that a builder call has replaced. Comparisons of tables ignore it.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Replaced(pub(super) Vec<(&'static str, Option<String>)>);
+
+impl Replaced {
+    pub(super) fn paths(&self, table: &KeyPath) -> impl Iterator<Item = KeyPath> {
+        self.0.iter().map(|(field, key)| match key {
+            Some(key) => table.field(field).key(key),
+            None => table.field(field),
+        })
+    }
+}
+
+impl PartialEq for Replaced {
+    fn eq(&self, _: &Replaced) -> bool {
+        true
+    }
 }
 
 /// The type of a field that is an XML attribute.

@@ -260,6 +260,7 @@ impl Writer {
                 if inner.is_single_test() && inner.attributes().iter().all(|text| *text == Ok(None))
                 {
                     check(&inner, &path)?;
+                    self.note_replaced(&inner, &path);
                     self.test(element, inner.id.as_deref(), &inner, &path)?;
                 } else {
                     self.rule(element, part, &path)?;
@@ -299,6 +300,7 @@ impl Writer {
         test: &DateTest,
         path: &KeyPath,
     ) -> Result<(), Error> {
+        self.note_replaced(test, path);
         let is_range = test.start.is_some() || test.end.is_some() || !test.duration.is_empty();
         exactly_one(
             &[

@@ -228,6 +228,7 @@ impl Reader<'_> {
                     .map(str::to_owned)
                     .collect()
             }),
+            ..AlertFilter::default()
         });
         for recipient in element.children_named("recipient") {
             alert
@@ -351,6 +352,7 @@ impl Writer {
     ) -> Result<(), Error> {
         let element = self.record(section, "alert", Some(id), alert, path)?;
         if let Some(filter) = &alert.select {
+            self.note_replaced(filter, &path.key("select"));
             let select = self.cib.append_element(element, "select");
             let kinds = [
                 ("select_nodes", filter.nodes),
@@ -387,6 +389,7 @@ impl Writer {
         acl: &Acl,
         path: &KeyPath,
     ) -> Result<(), Error> {
+        self.note_replaced(acl, path);
         for (id, role) in &acl.role {
             let path = path.key("role").key(id);
             let element = self.record(section, "acl_role", Some(id), role, &path)?;

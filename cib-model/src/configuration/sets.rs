@@ -84,10 +84,16 @@ impl Settings {
 
     /// Sets a value in the set that has no id, rule or score.
     pub fn insert(&mut self, name: impl Into<String>, value: impl Into<Value>) {
-        match self.0.iter_mut().find(|set| set.is_plain()) {
-            Some(set) => drop(set.values.insert(name.into(), value.into())),
-            None => self.0.push(Set::default().values(name, value)),
+        self.replace(name.into(), value.into());
+    }
+
+    /// Like [`Settings::insert`], and returns the previous value.
+    pub(super) fn replace(&mut self, name: String, value: Value) -> Option<Value> {
+        if let Some(set) = self.0.iter_mut().find(|set| set.is_plain()) {
+            return set.values.insert(name, value);
         }
+        self.0.push(Set::default().values(name, value));
+        None
     }
 
     /// Returns the name/value pairs if the settings can be written as one plain table.
@@ -177,7 +183,7 @@ impl Reader<'_> {
             }
         }
         let fits_table = pairs.iter().all(|pair| match pair {
-            Pair { id: None, reference: None, name: Some(name), value: Some(value) } => {
+            Pair { id: None, reference: None, name: Some(name), value: Some(value), .. } => {
                 set.values.entry(name.clone()).or_insert_with(|| value.clone()) == value
             }
             _ => false,

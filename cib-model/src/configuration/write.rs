@@ -45,6 +45,9 @@ pub struct Rendered {
     pub secret_names: BTreeSet<String>,
     /// Notes on settings that were dropped or changed while upgrading the current CIB's schema.
     pub notes: Vec<String>,
+    /// The key paths at which one builder call has replaced the value of another.
+    #[doc(hidden)]
+    pub replaced: BTreeSet<String>,
     paths: BTreeMap<String, KeyPath>,
 }
 
@@ -97,7 +100,7 @@ impl Configuration {
             Some(false) => Schema::None,
             _ => writer.choose_schema(current.and_then(|cib| claimed(cib).ok()))?,
         };
-        let Writer { mut cib, origins, .. } = writer;
+        let Writer { mut cib, origins, replaced, .. } = writer;
         cib.set_attribute(cib.root_id(), "validate-with", schema.name());
         let mut paths = BTreeMap::new();
         for (element, origin) in origins {
@@ -112,7 +115,7 @@ impl Configuration {
             Some(status) => cib.copy_subtree(cib.root_id(), status),
             None => cib.append_element(cib.root_id(), "status"),
         };
-        Ok(Rendered { cib, kept, unresolved, secret_names, notes, paths })
+        Ok(Rendered { cib, kept, unresolved, secret_names, notes, replaced, paths })
     }
 }
 
@@ -154,6 +157,7 @@ pub(super) struct Writer {
     /// Pairs that have no value yet.
     pub(super) secrets: Vec<(ElementId, ValueSource)>,
     origins: BTreeMap<ElementId, Origin>,
+    replaced: BTreeSet<String>,
 }
 
 impl Writer {
@@ -162,7 +166,12 @@ impl Writer {
         for (name, value) in base.root().attributes() {
             cib.set_attribute(cib.root_id(), name, value);
         }
-        Writer { cib, secrets: Vec::new(), origins: BTreeMap::new() }
+        Writer { cib, secrets: Vec::new(), origins: BTreeMap::new(), replaced: BTreeSet::new() }
+    }
+
+    /// Needed only for a table that is not passed to [`Writer::record`].
+    pub(super) fn note_replaced(&mut self, record: &impl Record, path: &KeyPath) {
+        self.replaced.extend(record.replaced().paths(path).map(|path| path.to_string()));
     }
 
     pub(super) fn element(
@@ -189,6 +198,7 @@ impl Writer {
     ) -> Result<ElementId, Error> {
         let element = self.element(parent, tag, id, path)?;
         self.origins.insert(element, Origin { path: path.clone(), keys: R::KEYS });
+        self.note_replaced(record, path);
         for ((name, field), text) in R::KEYS.iter().zip(record.attributes()) {
             if let Some(text) = text.map_err(|message| path.field(field).error(message))? {
                 self.attribute(element, name, &text, path)?;
@@ -250,13 +260,20 @@ impl Writer {
             .try_for_each(|id| self.resource(resources, id, &of.resource))?;
         self.constraints(constraints, of)?;
         self.optional_sections(configuration, of)?;
-        for (index, expectation) in of.expect.iter().enumerate() {
-            expectation.check(&root.key("expect").index(index))?;
+        self.note_replaced(of, &root);
+        if let Some(assumptions) = &of.assume {
+            self.note_replaced(assumptions, &root.key("assume"));
         }
-        of.suppress
-            .iter()
-            .enumerate()
-            .try_for_each(|(index, entry)| entry.check(&root.key("suppress").index(index)))
+        for (index, expectation) in of.expect.iter().enumerate() {
+            let path = root.key("expect").index(index);
+            self.note_replaced(expectation, &path);
+            expectation.check(&path)?;
+        }
+        of.suppress.iter().enumerate().try_for_each(|(index, entry)| {
+            let path = root.key("suppress").index(index);
+            self.note_replaced(entry, &path);
+            entry.check(&path)
+        })
     }
 
     fn optional_sections(

@@ -48,6 +48,9 @@ pub struct Verification {
 
 impl Verification {
     /// Whether no finding is an error, and every expectation holds.
+    ///
+    /// Warnings pass, such as a constraint on an unknown node, which may be misspelt or yet to join. To reject them as
+    /// `verify --strict` does, also check their [`count`](Verification::count).
     pub fn passes(&self) -> bool {
         self.count(Severity::Error) == 0 && self.expectations.iter().all(Checked::holds)
     }
@@ -69,10 +72,17 @@ impl Verification {
         let key = |finding: &lint::Finding, (code, subject): &(lint::Code, &str)| {
             finding.code == *code && finding.subject == *subject
         };
-        let (suppressed, open): (Vec<_>, Vec<_>) =
-            lint(cib, context.now, &checks::assumptions(&policy.configuration), context.agents)
-                .into_iter()
-                .partition(|finding| accepted.iter().any(|entry| key(finding, entry)));
+        let mut findings =
+            lint(cib, context.now, &checks::assumptions(&policy.configuration), context.agents);
+        // Only a warning, because a program may override a base configuration on purpose.
+        findings.extend(rendered.iter().flat_map(|rendered| &rendered.replaced).map(|path| {
+            let message = format!("{path} is set more than once; only the last value is used");
+            lint::Finding::new(lint::Code::DuplicateSetting, path, message)
+        }));
+        findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
+        let (suppressed, open): (Vec<_>, Vec<_>) = findings
+            .into_iter()
+            .partition(|finding| accepted.iter().any(|entry| key(finding, entry)));
         let unused =
             accepted.iter().filter(|entry| !suppressed.iter().any(|finding| key(finding, entry)));
         let notes = unused.map(|(code, subject)| {

@@ -25,6 +25,11 @@ fn check(xml: &[u8]) -> Result<(), Box<dyn std::error::Error>> {
     let original = Document::parse_bytes(xml)?;
     let now = Request { now: Some(DateTime::from_epoch(1_790_000_000, 0)), ..Request::default() }
         .evaluation_time(&original);
+    if let Some(path) =
+        Configuration::from_cib(&original)?.render(Some(&original), &|_| Ok(None))?.replaced.first()
+    {
+        return Err(format!("the conversion itself sets {path} twice").into());
+    }
     let mut options = ExportOptions::default();
     let mut export = |hide_secrets| {
         options.hide_secrets = hide_secrets;

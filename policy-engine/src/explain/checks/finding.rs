@@ -85,7 +85,7 @@ codes! {
     MissingParameter = "missing-parameter", Error;
     /// Two resources have the same values for all parameters that must be unique.
     DuplicateResource = "duplicate-resource", Warning;
-    /// A name is set twice in one block, to different values.
+    /// A name is set twice in one block, to different values; or a builder call replaces an earlier value.
     DuplicateSetting = "duplicate-setting", Warning;
     /// A valid setting has no effect in the place where it is set.
     IneffectiveSetting = "ineffective-setting", Warning;
@@ -149,7 +149,8 @@ impl Serialize for Code {
 }
 
 impl Finding {
-    pub(super) fn new(code: Code, subject: &str, message: String) -> Finding {
+    #[doc(hidden)]
+    pub fn new(code: Code, subject: &str, message: String) -> Finding {
         let (severity, subject) = (code.severity(), subject.to_owned());
         Finding { code, severity, subject, element: None, message }
     }
