@@ -1,5 +1,6 @@
 //! Integration tests that share one executable, which builds and runs faster than several.
 
 mod apply;
+mod dependencies;
 mod recorded;
 mod verify;
