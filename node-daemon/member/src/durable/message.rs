@@ -57,7 +57,7 @@ pub(super) enum Body {
     },
 }
 
-/// Each lane has its own connection, so that heartbeats, votes and acknowledgements never wait behind data.
+/// Each lane has its own connection, so that heartbeats, leases and votes never wait behind data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Lane {
     Control,
@@ -66,10 +66,13 @@ pub(super) enum Lane {
 
 impl Body {
     pub fn lane(&self) -> Lane {
-        use MessageType::{MsgAppend, MsgSnapshot};
+        use MessageType::{MsgAppend, MsgAppendResponse, MsgSnapshot};
         match self {
             Body::Propose(_) | Body::Piece { .. } => Lane::Data,
-            Body::Raft(message) if matches!(message.kind(), Some(MsgAppend | MsgSnapshot)) => {
+            // The response carries TCP's acknowledgement of the append, which saves a packet.
+            Body::Raft(message)
+                if matches!(message.kind(), Some(MsgAppend | MsgAppendResponse | MsgSnapshot)) =>
+            {
                 Lane::Data
             }
             _ => Lane::Control,
