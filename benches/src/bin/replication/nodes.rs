@@ -163,6 +163,12 @@ impl<'a> Nodes<'a> {
         }
     }
 
+    pub fn reset_peak_memory(&self) -> std::io::Result<()> {
+        self.children
+            .values()
+            .try_for_each(|child| std::fs::write(format!("/proc/{}/clear_refs", child.id()), "5"))
+    }
+
     /// The highest `VmHWM` of the running nodes, in bytes.
     pub fn peak_memory(&self) -> Result<f64, Failure> {
         self.children.iter().try_fold(0.0, |peak: f64, (node, child)| {

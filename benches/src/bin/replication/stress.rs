@@ -93,7 +93,7 @@ async fn fill(nodes: &Nodes<'_>, bytes: usize) -> Result<(), Failure> {
     tasks.join_all().await.into_iter().collect()
 }
 
-/// Peak memory includes the filling of the state; the other rows cover only the replacement.
+/// All rows but the last cover only the replacement.
 pub async fn large_state(system: &System, directory: &Path, mb: u16) -> Result<Rows, Failure> {
     let network = Network::create()?;
     let mut nodes = Nodes::new(system, Some(&network), directory)?;
@@ -102,6 +102,7 @@ pub async fn large_state(system: &System, directory: &Path, mb: u16) -> Result<R
     let (follower, peak) = (leader % 3 + 1, nodes.peak_memory()?);
     let client = Client::connect(nodes.addresses.client(leader)).await?;
     let id = nodes.wipe(follower)?;
+    nodes.reset_peak_memory()?;
     let (elections, sent) = (nodes.elections(leader).await?, network.bytes_sent_to(follower)?);
     let (began, is_done) = (Instant::now(), Cell::new(false));
     let replace = async {
@@ -125,6 +126,7 @@ pub async fn large_state(system: &System, directory: &Path, mb: u16) -> Result<R
         ("elections", nodes.elections(leader).await? - elections),
         ("longest write, ms", longest.as_secs_f64() * 1e3),
         ("sent to the node, MB", (network.bytes_sent_to(follower)? - sent) / MB as f64),
-        ("peak memory of a node, MB", peak.max(nodes.peak_memory()?) / MB as f64),
+        ("peak memory of a node, MB", nodes.peak_memory()? / MB as f64),
+        ("peak memory while the state was written, MB", peak / MB as f64),
     ])
 }
