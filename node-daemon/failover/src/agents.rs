@@ -28,7 +28,7 @@ use policy_engine::transition::FenceTask;
 use crate::order::Work;
 use crate::report::{Ending, is_ignored};
 use crate::workers::{Answer, PROVIDER, Workers};
-use crate::{DurableCib, Error, Order, Report, Resource, SharedCib, configuration};
+use crate::{DurableCib, Error, Order, Report, Resource, SharedCib, configuration, watchdog};
 
 const CLIENT: &str = "failover";
 
@@ -77,6 +77,9 @@ impl Agents {
     /// # Errors
     /// When `config` or the fencing configuration is invalid.
     pub fn new(cib: &SharedCib, config: DriverConfig) -> Result<Agents, Error> {
+        if watchdog::option(cib.document()).effective(None).is_some() {
+            return Err(Error::Cib("watchdog fencing needs node-daemon or DurableCib".to_owned()));
+        }
         Agents::start(cib.document(), cib.name(), config)
     }
 

@@ -2,13 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use cluster_tenure::evidence::{Operation, Outcome};
 use cluster_tenure::terms::{GatedAction, Policy};
 use cluster_tenure::{Claim, Holder, NodeId, Request, Role, Stamp, Table};
 use lrm::executor::OperationResult;
-use policy_engine::StartRules;
+use lrm::history::for_controller;
+use lrm::outcome::{ExecStatus, OcfExit};
+use policy_engine::{StartRules, start_rules};
 
+use crate::ledger::Ledger;
+use crate::now;
 use crate::order::{Order, Work};
+use crate::report::is_ignored;
 
 pub(crate) fn node_id(node: u32) -> NodeId {
     NodeId::new(node).expect("a cluster has no node 0")
@@ -41,15 +45,47 @@ pub(crate) fn needed<'r>(
     ))
 }
 
+/// Whether [`record`] would release a claim on too little evidence: a package upgrade makes a probe answer "not
+/// installed" while the resource runs. Without fencing nothing else would release the claim, so the probe counts.
+pub(crate) fn is_inconclusive(ledger: &Ledger, node: u32, result: &OperationResult) -> bool {
+    let (id, outcome) = (result.resource.as_str(), &result.outcome);
+    result.action.is("monitor")
+        && !result.interval.recurs()
+        && (outcome.status == ExecStatus::NotInstalled
+            || matches!(outcome.exit, OcfExit::NotInstalled | OcfExit::InvalidParameter))
+        && ledger.holds(node, id)
+        && start_rules(&ledger.cib, now()).of(id, true).needs_fencing
+}
+
 /// Observes and releases claims by the result of an order that entered the ledger at `began`.
+///
+/// These rules are part of the log's format, so they cannot follow `cluster_tenure::evidence`.
 pub(crate) fn record(table: &mut Table, node: u32, began: Stamp, result: &OperationResult) {
-    if result.interval.recurs() {
-        return;
-    }
-    let (action, outcome) = (result.action.as_str(), &result.outcome);
-    let evidence = Operation::new(action, |name| result.parameters.get(name), began)
-        .evidence(action, Outcome::from_codes(outcome.exit.code(), outcome.status.code()));
+    use Role::{Active, Migrating, Promoted};
+
+    let outcome = for_controller(result.outcome.clone());
+    let exit = match outcome.status {
+        ExecStatus::Done => outcome.exit.healthy(),
+        ExecStatus::NotInstalled => OcfExit::NotInstalled,
+        _ => OcfExit::Unknown,
+    };
+    let has_succeeded = exit == OcfExit::Ok || is_ignored(result);
+    let (found, gone): (&[Role], &[Role]) = match (result.action.as_str(), exit) {
+        _ if result.interval.recurs() => return,
+        ("stop", _) if has_succeeded => (&[], &[Active, Promoted, Migrating]),
+        ("demote", _) if has_succeeded => (&[], &[Promoted]),
+        ("migrate_to", _) => (&[], &[Migrating]),
+        ("monitor", OcfExit::Ok) => (&[Active], &[Promoted, Migrating]),
+        ("monitor", OcfExit::Promoted | OcfExit::FailedPromoted) => {
+            (&[Active, Promoted], &[Migrating])
+        }
+        // The scheduler takes all of these for stopped, so no stop would follow.
+        ("monitor", OcfExit::NotRunning | OcfExit::NotInstalled | OcfExit::InvalidParameter) => {
+            (&[], &[Active, Promoted, Migrating])
+        }
+        _ => return,
+    };
     let claim = |role: &Role| Claim::new(result.resource.as_str(), *role);
-    evidence.observed.iter().for_each(|role| table.observe(&holder(node), claim(role)));
-    evidence.released.iter().for_each(|role| table.release(&holder(node), &claim(role), began));
+    found.iter().for_each(|role| table.observe(&holder(node), claim(role)));
+    gone.iter().for_each(|role| table.release(&holder(node), &claim(role), began));
 }

@@ -8,6 +8,30 @@ use fencing::fencer::Configuration;
 
 use crate::{Error, now};
 
+/// Options and operation attributes that only the controller of `node-daemon` implements.
+const IGNORED: [&str; 20] = [
+    "cluster-delay",
+    "cluster-recheck-interval",
+    "dc-deadtime",
+    "election-timeout",
+    "enable-acl",
+    "fence-reaction",
+    "fencing-max-attempts",
+    "fencing-reaction",
+    "interval-origin",
+    "join-finalization-timeout",
+    "join-integration-timeout",
+    "load-threshold",
+    "migration-limit",
+    "node-action-limit",
+    "priority-fencing-delay",
+    "shutdown-escalation",
+    "shutdown-lock",
+    "start-delay",
+    "stonith-max-attempts",
+    "transition-delay",
+];
+
 /// Upgrades and checks a CIB and drops its status. Returns the names of the nodes by id.
 pub(crate) fn prepare(cib: &mut Document) -> Result<BTreeMap<u32, String>, String> {
     if cib.root().name() != "cib" {
@@ -58,12 +82,56 @@ pub(crate) fn check_nodes(names: &BTreeMap<u32, String>, cluster: &Cluster) -> R
 
 /// The fence devices that a node may use now, and the topology.
 pub(crate) fn fencing(cib: &Document, node: &str) -> Result<Configuration, Error> {
-    let fencing = cluster_fence_config::read(cib, node, None, now()).configuration;
+    let mut fencing = cluster_fence_config::read(cib, node, None, now()).configuration;
     fencing.check()?;
-    if fencing.watchdog_timeout.is_some() {
-        return Err(Error::Cib("watchdog fencing needs node-daemon".to_owned()));
-    }
+    // The fencer would rely on every node's watchdog; the coordinator knows which ones are armed.
+    fencing.watchdog_timeout = None;
     Ok(fencing)
+}
+
+fn options<'d>(cib: &'d Document, name: &str) -> impl Iterator<Item = Element<'d>> {
+    let section = cib.root().child("configuration").and_then(|it| it.child("crm_config"));
+    let all = section.into_iter().flat_map(|section| section.descendants());
+    all.filter(move |pair| pair.attribute("name") == Some(name))
+}
+
+pub(crate) fn set_option(cib: &mut Document, name: &str, value: &str) {
+    let mut pairs: Vec<_> = options(cib, name).map(Element::id).collect();
+    let section = cib.root().child("configuration").and_then(|it| it.child("crm_config"));
+    if let Some(section) = section.map(Element::id).filter(|_| pairs.is_empty()) {
+        let set = cib.append_element(section, "cluster_property_set");
+        cib.set_attribute(set, "id", &format!("failover-{name}"));
+        let pair = cib.append_element(set, "nvpair");
+        cib.set_attribute(pair, "id", &format!("failover-{name}-value"));
+        cib.set_attribute(pair, "name", name);
+        pairs.push(pair);
+    }
+    pairs.into_iter().for_each(|pair| cib.set_attribute(pair, "value", value));
+}
+
+fn no_quorum_policies(cib: &Document) -> impl Iterator<Item = String> {
+    options(cib, "no-quorum-policy").filter_map(|it| it.attribute("value")).map(str::to_lowercase)
+}
+
+/// False if `no-quorum-policy` is not set, so that an upgrade from release 0.2.0 stops nothing.
+pub(crate) fn acts_without_quorum(cib: &Document) -> bool {
+    no_quorum_policies(cib).any(|policy| !matches!(&*policy, "freeze" | "ignore"))
+}
+
+/// A warning for each setting that does not have its usual effect.
+pub(crate) fn warnings(cib: &Document) -> Vec<String> {
+    let all = || cib.root().children_named("configuration").flat_map(|it| it.descendants());
+    let is_set = |name: &&str| {
+        all().any(|it| it.attribute(name).is_some() || it.attribute("name") == Some(name))
+    };
+    let device = all().filter_map(|it| it.attribute("type")).find(|it| *it == "fence_watchdog");
+    let ignored = IGNORED.into_iter().filter(is_set).chain(device);
+    let policies = no_quorum_policies(cib).filter_map(|policy| match &*policy {
+        "stop" | "demote" | "freeze" => None,
+        "ignore" => Some("no-quorum-policy=ignore is treated as freeze".to_owned()),
+        _ => Some(format!("no-quorum-policy={policy} is treated as stop")),
+    });
+    ignored.map(|name| format!("{name} is ignored; it needs node-daemon")).chain(policies).collect()
 }
 
 fn unsupported(element: Element<'_>) -> Option<&'static str> {

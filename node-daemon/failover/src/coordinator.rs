@@ -1,19 +1,28 @@
 //! Coordinates one node through the replicated cluster state, whether in memory or on disk: the node joins, receives
 //! its actions, and issues actions when it is the leader.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use cluster_member::durable::Pending;
 use lrm::operation::CallId;
 use policy_engine::transition::Transition;
 
+use crate::isolation::Isolation;
 use crate::ledger::{Basis, Change, Command, Ledger};
+use crate::location::{awaits_start, is_drained};
+use crate::order::Work;
 use crate::report::{Ending, UNNUMBERED};
 use crate::run::Run;
-use crate::{Error, Order, Report, now};
+use crate::shutdown::{self, Leaving};
+use crate::watchdog::{self, OwnWatchdog};
+use crate::{Error, Order, Report, Shutdown, attributes, claims, configuration, now};
 
 /// Least time between two plans while fencing fails or orders are refused.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Failure timeouts that nodes get to reconnect. The transport redials within three and a heartbeat.
+const GRACE: u32 = 4;
 
 /// Replicates the ledger.
 pub(crate) trait Log {
@@ -25,6 +34,14 @@ pub(crate) trait Log {
     fn is_idle(&self) -> bool;
     /// The nodes that are in contact, ascending.
     fn reachable(&self) -> impl Iterator<Item = u32>;
+    /// Whether most voters are in contact, with or without a leader.
+    fn has_majority(&self) -> bool {
+        self.is_current()
+    }
+    /// Completes when the ledger has all changes that were committed before the call.
+    fn barrier(&mut self) -> Option<Pending<()>> {
+        None
+    }
     /// The change is applied once, after this node's earlier ones, however long that takes.
     fn propose(&mut self, command: &Command) -> Result<(), Error>;
 }
@@ -32,7 +49,11 @@ pub(crate) trait Log {
 pub(crate) struct Coordinator<L> {
     pub log: L,
     pub me: u32,
-    /// Distinguishes this process from the node's earlier ones.
+    /// `None` for a log in memory, which has no reconnect grace, `no-quorum-policy` or fencing tokens.
+    failure_timeout: Option<Duration>,
+    /// The time of the last turn, on a monotonic clock.
+    now: Duration,
+    /// Distinguishes this process from the node's earlier ones. A new value makes the leader probe the node again.
     start: u64,
     /// The version with which the last turn began to act.
     seen: u64,
@@ -41,30 +62,48 @@ pub(crate) struct Coordinator<L> {
     /// The highest call id so far; the scheduler sorts a resource's history by it.
     last_call: u32,
     has_proposed_join: bool,
-    /// Reports from before the first join, which would be dropped or cleared by it.
-    early: Vec<Report>,
+    /// This node's attributes. They are reported after each join, which may have cleared them.
+    attributes: BTreeMap<String, String>,
+    /// Until then, absent nodes are waited for unless they have `reconnected` since this node lacked a majority.
+    grace_until: Duration,
+    reconnected: BTreeSet<u32>,
+    stalled_since: Option<Duration>,
+    isolation: Option<Isolation>,
+    leaving: Option<Leaving>,
+    pub watchdog: Option<OwnWatchdog>,
+    /// The fence orders that are left to the target's watchdog, by key, and when each is complete.
+    self_fencing: BTreeMap<String, Duration>,
     planned: Option<Planned>,
     run: Option<Run>,
 }
 
 struct Planned {
     version: u64,
-    at: Instant,
+    at: Duration,
     /// Seconds since 1970 at which rules or expired failures may change the plan.
     recheck_by: Option<i64>,
 }
 
 impl<L: Log> Coordinator<L> {
-    pub fn new(log: L, me: u32) -> Coordinator<L> {
+    pub fn new(log: L, me: u32, failure_timeout: Option<Duration>) -> Coordinator<L> {
         Coordinator {
             log,
             me,
+            failure_timeout,
+            now: Duration::ZERO,
             start: fastrand::u64(..),
             seen: 0,
             begun: 0,
             last_call: 0,
             has_proposed_join: false,
-            early: Vec::new(),
+            attributes: BTreeMap::new(),
+            grace_until: Duration::ZERO,
+            reconnected: BTreeSet::new(),
+            stalled_since: None,
+            isolation: None,
+            leaving: None,
+            watchdog: None,
+            self_fencing: BTreeMap::new(),
             planned: None,
             run: None,
         }
@@ -77,59 +116,269 @@ impl<L: Log> Coordinator<L> {
 
     /// Reacts to changes in the replicated cluster state. Call it each time the underlying replicated log has processed
     /// its input.
-    pub fn turn(&mut self) -> Result<(), Error> {
-        self.seen = self.log.ledger().version;
+    pub fn turn(&mut self, now: Duration) -> Result<(), Error> {
+        (self.now, self.seen) = (now, self.log.ledger().version);
         if !self.log.leads() {
             (self.run, self.planned) = (None, None);
         }
-        if !self.is_settled() || !self.log.ledger().names.contains_key(&self.me) {
+        self.check_shutdown()?;
+        if self.has_left() || !self.log.ledger().names.contains_key(&self.me) {
+            return Ok(());
+        }
+        self.track_quorum()?;
+        self.run_watchdog()?;
+        if !self.is_settled() {
             return Ok(());
         }
         if !self.has_joined() {
-            self.propose(Change::Join { start: self.start })?;
-            self.has_proposed_join = true;
-            return std::mem::take(&mut self.early)
-                .into_iter()
-                .try_for_each(|one| self.report(one));
+            return self.join();
         }
-        let members = self.members();
-        let lost = self.log.ledger().up().find(|node| !members.contains(node));
-        match lost {
-            Some(node) if self.log.leads() => self.propose(Change::Lose { node }),
-            _ => self.advance(),
+        match self.own_change().or_else(|| self.departure()) {
+            Some(change) => self.propose(change),
+            None => self.advance(),
         }
     }
 
+    fn join(&mut self) -> Result<(), Error> {
+        self.propose(Change::Join { start: self.start })?;
+        self.has_proposed_join = true;
+        self.attributes.clone().into_iter().try_for_each(|(name, value)| {
+            self.propose(Change::Report(Ending::Attribute { name, value: Some(value) }))
+        })
+    }
+
+    fn track_quorum(&mut self) -> Result<(), Error> {
+        let Some(timeout) = self.failure_timeout else { return Ok(()) };
+        if !self.log.has_majority() {
+            self.grace_until = self.now + timeout * GRACE;
+            self.reconnected.clear();
+        }
+        self.reconnected.extend(self.log.reachable());
+        if self.log.is_current() {
+            self.stalled_since = None;
+            self.isolation.take_if(|isolation| !isolation.is_busy());
+            return Ok(());
+        }
+        let stalled = self.now - *self.stalled_since.get_or_insert(self.now);
+        let is_due = match self.leaving {
+            // An election is over sooner.
+            Some(_) => stalled >= timeout,
+            None => {
+                stalled >= timeout * GRACE
+                    && configuration::acts_without_quorum(&self.log.ledger().cib)
+            }
+        };
+        if is_due && self.isolation.is_none() {
+            self.isolate()?;
+        }
+        if let Some(isolation) = &mut self.isolation {
+            if self.leaving.is_some() {
+                isolation.stop_all();
+            }
+            isolation.advance();
+        }
+        Ok(())
+    }
+
+    fn isolate(&mut self) -> Result<(), Error> {
+        log::warn!("failover: no quorum; stopping or demoting the resources of this node");
+        let isolation = self.isolation.insert(Isolation::new(&self.log.ledger(), self.me));
+        for (name, value) in &self.attributes {
+            isolation.report(&Report::attribute(name, Some(value)).0);
+        }
+        // The join waits for quorum, and then voids this node's history and orders.
+        self.start = self.start.wrapping_add(1);
+        if self.has_proposed_join { self.join() } else { Ok(()) }
+    }
+
+    fn is_awaited(&self, node: u32) -> bool {
+        self.now < self.grace_until && !self.reconnected.contains(&node)
+    }
+
+    /// The leader's record of a node that has become unreachable.
+    fn departure(&self) -> Option<Change> {
+        let (members, ledger) = (self.members(), self.log.ledger());
+        let absent = ledger.up().find(|node| !members.contains(node) && !self.is_awaited(*node));
+        let node = absent.filter(|_| self.log.leads())?;
+        Some(if is_drained(&ledger, node) {
+            shutdown::exit(&ledger, self.me, node)
+        } else {
+            Change::Lose { node }
+        })
+    }
+
+    /// Completes a fence order that needs no agent, or begins this node's exit.
+    fn own_change(&mut self) -> Option<Change> {
+        let ledger = self.log.ledger();
+        self.self_fencing.retain(|key, _| ledger.orders_of(self.me).any(|it| it.key == *key));
+        let is_done = |key: &str| {
+            shutdown::is_exit(key) || self.self_fencing.get(key).is_some_and(|at| *at <= self.now)
+        };
+        if let Some(order) = ledger.orders_of(self.me).find(|order| is_done(&order.key)) {
+            return Some(Change::Report(Ending::Done { key: order.key.clone() }));
+        }
+        let waits = self.now < self.leaving.as_ref()?.waits_until;
+        if ledger.claims_of(self.me).next().is_some() {
+            return None;
+        }
+        // An exit aborts the transition, and no leader plans while a node that has left is reachable.
+        let is_early = waits
+            && (ledger.is_busy()
+                || self.others_leaving().contains(&false)
+                || ledger.up().eq(self.members()) && awaits_start(&ledger.cib));
+        let may_leave = !is_early && is_drained(&ledger, self.me);
+        self.leaving.as_mut()?.was_drained = may_leave;
+        may_leave.then(|| shutdown::exit(&ledger, self.me, self.me))
+    }
+
+    /// For each other reachable node that is shutting down, whether it has drained.
+    fn others_leaving(&self) -> Vec<bool> {
+        let (nodes, ledger) = (self.members().into_iter(), self.log.ledger());
+        let is_leaving = |node| attributes::get(&ledger.cib, node, shutdown::ATTRIBUTE).is_some();
+        let others = nodes.filter(|node| *node != self.me && is_leaving(*node));
+        others.map(|node| ledger.is_being_fenced(node) || is_drained(&ledger, node)).collect()
+    }
+
+    pub fn begin_shutdown(&mut self, now: Duration, timeout: Duration) {
+        let [waits_until, deadline] = [timeout / 2, timeout].map(|time| now.saturating_add(time));
+        self.leaving.get_or_insert(Leaving { waits_until, deadline, ..Leaving::default() });
+    }
+
+    pub fn shutdown_result(&self) -> Option<Shutdown> {
+        self.leaving.as_ref()?.result
+    }
+
+    fn has_left(&self) -> bool {
+        self.leaving.as_ref().is_some_and(|it| it.is_recorded || it.result.is_some())
+    }
+
+    fn check_shutdown(&mut self) -> Result<(), Error> {
+        let Some(mut leaving) = self.leaving.filter(|it| it.result.is_none()) else {
+            return Ok(());
+        };
+        let ledger = self.log.ledger();
+        leaving.is_recorded |= self.log.is_idle()
+            && (leaving.was_drained && ledger.is_down(self.me)
+                || self.log.is_current() && !ledger.names.contains_key(&self.me));
+        let is_stopped =
+            !self.log.is_current() && self.isolation.as_ref().is_some_and(Isolation::is_drained);
+        leaving.result = if leaving.is_recorded {
+            let is_needed = self.now < leaving.waits_until
+                && self.log.is_current()
+                && self.others_leaving().contains(&true);
+            (!is_needed).then_some(Shutdown::Clean)
+        } else if is_stopped {
+            Some(Shutdown::Unrecorded)
+        } else {
+            (self.now >= leaving.deadline).then_some(Shutdown::TimedOut)
+        };
+        drop(ledger);
+        self.leaving = Some(leaving);
+        if leaving.is_recorded || is_stopped {
+            return Ok(self.watchdog.iter_mut().try_for_each(OwnWatchdog::disarm)?);
+        }
+        self.set_flag(shutdown::ATTRIBUTE, true)?;
+        self.set_flag("standby", true)
+    }
+
+    fn set_flag(&mut self, name: &str, is_set: bool) -> Result<(), Error> {
+        let value = is_set.then_some("on");
+        if self.attributes.get(name).map(String::as_str) == value {
+            return Ok(());
+        }
+        self.report(Report::attribute(name, value))
+    }
+
+    fn run_watchdog(&mut self) -> Result<(), Error> {
+        let Some(own) = &mut self.watchdog else { return Ok(()) };
+        let read = own.poll(self.now, || self.log.barrier());
+        let ledger = self.log.ledger();
+        let is_healthy = ledger.has_joined(self.me, self.start) && !ledger.is_being_fenced(self.me);
+        let Some(since) = read.filter(|_| is_healthy) else { return Ok(own.feed(self.now, None)?) };
+        let is_enabled = watchdog::is_enabled(&ledger.cib);
+        // Other nodes rely on the device until the attribute's deletion is committed.
+        let is_relied_on =
+            !self.log.is_idle() || attributes::get(&ledger.cib, self.me, watchdog::ARMED).is_some();
+        drop(ledger);
+        if is_enabled || own.is_armed && is_relied_on {
+            own.feed(self.now, Some(since))?;
+        } else {
+            own.disarm()?;
+        }
+        let is_armed = is_enabled && own.is_armed;
+        self.set_flag(watchdog::ARMED, is_armed)
+    }
+
     pub fn next_order(&mut self) -> Option<Order> {
-        if !self.log.is_current() || !self.has_joined() {
+        if self.has_left() {
+            return None;
+        }
+        if let Some(isolation) = &mut self.isolation {
+            return isolation.ready.pop_front();
+        }
+        if !self.is_informed() {
             return None;
         }
         let ledger = self.log.ledger();
         let mut later = ledger.orders.range(self.begun + 1..);
-        let (number, pending) = later.find(|(_, pending)| pending.order.node == self.me)?;
+        let (number, pending) =
+            later.find(|(_, it)| it.order.node == self.me && !shutdown::is_exit(&it.order.key))?;
         self.begun = *number;
-        Some(pending.order.clone())
+        let mut order = pending.order.clone();
+        if self.failure_timeout.is_some() {
+            order.set_fencing_token(*number);
+        }
+        Some(order)
     }
 
-    pub fn report(&mut self, mut report: Report) -> Result<(), Error> {
-        if let Ending::Attribute { name, .. } = &report.0
-            && !self.has_proposed_join
-        {
-            self.early
-                .retain(|old| !matches!(&old.0, Ending::Attribute { name: n, .. } if n == name));
-            self.early.push(report);
-            return Ok(());
-        }
-        if let Ending::Ran(result) = &mut report.0 {
+    pub fn report(&mut self, Report(mut ending): Report) -> Result<(), Error> {
+        if let Ending::Ran(result) = &mut ending {
             if result.call == UNNUMBERED {
                 result.call = CallId(self.last_call.saturating_add(1));
             }
             self.last_call = self.last_call.max(result.call.0);
         }
-        if self.log.is_idle() && !self.log.ledger().is_news(self.me, &report.0) {
-            return Ok(());
+        self.isolation.iter_mut().for_each(|isolation| isolation.report(&ending));
+        match &ending {
+            Ending::Attribute { name, value } => {
+                let old = match value {
+                    Some(value) => self.attributes.insert(name.clone(), value.clone()),
+                    None => self.attributes.remove(name),
+                };
+                let is_news = if self.log.is_idle() {
+                    self.log.ledger().is_news(self.me, &ending)
+                } else {
+                    // A monitor that repeats its promotion score must not fill the queue during an outage.
+                    old != *value || self.log.is_current()
+                };
+                if !(self.has_proposed_join && is_news) {
+                    return Ok(());
+                }
+            }
+            _ if self.isolation.is_some() => return Ok(()),
+            Ending::Ran(result) if claims::is_inconclusive(&self.log.ledger(), self.me, result) => {
+                // The result of an order that is already closed enters the history, but releases no claim.
+                self.propose(Change::Report(Ending::Done { key: result.user_data.to_string() }))?;
+            }
+            Ending::NotFenced { key, .. } => {
+                if let Some(wait) = self.watchdog_wait(key) {
+                    log::warn!(
+                        "failover: no fence device succeeded; waiting {wait:?} for the watchdog"
+                    );
+                    self.self_fencing.insert(key.clone(), self.now.saturating_add(wait));
+                    return Ok(());
+                }
+            }
+            _ => {}
         }
-        self.propose(Change::Report(report.0))
+        self.propose(Change::Report(ending))
+    }
+
+    fn watchdog_wait(&self, key: &str) -> Option<Duration> {
+        let ledger = self.log.ledger();
+        let order = ledger.orders_of(self.me).find(|order| order.key == key)?;
+        let Work::Fence { target, .. } = order.work else { return None };
+        watchdog::wait_for(&ledger.cib, target)
     }
 
     pub fn wants_plan(&self) -> bool {
@@ -139,13 +388,14 @@ impl<L: Log> Coordinator<L> {
             let is_old = last.version != ledger.version
                 || last.recheck_by.is_some_and(|by| by <= now().epoch());
             let is_retry = ledger.failed_fencings > 0 || !ledger.refused.is_empty();
-            is_old && (!is_retry || last.at.elapsed() >= RETRY_DELAY)
+            is_old && (!is_retry || self.now >= last.at + RETRY_DELAY)
         };
         self.log.leads()
             && self.is_settled()
             && self.run.is_none()
             && !ledger.is_busy()
             && ledger.up().eq(members)
+            && !ledger.names.keys().any(|node| self.is_awaited(*node) && !ledger.is_down(*node))
             && self.planned.as_ref().is_none_or(is_due)
     }
 
@@ -155,7 +405,7 @@ impl<L: Log> Coordinator<L> {
         }
         let version = self.log.ledger().version;
         let recheck_by = transition.attribute("recheck-by").and_then(|at| at.parse().ok());
-        self.planned = Some(Planned { version, at: Instant::now(), recheck_by });
+        self.planned = Some(Planned { version, at: self.now, recheck_by });
         self.run = Some(Run::new(Basis { leader: self.me, version }, transition));
         self.advance()
     }
@@ -172,13 +422,18 @@ impl<L: Log> Coordinator<L> {
     }
 
     /// The reachable nodes that the CIB names.
-    fn members(&self) -> Vec<u32> {
+    pub fn members(&self) -> Vec<u32> {
         let ledger = self.log.ledger();
         self.log.reachable().filter(|node| ledger.names.contains_key(node)).collect()
     }
 
     pub fn has_joined(&self) -> bool {
         self.log.ledger().has_joined(self.me, self.start)
+    }
+
+    /// Whether this node has caught up with the log since it started, and has quorum.
+    pub fn is_informed(&self) -> bool {
+        self.log.is_current() && self.has_joined()
     }
 
     fn is_settled(&self) -> bool {
@@ -189,3 +444,6 @@ impl<L: Log> Coordinator<L> {
         self.log.propose(&Command::new(self.me, change))
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -9,7 +9,7 @@ use lrm::driver::DriverConfig;
 use policy_engine::{Options, plan};
 
 use crate::system::wait_for;
-use crate::{Agents, DurableCib, Error, Order, Report, Resource, now};
+use crate::{Agents, DurableCib, Error, Order, Report, Resource, Shutdown, now};
 
 /// An event that [`Daemon::turn`] reports.
 #[derive(Debug, Clone)]
@@ -25,7 +25,33 @@ pub enum Event {
 
 /// A failover daemon: a [`DurableCib`], the scheduler, and the [`Agents`] of this node.
 ///
-/// To customise scheduling or execution, use these components directly instead.
+/// To customise scheduling or execution, use these components directly instead:
+///
+/// ```
+/// use cluster_failover::policy_engine::{Options, plan};
+/// use cluster_failover::{Agents, DurableCib, Error, now};
+///
+/// /// Call it when a descriptor is readable or a timeout has passed.
+/// fn turn(cib: &mut DurableCib, agents: &mut Agents) -> Result<(), Error> {
+///     let epoch = cib.epoch();
+///     cib.turn()?;
+///     if cib.epoch() != epoch {
+///         agents.configure(&cib.document())?;
+///     }
+///     agents.turn()?;
+///     while let Some(order) = cib.next_order() {
+///         agents.begin(order)?;
+///     }
+///     while let Some(report) = agents.next_report() {
+///         cib.report(report)?;
+///     }
+///     if cib.wants_plan() {
+///         let transition = plan(&cib.document(), now(), &Options::default()).transition;
+///         cib.carry_out(transition)?;
+///     }
+///     Ok(())
+/// }
+/// ```
 pub struct Daemon {
     cib: DurableCib,
     agents: Agents,
@@ -88,5 +114,26 @@ impl Daemon {
             cib.carry_out(transition)?;
         }
         Ok(events)
+    }
+
+    /// Moves or stops this node's resources, records its exit so that it is not fenced, and hands over leadership.
+    /// Blocks for at most `timeout` and one failure timeout. For up to half of `timeout` it also waits for actions
+    /// and shutdowns on other nodes, which may need its vote.
+    ///
+    /// To see the events, first call [`DurableCib::begin_shutdown`], and [`Daemon::turn`] until there is a result.
+    ///
+    /// # Errors
+    /// As [`Daemon::turn`].
+    pub fn shutdown(mut self, timeout: Duration) -> Result<Shutdown, Error> {
+        self.cib.begin_shutdown(timeout);
+        loop {
+            if let Some(result) = self.cib.shutdown_result() {
+                return self.cib.close().map(|()| result);
+            }
+            for event in self.turn(None)? {
+                let Event::Report(report) = event else { continue };
+                report.failure().iter().for_each(|why| log::warn!("failover: {why}"));
+            }
+        }
     }
 }

@@ -5,16 +5,22 @@ use std::net::SocketAddr;
 use std::ops::Deref;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use cib_model::Document;
 use cluster_member::Cluster;
-use cluster_member::durable::{Event, FencingToken, Node, Pending, RequestError, Stall, Status};
+use cluster_member::durable::{
+    Event, FencingToken, Node, Pending, RequestError, Role, Stall, Status,
+};
+use fencing::watchdog::{Watchdog, WatchdogError};
 use policy_engine::transition::Transition;
 
 use crate::coordinator::{Coordinator, Log};
 use crate::ledger::{Change, Command, Ledger};
-use crate::{ConfigureError, Error, Order, Report, attributes, configuration};
+use crate::watchdog::{self, OwnWatchdog};
+use crate::{
+    ConfigureError, Error, Location, Order, Report, Shutdown, attributes, configuration, location,
+};
 
 /// The future result of an administrator's change, available once the cluster has committed or refused it.
 pub type PendingChange = Pending<Result<(), ConfigureError>>;
@@ -27,7 +33,10 @@ pub struct DurableCib {
     name: String,
     /// The configuration given to `open`, until it has been compared with the stored one.
     given: Option<String>,
-    warning: Option<Event>,
+    warnings: VecDeque<String>,
+    /// The epoch of the last configuration that was checked for ignored settings.
+    checked: Option<u64>,
+    opened: Instant,
 }
 
 struct DiskLog {
@@ -69,12 +78,25 @@ impl Log for DiskLog {
         self.node.status().nodes.iter().filter(|node| node.reachable).map(|node| node.id)
     }
 
+    fn has_majority(&self) -> bool {
+        has_majority(self.node.status())
+    }
+
+    fn barrier(&mut self) -> Option<Pending<()>> {
+        Some(self.node.barrier())
+    }
+
     fn propose(&mut self, command: &Command) -> Result<(), Error> {
         let mut pending = self.node.propose(command);
         pending.take().transpose()?;
         self.proposed.push_back(pending);
         Ok(())
     }
+}
+
+pub(crate) fn has_majority(status: &Status) -> bool {
+    let voters = || status.nodes.iter().filter(|node| node.role != Role::Joining);
+    2 * voters().filter(|node| node.reachable).count() > voters().count()
 }
 
 struct DocumentOf<G>(G);
@@ -89,6 +111,10 @@ impl<G: Deref<Target = Ledger>> Deref for DocumentOf<G> {
 
 fn prepare(cib: &mut Document) -> Result<BTreeMap<u32, String>, String> {
     let names = configuration::prepare(cib)?;
+    if watchdog::is_enabled(cib) {
+        // Without it the scheduler fences only if a device is configured.
+        configuration::set_option(cib, "have-watchdog", "true");
+    }
     // Once it is stored, a configuration that the agents refuse would stop every daemon.
     for name in names.values() {
         fencing::name::NodeName::new(name).map_err(|error| error.to_string())?;
@@ -123,8 +149,11 @@ impl DurableCib {
         let given = Some(configuration_text(&cib));
         let mut node = Node::open(cluster, me, directory, Ledger::new(cib, names))?;
         node.set_request_timeout(Duration::MAX);
-        let coordinator = Coordinator::new(DiskLog { node, proposed: VecDeque::new() }, me);
-        Ok(DurableCib { coordinator, name, given, warning: None })
+        let timeout = Some(node.failure_timeout());
+        let coordinator =
+            Coordinator::new(DiskLog { node, proposed: VecDeque::new() }, me, timeout);
+        let (warnings, opened) = (VecDeque::new(), Instant::now());
+        Ok(DurableCib { coordinator, name, given, warnings, checked: None, opened })
     }
 
     fn node(&mut self) -> &mut Node<Ledger> {
@@ -151,6 +180,68 @@ impl DurableCib {
         attributes::get(&self.document(), node, name).map(str::to_owned)
     }
 
+    /// Where a primitive, group or clone is active, by this node's copy of the CIB, which can lag behind the leader's.
+    /// `None` if there is no such resource. Each call runs the scheduler.
+    pub fn locate(&self, resource: &str) -> Option<Location> {
+        let reachable = self.coordinator.is_informed().then(|| self.coordinator.members());
+        location::locate(&self.coordinator.log.ledger(), resource, reachable.as_deref())
+    }
+
+    /// Whether a node is known to run nothing: it is in standby with all resources probed and stopped, or it has left
+    /// cleanly or was fenced. False without quorum. A drained node is not fenced when its daemon exits.
+    pub fn is_drained(&self, node: u32) -> bool {
+        let ledger = self.coordinator.log.ledger();
+        self.coordinator.is_informed()
+            && ledger.names.contains_key(&node)
+            && (ledger.is_down(node) || location::is_drained(&ledger, node))
+    }
+
+    /// Begins a [shutdown](crate::Daemon::shutdown), unless one has begun. Keep the loop running until there is a
+    /// [`DurableCib::shutdown_result`], then call [`DurableCib::close`].
+    pub fn begin_shutdown(&mut self, timeout: Duration) {
+        self.coordinator.begin_shutdown(self.opened.elapsed(), timeout);
+    }
+
+    /// The result of the shutdown, once it is over. The node then takes no more actions, and must exit.
+    pub fn shutdown_result(&self) -> Option<Shutdown> {
+        self.coordinator.shutdown_result()
+    }
+
+    /// Hands over leadership and closes the log; see [`Node::shutdown`]. It stops no resource.
+    ///
+    /// # Errors
+    /// When the log fails.
+    pub fn close(self) -> Result<(), Error> {
+        Ok(self.coordinator.log.node.shutdown()?)
+    }
+
+    /// Gives this node a watchdog, which is armed while the cluster option `stonith-watchdog-timeout` is set. It resets
+    /// the host within twice `timeout` when the daemon hangs, crashes, loses quorum or is being fenced.
+    ///
+    /// `arm` opens the device with the timeout that it is passed, as
+    /// [`HardwareWatchdog::arm`](fencing::watchdog::HardwareWatchdog::arm) does.
+    ///
+    /// # Errors
+    /// Unless `timeout` is whole seconds and at least four failure timeouts, which outlasts an election; and on a
+    /// second call.
+    pub fn use_watchdog<W: Watchdog + Send + 'static>(
+        &mut self,
+        timeout: Duration,
+        arm: impl FnMut(Duration) -> Result<W, WatchdogError> + Send + 'static,
+    ) -> Result<(), Error> {
+        let least = self.node().failure_timeout() * 4;
+        let reason = if self.coordinator.watchdog.is_some() {
+            "this node already has a watchdog".to_owned()
+        } else if timeout < least || timeout.subsec_nanos() != 0 {
+            format!("expected whole seconds, and at least {least:?} (four failure timeouts)")
+        } else {
+            self.coordinator.watchdog = Some(OwnWatchdog::new(timeout, arm));
+            let seconds = timeout.as_secs().to_string();
+            return self.report(Report::attribute(watchdog::TIMEOUT, Some(&seconds)));
+        };
+        Err(WatchdogError::Timeout { timeout, error: std::io::Error::other(reason) }.into())
+    }
+
     /// This node's view of the cluster: the leader and the nodes.
     pub fn status(&self) -> &Status {
         self.coordinator.log.node.status()
@@ -163,7 +254,7 @@ impl DurableCib {
 
     /// The next event of the cluster, such as a new leader or a lack of quorum.
     pub fn next_event(&mut self) -> Option<Event> {
-        self.warning.take().or_else(|| self.node().next_event())
+        self.warnings.pop_front().map(Event::Warning).or_else(|| self.node().next_event())
     }
 
     /// How long an event loop may wait for this value's file descriptor to become readable before it must call
@@ -183,12 +274,27 @@ impl DurableCib {
         if self.status().stall == Some(Stall::Removed) {
             return Err(RequestError::Removed.into());
         }
+        if self.coordinator.has_joined() && self.checked != Some(self.epoch()) {
+            self.check_settings();
+        }
         if self.coordinator.has_joined()
             && let Some(given) = self.given.take()
         {
             self.compare_with_stored(&given)?;
         }
-        self.coordinator.turn()
+        self.coordinator.turn(self.opened.elapsed())
+    }
+
+    fn check_settings(&mut self) {
+        self.checked = Some(self.epoch());
+        let mut warnings = configuration::warnings(&self.document());
+        if watchdog::is_enabled(&self.document()) && self.coordinator.watchdog.is_none() {
+            let text = "stonith-watchdog-timeout is ignored for this node; it needs `use_watchdog`";
+            warnings.push(text.to_owned());
+        }
+        warnings.retain(|text| !self.warnings.contains(text));
+        warnings.iter().for_each(|text| log::warn!("failover: {text}"));
+        self.warnings.extend(warnings);
     }
 
     fn compare_with_stored(&mut self, given: &str) -> Result<(), Error> {
@@ -201,7 +307,7 @@ impl DurableCib {
             let text = "the CIB given at the start is ignored because the cluster has stored another; \
                         change that with `configure`";
             log::warn!("failover: {text}");
-            self.warning = Some(Event::Warning(text.to_owned()));
+            self.warnings.push_back(text.to_owned());
         }
         Ok(())
     }
@@ -277,6 +383,8 @@ impl DurableCib {
         epoch: Option<u64>,
     ) -> Result<PendingChange, ConfigureError> {
         let names = prepare(&mut cib).map_err(ConfigureError::Invalid)?;
+        watchdog::check_change(&self.coordinator.log.ledger(), &cib)
+            .map_err(ConfigureError::Invalid)?;
         let command = Command::new(self.coordinator.me, Change::Configure { cib, names, epoch });
         Ok(self.node().propose(&command))
     }
@@ -285,7 +393,7 @@ impl DurableCib {
     /// is in the CIB is fenced while it is absent.
     ///
     /// # Errors
-    /// When an earlier node with this id has not been fenced.
+    /// When an earlier node with this id has neither left cleanly nor been fenced.
     pub fn add_node(
         &mut self,
         id: u32,
@@ -298,7 +406,7 @@ impl DurableCib {
     /// Replaces a cluster node with a process that has an empty state directory; see [`Node::replace_node`].
     ///
     /// # Errors
-    /// When the node has not been fenced: its old host could still be running resources.
+    /// When the node has neither left cleanly nor been fenced: its old host could still be running resources.
     pub fn replace_node(
         &mut self,
         id: u32,
@@ -311,7 +419,7 @@ impl DurableCib {
     /// Removes a node from the cluster; see [`Node::remove_node`].
     ///
     /// # Errors
-    /// When the node has not been fenced.
+    /// When the node has neither left cleanly nor been fenced.
     pub fn remove_node(&mut self, id: u32) -> Result<Pending<()>, ConfigureError> {
         self.check_fenced(id)?;
         Ok(self.node().remove_node(id))

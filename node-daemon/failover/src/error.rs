@@ -32,6 +32,9 @@ pub enum Error {
     /// A system call failed.
     #[error(transparent)]
     System(#[from] std::io::Error),
+    /// The watchdog cannot be armed, fed or disarmed, or its timeout is unsuitable.
+    #[error(transparent)]
+    Watchdog(#[from] fencing::watchdog::WatchdogError),
 }
 
 /// Why a change of the configuration or the nodes was refused. The daemon goes on as before.
@@ -45,7 +48,9 @@ pub enum ConfigureError {
     /// Another change to the configuration was committed first.
     #[error("the configuration has changed in the meantime")]
     Conflict,
-    /// A node can be removed, renamed or replaced only once it has been fenced.
-    #[error("node {0} may still be running resources; stop its daemon and wait until it is fenced")]
+    /// A node can be removed, renamed or replaced only once it has shut down cleanly or been fenced.
+    #[error(
+        "node {0} may still be running resources; shut it down cleanly, or wait until it is fenced"
+    )]
     NodeInUse(String),
 }

@@ -1,8 +1,8 @@
 //! The ledger, the replicated state that all members share: the CIB, the pending actions, and the tenures (periods in
 //! which a node may be running resources) and claims (permissions to run a resource on a node). No I/O.
 //!
-//! A durable cluster stores the ledger and its changes as CBOR, so their fields and variants must keep their names, and
-//! new fields need defaults.
+//! A durable cluster stores the ledger and its changes as CBOR, and may include daemons of release 0.2.0. So no field
+//! or variant may be added or renamed, and a change must keep its effect: new rules belong where it is proposed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,6 @@ use cib_model::status::{self, Failure, Recorded};
 use cib_model::{Document, Element, Score};
 use cluster_member::durable::StateMachine;
 use cluster_member::{NodeId, State};
-use cluster_tenure::remedy::{Presence, Remedy};
 use cluster_tenure::{Holder, Refusal, Request, Requires, Stamp, Table, Ticket};
 use lrm::agent::AgentSpec;
 use lrm::executor::OperationResult;
@@ -22,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use crate::claims::{self, holder, node_id};
 use crate::order::{Order, Work};
 use crate::report::{Ending, is_failure, is_ignored};
-use crate::{ConfigureError, attributes, now};
+use crate::{ConfigureError, attributes, now, shutdown};
 
 /// Begins each snapshot. Members of different formats would apply changes differently, so one that cannot read the
 /// snapshot exits. Format 1 has the CIB's XML in this place, and fails to parse this text.
@@ -126,7 +125,27 @@ impl Ledger {
 
     /// Whether the node may be running the resource.
     pub fn holds(&self, node: u32, resource: &str) -> bool {
-        self.tenures.claims().any(|(by, claim)| *by == holder(node) && claim.resource == resource)
+        self.claims_of(node).any(|claimed| claimed == resource)
+    }
+
+    pub fn claims_of(&self, node: u32) -> impl Iterator<Item = &str> {
+        let own = self.tenures.claims().filter(move |(by, _)| **by == holder(node));
+        own.map(|(_, claim)| claim.resource.as_str())
+    }
+
+    pub fn orders_of(&self, node: u32) -> impl Iterator<Item = &Order> {
+        self.orders.values().map(|pending| &pending.order).filter(move |order| order.node == node)
+    }
+
+    /// Whether the node was fenced or has left cleanly.
+    pub fn is_down(&self, node: u32) -> bool {
+        self.tenures.state(node_id(node)).has_ended()
+    }
+
+    /// Whether a pending fence order would end the node's current tenure.
+    pub fn is_being_fenced(&self, node: u32) -> bool {
+        let ticket = Some(self.tenures.ticket(holder(node)));
+        self.orders.values().any(|pending| pending.ticket == ticket)
     }
 
     /// Whether actions of the transition identified by `basis` are accepted: it must be the transition in progress, or
@@ -165,7 +184,7 @@ impl Ledger {
     }
 
     /// Only an administrator's change is refused with a reason; other changes that come too late are dropped.
-    fn change(&mut self, from: u32, at: i64, change: Change) -> Result<(), ConfigureError> {
+    pub fn change(&mut self, from: u32, at: i64, change: Change) -> Result<(), ConfigureError> {
         match change {
             Change::Join { start } if self.names.contains_key(&from) => self.join(from, start, at),
             Change::Lose { node } => self.lose(node),
@@ -310,31 +329,14 @@ impl Ledger {
 
     /// Makes the next transition probe a holder that is up. The CIB already shows an absent one as due for fencing.
     fn resolve(&mut self, refusal: Refusal, requires: Requires) {
-        let Refusal::Held { holder: Holder::Node(node), claim } = &refusal else { return };
-        let presence =
-            if self.up.contains(&node.get()) { Presence::Online } else { Presence::Absent };
-        match refusal.remedy(requires, presence, self.has_failed_probe(node.get(), &claim.resource))
-        {
-            Remedy::Probe => {
-                status::forget_resource(&mut self.cib, &node.to_string(), &claim.resource)
-            }
-            // The ledger's format has no place for a waiver, and the next probe restores the claim.
-            Remedy::Waive => {
-                self.tenures.revoke(&Holder::Node(*node), claim, self.tenures.stamp());
-                self.tenures.finish_migrations(&self.configured());
-            }
-            _ => {}
+        let Refusal::Held { holder: Holder::Node(node), claim } = refusal else { return };
+        if self.up.contains(&node.get()) {
+            status::forget_resource(&mut self.cib, &node.to_string(), &claim.resource);
+        } else if requires == Requires::Nothing {
+            // The lost source of a migration, which would block its target's claim until a fencing that is not required.
+            self.tenures.revoke(&Holder::Node(node), &claim, self.tenures.stamp());
+            self.tenures.finish_migrations(&self.configured());
         }
-    }
-
-    fn has_failed_probe(&self, node: u32, resource: &str) -> bool {
-        let (key, name) = (format!("{resource}_monitor_0"), self.named(node).1);
-        let mut probes =
-            self.cib.elements().filter(|it| it.attribute("operation_key") == Some(&key));
-        probes.any(|it| {
-            it.attribute("on_node") == Some(&name)
-                && matches!(it.attribute("rc-code"), Some("2" | "5"))
-        })
     }
 
     fn close(&mut self, key: &str) -> Option<Pending> {
@@ -362,7 +364,11 @@ impl Ledger {
                 match self.close(&key).map(|done| (done.order.work, done.ticket)) {
                     Some((Work::Fence { target, .. }, Some(ticket))) => {
                         if self.tenures.fenced(&ticket) {
-                            log::info!("failover: node {node} has fenced node {target}");
+                            if shutdown::is_exit(&key) {
+                                log::info!("failover: node {target} has left cleanly");
+                            } else {
+                                log::info!("failover: node {node} has fenced node {target}");
+                            }
                             self.forget_process(target);
                         }
                         self.failed_fencings = 0;

@@ -11,6 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 
+/// A meta attribute, so that it is not part of the digest.
+pub(crate) const FENCING_TOKEN: &str = "CRM_meta_fencing_token";
+
 /// One action of a transition, to be passed to [`Agents::begin`](crate::Agents::begin). Its `Display` form omits the
 /// parameters.
 #[doc(alias = "action")]
@@ -127,6 +130,16 @@ impl Order {
     pub fn parameter(&self, name: &str) -> Option<&str> {
         let Work::Run { request, .. } = &self.work else { return None };
         request.parameters.get(name)
+    }
+
+    /// Only an order that needs a claim gets a token: a probe elsewhere must not outrank the holder.
+    pub(crate) fn set_fencing_token(&mut self, token: u64) {
+        if let Work::Run { request, .. } = &mut self.work
+            && matches!(request.action.as_str(), "start" | "promote" | "migrate_from")
+        {
+            let parameters = Arc::make_mut(&mut request.parameters);
+            parameters.insert(FENCING_TOKEN, &token.to_string()).expect("name and value are valid");
+        }
     }
 
     /// How long an agent or fence device may take.

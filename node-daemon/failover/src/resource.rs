@@ -5,6 +5,7 @@ use std::sync::Arc;
 use lrm::operation::{Parameters, ResourceId};
 use lrm::outcome::OcfExit;
 
+use crate::order::FENCING_TOKEN;
 use crate::report::Ending;
 
 /// The error type of a resource agent written in Rust. The error's text is recorded as the reason for the failure.
@@ -84,6 +85,15 @@ impl Context {
     /// A parameter of the resource. Meta attributes are named `CRM_meta_NAME`.
     pub fn parameter(&self, name: &str) -> Option<&str> {
         self.parameters.get(name)
+    }
+
+    /// During `start` and `promote`, a number that is higher than that of every earlier start or promotion in the
+    /// cluster, also after restarts. `None` during other operations, and with a `SharedCib`.
+    ///
+    /// Send it with each write to external storage, and have the storage reject tokens below the highest it has seen.
+    /// OCF agents get it as `OCF_RESKEY_CRM_meta_fencing_token`.
+    pub fn fencing_token(&self) -> Option<u64> {
+        self.parameter(FENCING_TOKEN)?.parse().ok()
     }
 
     /// Sets or deletes an [attribute](crate::Report::attribute) of this node, together with the operation's result.

@@ -4,7 +4,7 @@ use std::io;
 use std::ops::Deref;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use cib_model::Document;
 use cluster_member::{Cluster, Member, Replica, Ticket};
@@ -15,7 +15,7 @@ use crate::ledger::{Command, Ledger};
 use crate::{Error, Order, Report, configuration};
 
 /// A CIB that all members share in memory. New programs use [`DurableCib`](crate::DurableCib).
-pub struct SharedCib(Coordinator<RingLog>);
+pub struct SharedCib(Coordinator<RingLog>, Instant);
 
 struct RingLog {
     replica: Replica<Ledger>,
@@ -66,8 +66,15 @@ impl SharedCib {
     ) -> Result<SharedCib, Error> {
         let names = configuration::prepare(&mut cib).map_err(Error::Cib)?;
         configuration::check_nodes(&names, cluster).map_err(Error::Cib)?;
+        configuration::warnings(&cib).iter().for_each(|text| log::warn!("failover: {text}"));
+        if configuration::acts_without_quorum(&cib) {
+            log::warn!("failover: no-quorum-policy is ignored; it needs DurableCib");
+        }
         let replica = Replica::start_unsaved(cluster, me, directory, Ledger::new(cib, names))?;
-        Ok(SharedCib(Coordinator::new(RingLog { replica, proposed: None }, me)))
+        Ok(SharedCib(
+            Coordinator::new(RingLog { replica, proposed: None }, me, None),
+            Instant::now(),
+        ))
     }
 
     /// This node's copy of the CIB.
@@ -105,7 +112,7 @@ impl SharedCib {
                 "the cluster's copy is unreadable or lacks this node; all members must run a compatible release".to_owned(),
             ));
         }
-        self.0.turn()
+        self.0.turn(self.1.elapsed())
     }
 
     /// The next action that the leader has assigned to this node. Each action is returned once, and its result must be

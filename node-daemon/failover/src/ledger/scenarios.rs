@@ -220,3 +220,15 @@ fn migrations_pass_the_claim_on() {
         assert!(claims.map(|(holder, _)| holder.clone()).eq([holder(to)]));
     }
 }
+
+/// Release 0.2.0 does so, and all replicas must agree.
+#[test]
+fn applying_a_probe_without_an_agent_releases_the_claim() {
+    for exit in [OcfExit::NotInstalled, OcfExit::InvalidParameter] {
+        let mut harness = Harness::running_on_first(PLAIN);
+        harness.active.insert(1, exit);
+        harness.ledger.change(1, 1, Change::CleanUp("r".into())).unwrap();
+        assert_eq!(harness.transition(unchanged), ["monitor 1"]);
+        assert!(!harness.ledger.holds(1, "r"));
+    }
+}

@@ -9,10 +9,11 @@ use std::time::{Duration, Instant};
 use cib_model::Document;
 use cluster_failover::{
     Activity, Agents, ConfigureError, Context, Daemon, DurableCib, Event, Failure, Order,
-    OrderKind, Report, Resource, now,
+    OrderKind, Report, Resource, Shutdown, now,
 };
 use cluster_member::Cluster;
 use cluster_member::durable::{self, Pending};
+use fencing::watchdog::{Watchdog, WatchdogError};
 use lrm::driver::DriverConfig;
 use policy_engine::{Options, plan};
 
@@ -41,6 +42,9 @@ impl Resource for Test {
             Some("error") => return Err("no\nluck".into()),
             Some("hang") => std::thread::park(),
             _ => {}
+        }
+        if let Some(token) = context.fencing_token() {
+            context.set_attribute("token", Some(&token.to_string()));
         }
         context.set_promotion_score(context.node()["node".len()..].parse().ok());
         self.set(context, Activity::Running)
@@ -134,6 +138,25 @@ impl Hosts {
         self.active.lock().unwrap().retain(|(host, _), _| *host != format!("node{node}"));
     }
 
+    fn shut_down(&mut self, nodes: &[u32]) -> Vec<Shutdown> {
+        nodes.iter().for_each(|node| self.cib(*node).begin_shutdown(DEADLINE));
+        let finish = |node: &u32| {
+            _ = self.until(|hosts| hosts.cib(*node).shutdown_result());
+            self.daemons.remove(node).unwrap().shutdown(DEADLINE).unwrap()
+        };
+        nodes.iter().map(finish).collect()
+    }
+
+    fn set_option(&mut self, name: &str, value: &str) -> Result<(), ConfigureError> {
+        let options = format!(
+            "<crm_config><cluster_property_set id='s'><nvpair id='v' name='{name}' value='{value}'/>\
+             </cluster_property_set></crm_config>"
+        );
+        let text = self.document(PLAIN).to_xml().replace("<crm_config/>", &options);
+        let pending = self.cib(1).configure(Document::parse(&text).unwrap())?;
+        self.wait(pending)
+    }
+
     fn cib(&mut self, node: u32) -> &mut DurableCib {
         self.daemons.get_mut(&node).unwrap().cib()
     }
@@ -189,10 +212,15 @@ fn a_changed_configuration_survives_a_power_cut_with_one_host_missing() {
     let pending = hosts.cib(2).configure(changed).unwrap();
     hosts.wait(pending).unwrap();
     let missing = hosts.place("r", Activity::Running, 0);
+    let token = |hosts: &mut Hosts, node| -> u64 {
+        hosts.until(|hosts| hosts.cib(node).attribute(node, "token")).parse().unwrap()
+    };
+    let before = token(&mut hosts, missing);
     (1..=3).for_each(|node| hosts.power_off(node));
     hosts.log.clear();
     (1..=3).filter(|node| *node != missing).for_each(|node| hosts.start(node, ""));
-    hosts.place("r", Activity::Running, missing);
+    let next = hosts.place("r", Activity::Running, missing);
+    assert!(token(&mut hosts, next) > before);
     let fenced = hosts.position(&format!("fence node{missing}")).unwrap();
     assert!(fenced < hosts.position("start r").unwrap(), "{:#?}", hosts.log);
     assert!(hosts.position("the CIB given at the start is ignored").is_some());
@@ -212,6 +240,12 @@ fn scores_and_attributes_decide_the_promotion() {
     assert_eq!(hosts.place("r", Activity::Promoted, 3), 1);
     hosts.cib(1).report(Report::attribute("standby", Some("true"))).unwrap();
     assert_eq!(hosts.place("r", Activity::Promoted, 1), 3);
+    let at = hosts.until(|hosts| {
+        hosts.cib(2).locate("c").filter(|at| at.unknown.is_empty() && at.promoted == [3])
+    });
+    assert_eq!((at.running, hosts.cib(2).locate("typo")), (vec![2, 3], None));
+    hosts.until(|hosts| hosts.cib(2).is_drained(1).then_some(()));
+    assert!([0, 2, 3, 4].iter().all(|node| !hosts.cib(2).is_drained(*node)));
 }
 
 fn with_fault(fault: &str) -> String {
@@ -284,7 +318,7 @@ fn unsafe_and_stale_changes_are_refused() {
 }
 
 #[test]
-fn an_added_node_takes_over() {
+fn an_added_node_takes_over_and_is_removed_after_a_clean_shutdown() {
     let mut hosts = Hosts::running(1, PLAIN);
     hosts.place("r", Activity::Running, 0);
     hosts.size = 2;
@@ -296,7 +330,100 @@ fn an_added_node_takes_over() {
     hosts.wait(configured).unwrap();
     hosts.cib(1).report(Report::attribute("standby", Some("true"))).unwrap();
     assert_eq!(hosts.place("r", Activity::Running, 1), 2);
+
+    hosts.size = 3;
+    hosts.start(3, PLAIN);
+    let address = hosts.address(3);
+    let added = hosts.cib(1).add_node(3, address).unwrap();
+    hosts.wait(added);
+    let cib = hosts.document(PLAIN);
+    let configured = hosts.cib(1).configure(cib).unwrap();
+    hosts.wait(configured).unwrap();
+    assert_eq!(hosts.shut_down(&[2]), [Shutdown::Clean]);
+    let removed = hosts.until(|hosts| hosts.cib(1).remove_node(2).ok());
+    hosts.wait(removed);
+    let edited = hosts.cib(1).edit(|cib| {
+        let node = cib.elements().find(|one| one.attribute("uname") == Some("node2")).unwrap();
+        cib.remove(node.id());
+    });
+    hosts.wait(edited.unwrap()).unwrap();
+    assert_eq!(hosts.place("r", Activity::Running, 2), 3);
+    assert_eq!(hosts.shut_down(&[3, 1]), [Shutdown::Clean; 2]);
     assert_eq!(hosts.position("fence"), None);
+}
+
+#[test]
+fn a_node_without_quorum_stops_its_resources_and_locates_none() {
+    let mut hosts = Hosts::running(2, PLAIN);
+    let node = hosts.place("r", Activity::Running, 0);
+    hosts.set_option("no-quorum-policy", "stop").unwrap();
+    hosts.until(|hosts| (hosts.cib(node).epoch() == 1).then_some(()));
+    hosts.power_off(3 - node);
+    hosts.until(|hosts| hosts.nodes_with("r", Activity::Running).is_empty().then_some(()));
+    assert_eq!(hosts.cib(node).locate("r").unwrap().unknown, [1, 2]);
+    hosts.start(3 - node, PLAIN);
+    let node = hosts.place("r", Activity::Running, 0);
+    let results = [3 - node, node].map(|node| hosts.shut_down(&[node])[0]);
+    assert_eq!(results, [Shutdown::Clean, Shutdown::Unrecorded]);
+    assert_eq!((hosts.nodes_with("r", Activity::Running), hosts.position("fence")), (vec![], None));
+}
+
+#[test]
+fn a_setting_without_effect_causes_a_warning() {
+    let mut hosts = Hosts::running(1, &PLAIN.replace("<op ", "<op start-delay='1s' "));
+    hosts.until(|hosts| hosts.position("warning: start-delay is ignored"));
+    for (name, value) in [("migration-limit", "1"), ("no-quorum-policy", "ignore")] {
+        hosts.set_option(name, value).unwrap();
+        hosts.until(|hosts| hosts.position(&format!("warning: {name}")));
+    }
+}
+
+/// Whether the device is armed.
+#[derive(Clone, Default)]
+struct FakeWatchdog(Arc<Mutex<bool>>);
+
+impl Watchdog for FakeWatchdog {
+    fn feed(&mut self) -> Result<(), WatchdogError> {
+        *self.0.lock().unwrap() = true;
+        Ok(())
+    }
+
+    fn disarm(self) -> Result<(), WatchdogError> {
+        *self.0.lock().unwrap() = false;
+        Ok(())
+    }
+}
+
+#[test]
+fn watchdogs_need_all_nodes_and_then_fence_without_a_device() {
+    const OPTION: &str = "stonith-watchdog-timeout";
+    let (mut hosts, devices) = (Hosts::running(3, PLAIN), <[FakeWatchdog; 3]>::default());
+    let armed = || devices.iter().filter(|device| *device.0.lock().unwrap()).count();
+    for (node, device) in (1..).zip(devices.clone()) {
+        let refusal = hosts.set_option(OPTION, "16s").unwrap_err().to_string();
+        assert!(refusal.ends_with(&format!("on node{node}")), "{refusal}");
+        let arm = move |_| Ok(device.clone());
+        assert!(hosts.cib(node).use_watchdog(Duration::from_secs(7), arm.clone()).is_err());
+        hosts.cib(node).use_watchdog(Duration::from_secs(8), arm).unwrap();
+        hosts.until(|hosts| hosts.cib(1).attribute(node, "failover-watchdog"));
+    }
+    assert!(hosts.set_option(OPTION, "15s").unwrap_err().to_string().contains("too short"));
+    for (value, count) in [("16s", 3), ("0", 0), ("16s", 3)] {
+        hosts.set_option(OPTION, value).unwrap();
+        hosts.until(|_| (armed() == count).then_some(()));
+    }
+    let edited = hosts.cib(1).edit(|cib| {
+        let device = cib.elements().find(|one| one.xml_id() == Some("power")).unwrap();
+        cib.remove(device.id());
+    });
+    hosts.wait(edited.unwrap()).unwrap();
+    let lost = hosts.place("r", Activity::Running, 0);
+    hosts.until(|hosts| hosts.cib(1).attribute(lost, "failover-watchdog-armed"));
+    let began = Instant::now();
+    hosts.power_off(lost);
+    let next = hosts.place("r", Activity::Running, lost);
+    assert!(began.elapsed() > Duration::from_secs(16));
+    assert_eq!((hosts.shut_down(&[next]), armed()), (vec![Shutdown::Clean], 2));
 }
 
 #[test]
