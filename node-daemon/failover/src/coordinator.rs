@@ -149,7 +149,8 @@ impl<L: Log> Coordinator<L> {
 
     fn track_quorum(&mut self) -> Result<(), Error> {
         let Some(timeout) = self.failure_timeout else { return Ok(()) };
-        if !self.log.has_majority() {
+        let has_just_started = self.reconnected.is_empty();
+        if has_just_started || !self.log.has_majority() {
             self.grace_until = self.now + timeout * GRACE;
             self.reconnected.clear();
         }

@@ -6,6 +6,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use cib_model::status;
+use lrm::outcome::OcfExit;
 use policy_engine::{Options, plan};
 
 use crate::ledger::{Basis, Change, Ledger};
@@ -22,6 +23,8 @@ pub(crate) struct Isolation {
     run: Option<Run>,
     /// Only an order that is not among these causes another plan, so a failing one is not repeated for ever.
     issued: BTreeSet<String>,
+    /// Claimed resources that no result has shown to be stopped. The scheduler may not probe all of them.
+    claimed: BTreeSet<String>,
     wants_plan: bool,
     stops_all: bool,
     pub ready: VecDeque<Order>,
@@ -39,8 +42,17 @@ impl Isolation {
         let mut ledger = Ledger::new(cib, shared.names.clone());
         ledger.version = shared.version + VERSION_OFFSET;
         let (run, issued, ready) = Default::default();
-        let mut isolation =
-            Isolation { ledger, me, run, issued, wants_plan: true, stops_all: false, ready };
+        let claimed = shared.claims_of(me).map(str::to_owned).collect();
+        let mut isolation = Isolation {
+            ledger,
+            me,
+            run,
+            issued,
+            claimed,
+            wants_plan: true,
+            stops_all: false,
+            ready,
+        };
         isolation.apply(Change::Join { start: 0 });
         isolation
     }
@@ -66,6 +78,11 @@ impl Isolation {
             Ending::Ran(result)
                 if self.ledger.orders_of(self.me).any(|it| it.key == *result.user_data) =>
             {
+                if let ("stop", OcfExit::Ok) | ("monitor", OcfExit::NotRunning) =
+                    (result.action.as_str(), result.outcome.exit)
+                {
+                    self.claimed.remove(result.resource.as_str());
+                }
                 self.apply(Change::Report(ending.clone()));
             }
             _ => {}
@@ -77,7 +94,7 @@ impl Isolation {
     }
 
     pub fn is_drained(&self) -> bool {
-        location::is_drained(&self.ledger, self.me)
+        self.claimed.is_empty() && location::is_drained(&self.ledger, self.me)
     }
 
     pub fn advance(&mut self) {

@@ -349,6 +349,13 @@ fn a_shutdown_that_leaves_resources_running_times_out() {
     it.shut_down(1);
     it.run(9);
     assert_eq!(it.log[0], "1: exit TimedOut");
+
+    let mut it = Simulation::new(1, &[]);
+    it.host(1).fault = Some(("monitor web", OcfExit::NotInstalled));
+    it.cut(&NODES);
+    it.shut_down(1);
+    it.run(9);
+    assert_eq!(it.lines("exit"), ["1: exit TimedOut"]);
 }
 
 #[test]
