@@ -1,9 +1,9 @@
 //! The examples as processes, with kills.
 
-use std::io::Read;
+use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
+use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
@@ -28,7 +28,7 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// `test` is a number from 0 to 3 that gives each test ports of its own.
+    /// `test` is a number from 0 to 2 that gives each test ports of its own.
     fn start(test: u16) -> Cluster {
         let directory = tempfile::tempdir().unwrap();
         let port = 20_000 + (std::process::id() % 750) as u16 * 16 + test * 4;
@@ -213,8 +213,41 @@ struct Listeners {
 
 impl Listeners {
     fn switch_on(&mut self, node: usize) {
+        self.run(node, example("listener"));
+    }
+
+    fn switch_on_previous(&mut self, node: usize) {
+        let binary =
+            concat!(env!("CARGO_TARGET_TMPDIR"), "/../previous-release/debug/examples/listener");
+        assert!(Path::new(binary).exists(), "needs the previous release: run .ci/previous-release");
+        self.run(node, Command::new(binary));
+    }
+
+    fn shut_down(&mut self, node: usize) {
+        writeln!(self.nodes[node - 1].as_mut().unwrap().stdin.take().unwrap()).unwrap();
+        assert_eq!(self.printer("shut down cleanly"), node);
+        self.kill(node);
+    }
+
+    fn printed(&self, node: usize) -> String {
+        fs::read_to_string(self.directory.path().join(node.to_string())).unwrap()
+    }
+
+    fn wait_until_printed(&self, node: usize, text: &str) {
+        let end = Instant::now() + PATIENCE;
+        while !self.printed(node).contains(text) {
+            assert!(
+                Instant::now() < end,
+                "no '{text}' in {:#?}",
+                [1, 2, 3].map(|n| self.printed(n))
+            );
+            thread::sleep(Duration::from_millis(20));
+        }
+    }
+
+    fn run(&mut self, node: usize, mut command: Command) {
         let log = fs::File::create(self.directory.path().join(node.to_string())).unwrap();
-        let mut command = example("listener");
+        command.stdin(Stdio::piped()).stderr(log.try_clone().unwrap());
         command.args([node.to_string(), self.port.to_string()]);
         self.nodes[node - 1] =
             Some(command.env("TMPDIR", self.directory.path()).stdout(log).spawn().unwrap());
@@ -235,10 +268,8 @@ impl Listeners {
     fn printer(&self, text: &str) -> usize {
         let end = Instant::now() + PATIENCE;
         loop {
-            let log =
-                |node: usize| fs::read_to_string(self.directory.path().join(node.to_string()));
-            let has =
-                |node: &usize| self.nodes[node - 1].is_some() && log(*node).unwrap().contains(text);
+            let log = |node| self.printed(node);
+            let has = |node: &usize| self.nodes[node - 1].is_some() && log(*node).contains(text);
             if let Some(node) = (1..=3).find(has) {
                 return node;
             }
@@ -284,4 +315,40 @@ fn a_rust_resource_moves_off_a_hung_node_and_returns_after_a_power_cut() {
     (1..=3).filter(|node| *node != second).for_each(|node| cluster.switch_on(node));
     cluster.printer(&format!("fence node{second}"));
     until_served();
+}
+
+#[test]
+#[ignore = "needs .ci/previous-release"]
+fn daemons_of_the_previous_release_accept_a_clean_shutdown_and_are_upgraded_one_by_one() {
+    let port = 17_000 + (std::process::id() % 750) as u16 * 4;
+    let mut cluster =
+        Listeners { directory: tempfile::tempdir().unwrap(), port, nodes: [None, None, None] };
+    cluster.switch_on_previous(1);
+    cluster.switch_on(2);
+    cluster.switch_on_previous(3);
+    cluster.wait_until_printed(1, "this node is the leader");
+    cluster.wait_until_printed(2, "start web");
+    cluster.shut_down(2);
+    cluster.printer("start web");
+    cluster.wait_until_printed(1, "1, 2 (unreachable), 3");
+    // Time in which the leader would fence it.
+    thread::sleep(Duration::from_secs(1));
+    cluster.switch_on(2);
+    cluster.wait_until_printed(2, "monitor web");
+    assert!((1..=3).all(|node| !cluster.printed(node).contains("fence node")));
+
+    for node in [1, 3] {
+        signal("-STOP", &cluster.nodes[node - 1].as_ref().unwrap().id().to_string());
+        let end = Instant::now() + PATIENCE;
+        while cluster.nodes[node - 1].as_mut().unwrap().try_wait().unwrap().is_none() {
+            assert!(Instant::now() < end, "node {node} was not fenced");
+            thread::sleep(Duration::from_millis(20));
+        }
+        cluster.kill(node);
+        cluster.printer("start web");
+        cluster.switch_on(node);
+        cluster.wait_until_printed(node, "monitor web");
+    }
+    cluster.shut_down(cluster.printer("start web"));
+    cluster.printer("start web");
 }
