@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cluster_tenure::evidence::{Operation, Outcome};
 use cluster_tenure::terms::{GatedAction, Policy};
 use cluster_tenure::{Claim, Holder, NodeId, Request, Role, Stamp, Table};
 use lrm::executor::OperationResult;
@@ -57,35 +58,35 @@ pub(crate) fn is_inconclusive(ledger: &Ledger, node: u32, result: &OperationResu
         && start_rules(&ledger.cib, now()).of(id, true).needs_fencing
 }
 
-/// Observes and releases claims by the result of an order that entered the ledger at `began`.
-///
-/// These rules are part of the log's format, so they cannot follow `cluster_tenure::evidence`.
-pub(crate) fn record(table: &mut Table, node: u32, began: Stamp, result: &OperationResult) {
-    use Role::{Active, Migrating, Promoted};
+/// How every replica reads a result. This is part of the log's format, so it cannot follow `Outcome::from_codes`.
+fn stored_outcome(result: &OperationResult) -> Outcome {
+    use OcfExit::{FailedPromoted, InvalidParameter, NotInstalled, NotRunning, Promoted};
 
     let outcome = for_controller(result.outcome.clone());
     let exit = match outcome.status {
         ExecStatus::Done => outcome.exit.healthy(),
-        ExecStatus::NotInstalled => OcfExit::NotInstalled,
+        ExecStatus::NotInstalled => NotInstalled,
         _ => OcfExit::Unknown,
     };
-    let has_succeeded = exit == OcfExit::Ok || is_ignored(result);
-    let (found, gone): (&[Role], &[Role]) = match (result.action.as_str(), exit) {
-        _ if result.interval.recurs() => return,
-        ("stop", _) if has_succeeded => (&[], &[Active, Promoted, Migrating]),
-        ("demote", _) if has_succeeded => (&[], &[Promoted]),
-        ("migrate_to", _) => (&[], &[Migrating]),
-        ("monitor", OcfExit::Ok) => (&[Active], &[Promoted, Migrating]),
-        ("monitor", OcfExit::Promoted | OcfExit::FailedPromoted) => {
-            (&[Active, Promoted], &[Migrating])
-        }
-        // The scheduler takes all of these for stopped, so no stop would follow.
-        ("monitor", OcfExit::NotRunning | OcfExit::NotInstalled | OcfExit::InvalidParameter) => {
-            (&[], &[Active, Promoted, Migrating])
-        }
-        _ => return,
-    };
+    match (result.action.is("monitor"), exit) {
+        (_, OcfExit::Ok) => Outcome::Succeeded,
+        (false, _) if is_ignored(result) => Outcome::Succeeded,
+        (true, Promoted | FailedPromoted) => Outcome::Promoted,
+        (true, NotRunning | NotInstalled | InvalidParameter) => Outcome::NotRunning,
+        // A failure proves nothing here, not even the end of a migration.
+        _ => Outcome::Cancelled,
+    }
+}
+
+/// Observes and releases claims by the result of an order that entered the ledger at `began`.
+pub(crate) fn record(table: &mut Table, node: u32, began: Stamp, result: &OperationResult) {
+    if result.interval.recurs() {
+        return;
+    }
+    let action = result.action.as_str();
+    let evidence = Operation::new(action, |name| result.parameters.get(name), began)
+        .evidence(action, stored_outcome(result));
     let claim = |role: &Role| Claim::new(result.resource.as_str(), *role);
-    found.iter().for_each(|role| table.observe(&holder(node), claim(role)));
-    gone.iter().for_each(|role| table.release(&holder(node), &claim(role), began));
+    evidence.observed.iter().for_each(|role| table.observe(&holder(node), claim(role)));
+    evidence.released.iter().for_each(|role| table.release(&holder(node), &claim(role), began));
 }
