@@ -26,6 +26,7 @@ use self::compaction::Compaction;
 pub(super) use self::compaction::{SnapshotJob, UncheckedSnapshot};
 use self::diagnosis::Reported;
 use self::election::Election;
+#[cfg(feature = "tokio")]
 pub(super) use self::election::Lease;
 use self::peers::Peer;
 use self::proposals::Proposals;
