@@ -1,6 +1,10 @@
 //! Coordinates one node through the replicated cluster state, whether in memory or on disk: the node joins, receives
 //! its actions, and issues actions when it is the leader.
 
+mod leaving;
+mod quorum_loss;
+mod self_fencing;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 use std::time::Duration;
@@ -11,18 +15,15 @@ use policy_engine::transition::Transition;
 
 use crate::isolation::Isolation;
 use crate::ledger::{Basis, Change, Command, Ledger};
-use crate::location::{awaits_start, is_drained};
-use crate::order::Work;
+use crate::location::is_drained;
 use crate::report::{Ending, UNNUMBERED};
 use crate::run::Run;
 use crate::shutdown::{self, Leaving};
-use crate::watchdog::{self, OwnWatchdog};
-use crate::{Error, Order, Report, Shutdown, attributes, claims, configuration, now};
+use crate::watchdog::OwnWatchdog;
+use crate::{Error, Order, Report, claims, now};
 
 /// Least time between two plans while fencing fails or orders are refused.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// Failure timeouts that nodes get to reconnect. The transport redials within three and a heartbeat.
-const GRACE: u32 = 4;
 
 /// Replicates the ledger.
 pub(crate) trait Log {
@@ -147,55 +148,6 @@ impl<L: Log> Coordinator<L> {
         })
     }
 
-    fn track_quorum(&mut self) -> Result<(), Error> {
-        let Some(timeout) = self.failure_timeout else { return Ok(()) };
-        let has_just_started = self.reconnected.is_empty();
-        if has_just_started || !self.log.has_majority() {
-            self.grace_until = self.now + timeout * GRACE;
-            self.reconnected.clear();
-        }
-        self.reconnected.extend(self.log.reachable());
-        if self.log.is_current() {
-            self.stalled_since = None;
-            self.isolation.take_if(|isolation| !isolation.is_busy());
-            return Ok(());
-        }
-        let stalled = self.now - *self.stalled_since.get_or_insert(self.now);
-        let is_due = match self.leaving {
-            // An election is over sooner.
-            Some(_) => stalled >= timeout,
-            None => {
-                stalled >= timeout * GRACE
-                    && configuration::acts_without_quorum(&self.log.ledger().cib)
-            }
-        };
-        if is_due && self.isolation.is_none() {
-            self.isolate()?;
-        }
-        if let Some(isolation) = &mut self.isolation {
-            if self.leaving.is_some() {
-                isolation.stop_all();
-            }
-            isolation.advance();
-        }
-        Ok(())
-    }
-
-    fn isolate(&mut self) -> Result<(), Error> {
-        log::warn!("failover: no quorum; stopping or demoting the resources of this node");
-        let isolation = self.isolation.insert(Isolation::new(&self.log.ledger(), self.me));
-        for (name, value) in &self.attributes {
-            isolation.report(&Report::attribute(name, Some(value)).0);
-        }
-        // The join waits for quorum, and then voids this node's history and orders.
-        self.start = self.start.wrapping_add(1);
-        if self.has_proposed_join { self.join() } else { Ok(()) }
-    }
-
-    fn is_awaited(&self, node: u32) -> bool {
-        self.now < self.grace_until && !self.reconnected.contains(&node)
-    }
-
     /// The leader's record of a node that has become unreachable.
     fn departure(&self) -> Option<Change> {
         let (members, ledger) = (self.members(), self.log.ledger());
@@ -218,68 +170,8 @@ impl<L: Log> Coordinator<L> {
         if let Some(order) = ledger.orders_of(self.me).find(|order| is_done(&order.key)) {
             return Some(Change::Report(Ending::Done { key: order.key.clone() }));
         }
-        let waits = self.now < self.leaving.as_ref()?.waits_until;
-        if ledger.claims_of(self.me).next().is_some() {
-            return None;
-        }
-        // An exit aborts the transition, and no leader plans while a node that has left is reachable.
-        let is_early = waits
-            && (ledger.is_busy()
-                || self.others_leaving().contains(&false)
-                || ledger.up().eq(self.members()) && awaits_start(&ledger.cib));
-        let may_leave = !is_early && is_drained(&ledger, self.me);
-        self.leaving.as_mut()?.was_drained = may_leave;
-        may_leave.then(|| shutdown::exit(&ledger, self.me, self.me))
-    }
-
-    /// For each other reachable node that is shutting down, whether it has drained.
-    fn others_leaving(&self) -> Vec<bool> {
-        let (nodes, ledger) = (self.members().into_iter(), self.log.ledger());
-        let is_leaving = |node| attributes::get(&ledger.cib, node, shutdown::ATTRIBUTE).is_some();
-        let others = nodes.filter(|node| *node != self.me && is_leaving(*node));
-        others.map(|node| ledger.is_being_fenced(node) || is_drained(&ledger, node)).collect()
-    }
-
-    pub fn begin_shutdown(&mut self, now: Duration, timeout: Duration) {
-        let [waits_until, deadline] = [timeout / 2, timeout].map(|time| now.saturating_add(time));
-        self.leaving.get_or_insert(Leaving { waits_until, deadline, ..Leaving::default() });
-    }
-
-    pub fn shutdown_result(&self) -> Option<Shutdown> {
-        self.leaving.as_ref()?.result
-    }
-
-    fn has_left(&self) -> bool {
-        self.leaving.as_ref().is_some_and(|it| it.is_recorded || it.result.is_some())
-    }
-
-    fn check_shutdown(&mut self) -> Result<(), Error> {
-        let Some(mut leaving) = self.leaving.filter(|it| it.result.is_none()) else {
-            return Ok(());
-        };
-        let ledger = self.log.ledger();
-        leaving.is_recorded |= self.log.is_idle()
-            && (leaving.was_drained && ledger.is_down(self.me)
-                || self.log.is_current() && !ledger.names.contains_key(&self.me));
-        let is_stopped =
-            !self.log.is_current() && self.isolation.as_ref().is_some_and(Isolation::is_drained);
-        leaving.result = if leaving.is_recorded {
-            let is_needed = self.now < leaving.waits_until
-                && self.log.is_current()
-                && self.others_leaving().contains(&true);
-            (!is_needed).then_some(Shutdown::Clean)
-        } else if is_stopped {
-            Some(Shutdown::Unrecorded)
-        } else {
-            (self.now >= leaving.deadline).then_some(Shutdown::TimedOut)
-        };
         drop(ledger);
-        self.leaving = Some(leaving);
-        if leaving.is_recorded || is_stopped {
-            return Ok(self.watchdog.iter_mut().try_for_each(OwnWatchdog::disarm)?);
-        }
-        self.set_flag(shutdown::ATTRIBUTE, true)?;
-        self.set_flag("standby", true)
+        self.own_exit()
     }
 
     fn set_flag(&mut self, name: &str, is_set: bool) -> Result<(), Error> {
@@ -288,26 +180,6 @@ impl<L: Log> Coordinator<L> {
             return Ok(());
         }
         self.report(Report::attribute(name, value))
-    }
-
-    fn run_watchdog(&mut self) -> Result<(), Error> {
-        let Some(own) = &mut self.watchdog else { return Ok(()) };
-        let read = own.poll(self.now, || self.log.barrier());
-        let ledger = self.log.ledger();
-        let is_healthy = ledger.has_joined(self.me, self.start) && !ledger.is_being_fenced(self.me);
-        let Some(since) = read.filter(|_| is_healthy) else { return Ok(own.feed(self.now, None)?) };
-        let is_enabled = watchdog::is_enabled(&ledger.cib);
-        // Other nodes rely on the device until the attribute's deletion is committed.
-        let is_relied_on =
-            !self.log.is_idle() || attributes::get(&ledger.cib, self.me, watchdog::ARMED).is_some();
-        drop(ledger);
-        if is_enabled || own.is_armed && is_relied_on {
-            own.feed(self.now, Some(since))?;
-        } else {
-            own.disarm()?;
-        }
-        let is_armed = is_enabled && own.is_armed;
-        self.set_flag(watchdog::ARMED, is_armed)
     }
 
     pub fn next_order(&mut self) -> Option<Order> {
@@ -373,13 +245,6 @@ impl<L: Log> Coordinator<L> {
             _ => {}
         }
         self.propose(Change::Report(ending))
-    }
-
-    fn watchdog_wait(&self, key: &str) -> Option<Duration> {
-        let ledger = self.log.ledger();
-        let order = ledger.orders_of(self.me).find(|order| order.key == key)?;
-        let Work::Fence { target, .. } = order.work else { return None };
-        watchdog::wait_for(&ledger.cib, target)
     }
 
     pub fn wants_plan(&self) -> bool {

@@ -13,8 +13,8 @@ use lrm::outcome::OcfExit;
 use policy_engine::{Options, plan};
 
 use super::*;
-use crate::order::FENCING_TOKEN;
-use crate::{Activity, OrderKind, PendingChange, durable_cib, location};
+use crate::order::{FENCING_TOKEN, Work};
+use crate::{Activity, OrderKind, PendingChange, configuration, durable_cib, location, watchdog};
 
 const SECOND: Duration = Duration::from_secs(1);
 const STEP: Duration = Duration::from_millis(20);
