@@ -1,8 +1,8 @@
 //! Writes and reads backups. A backup is a log file that belongs to no node.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::{fs, io};
 
 use futures_channel::oneshot::Receiver;
 use mio::Waker;
@@ -13,7 +13,10 @@ use super::message::Position;
 use super::replicated::Replicated;
 use super::request::Reply;
 use super::roster::Instance;
-use super::storage::{Draft, Image, LogFile, Meta, SystemFile, failed, sync_directory};
+use super::storage::{
+    CHUNK, COMPACTED, Disk, Draft, Image, LogFile, Meta, RESTORED, SystemFile, failed,
+    is_state_file, sync_directory,
+};
 use super::{Error, Pending, RequestError, StateMachine};
 
 /// How many elections the lost cluster is assumed to have had after a backup, if the clock is of no use.
@@ -55,6 +58,11 @@ impl Backup {
 
 fn write(mut image: Image, path: &Path) -> Result<(), Error> {
     let path = std::path::absolute(path).map_err(failed(path))?;
+    if is_state_file(&path) {
+        return Err(failed(&path)(io::Error::other(
+            "a node keeps its state in this file; choose another name",
+        )));
+    }
     let mut partial = path.clone();
     partial.as_mut_os_string().push(format!(".{:08x}.partial", fastrand::u32(..)));
     let mut draft = Draft::new(SystemFile::create_new(&partial)?, Instance::NONE, image.start);
@@ -86,6 +94,17 @@ pub(super) fn read<S: StateMachine>(path: &Path) -> Result<(S, Position), Error>
     // A node's last entries may have been acknowledged, although it had not stored that they were committed.
     let state = Replicated::from_image(log.image(log.last))?.into_state();
     Ok((state, Position { index: log.last, term: log.meta.term }))
+}
+
+/// Copies a backup into a state directory.
+pub(super) fn store(path: &Path, disk: &dyn Disk) -> Result<(), Error> {
+    let (backup, copy) = (SystemFile::read_only(path)?, disk.create(COMPACTED)?);
+    let size = backup.size()?;
+    for offset in (0..size).step_by(CHUNK as usize) {
+        copy.write(offset, &backup.read(offset, CHUNK.min(size - offset))?)?;
+    }
+    copy.sync()?;
+    disk.rename(COMPACTED, RESTORED)
 }
 
 /// The first term of a new cluster. Terms are the fencing tokens: they start at the milliseconds since 1970 and rise more

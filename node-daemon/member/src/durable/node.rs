@@ -14,11 +14,11 @@ use super::background::Snapshots;
 use super::backup::{self, Backup};
 use super::core::{Core, Settings};
 use super::machine::encode_command;
-use super::message::Position;
+
 use super::request::{Reply, Request};
 use super::resolver::Resolver;
 use super::roster::{Change, MAX_NODES};
-use super::storage::Directory;
+use super::storage::{Directory, Disk, LOG, RESTORED};
 use super::transport::{self, Transport};
 use super::{Error, Event, FencingToken, Pending, RequestError, StateMachine, Status, replicated};
 use crate::{Cluster, Unusable};
@@ -29,6 +29,12 @@ const COMPACTION: usize = 8 << 20;
 /// A lease must expire while the host is suspended, which `Instant` does not count.
 pub(super) fn now() -> Duration {
     Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default()
+}
+
+/// What a new cluster starts with.
+enum Origin<'a, S> {
+    State(S),
+    Backup(&'a Path),
 }
 
 /// One node of a cluster, with its copy of the replicated state.
@@ -61,14 +67,14 @@ impl<S: StateMachine> Node<S> {
         directory: impl AsRef<Path>,
         initial: S,
     ) -> Result<Node<S>, Error> {
-        Node::start(cluster, me, directory.as_ref(), initial, None)
+        Node::start(cluster, me, directory.as_ref(), Origin::State(initial))
     }
 
     /// Opens node `me` of a new cluster that starts with the state in `backup`, and has higher fencing tokens than the
-    /// cluster that wrote it. `backup` is a file from [`Node::backup`], or the file `log` of a stopped node.
+    /// cluster that wrote it. `backup` is a file from [`Node::backup`], or a stopped node's state directory.
     ///
     /// Call it on the node with the lowest id; the others may call it or [`Node::open`]. The nodes and the key need not be
-    /// the old ones. The state is durable once a request has succeeded, and later starts use `open`.
+    /// the old ones. The backup is copied to `directory`, and later starts use `open`.
     ///
     /// # Errors
     /// As [`Node::open`], and when the backup is damaged or `directory` already belongs to a cluster.
@@ -78,16 +84,16 @@ impl<S: StateMachine> Node<S> {
         directory: impl AsRef<Path>,
         backup: impl AsRef<Path>,
     ) -> Result<Node<S>, Error> {
-        let (state, position) = backup::read(backup.as_ref())?;
-        Node::start(cluster, me, directory.as_ref(), state, Some(position))
+        let backup = backup.as_ref();
+        let file = if backup.is_dir() { &backup.join(LOG) } else { backup };
+        Node::start(cluster, me, directory.as_ref(), Origin::Backup(file))
     }
 
     fn start(
         cluster: &Cluster,
         me: u32,
         directory: &Path,
-        initial: S,
-        backup: Option<Position>,
+        origin: Origin<'_, S>,
     ) -> Result<Node<S>, Error> {
         cluster.check(me)?;
         let listed = cluster.sorted_nodes();
@@ -95,6 +101,15 @@ impl<S: StateMachine> Node<S> {
             return Err(Unusable::Votes(format!("a cluster has at most {MAX_NODES} nodes")).into());
         }
         let disk = Arc::new(Directory::lock(directory)?);
+        let read =
+            |path: &Path| backup::read(path).map(|(state, position)| (state, Some(position)));
+        let ((initial, backup), to_store) = match origin {
+            Origin::Backup(path) => (read(path)?, Some(path)),
+            Origin::State(_) if disk.open(RESTORED)?.is_some() => {
+                (read(&directory.join(RESTORED))?, None)
+            }
+            Origin::State(state) => ((state, None), None),
+        };
         let listener = transport::listen(&cluster.listening_addresses(me))?;
         let seed = ring::rand::generate(&SystemRandom::new())
             .map(|bytes| u64::from_le_bytes(bytes.expose()))
@@ -104,7 +119,14 @@ impl<S: StateMachine> Node<S> {
         let clock = UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as u64);
         let first_term = backup::first_term(clock, backup);
         let settings = Settings { id: me, listed, timeout, compaction, first_term, backup, seed };
-        let core = Core::open(settings, disk, initial, now)?;
+        let core = Core::open(settings, disk.clone(), initial, now)?;
+        if let Some(path) = to_store {
+            if core.has_cluster() {
+                let reason = "the state directory already belongs to a cluster; open it, or use an empty one";
+                return Err(Error::Restore(reason.to_owned()));
+            }
+            backup::store(path, &*disk)?;
+        }
         let transport = Transport::new(listener, cluster.secret(), core.instance(), timeout)
             .map_err(Error::system)?;
         let mut node = Node {

@@ -157,7 +157,8 @@ impl fmt::Display for Stall {
         match self {
             Stall::Bootstrapping(missing) => write!(
                 f,
-                "a new cluster needs all its nodes once (unreachable: {}); start them with the same key",
+                "a new cluster needs all its nodes once (unreachable: {}); start them with the same key, and check \
+                 their addresses or host names",
                 list(missing)
             ),
             Stall::NodeListMismatch(node) => write!(

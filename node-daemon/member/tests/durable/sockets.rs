@@ -194,7 +194,9 @@ async fn a_backup_or_a_log_is_restored_into_a_new_cluster_with_higher_tokens() {
     let path = |name: &str| directory.path().join(name);
     let nodes = [1, 2, 3].map(|id| spawn::<Registers>(&old, id, directory.path()));
     nodes[0].propose(Swap(0, 1)).await.unwrap();
-    assert!(matches!(nodes[1].backup(path("missing/backup")).await, Err(RequestError::Backup(_))));
+    for wrong in ["missing/backup", "2/log", "1/../3/lock"] {
+        assert!(matches!(nodes[1].backup(path(wrong)).await, Err(RequestError::Backup(_))));
+    }
     nodes[1].backup(path("backup")).await.unwrap();
     for node in &nodes {
         node.step_down().await;
@@ -203,7 +205,7 @@ async fn a_backup_or_a_log_is_restored_into_a_new_cluster_with_higher_tokens() {
     let mut highest = token(&nodes).await;
     shut_down(&nodes).await;
 
-    for (source, value) in [("backup", 1), ("3/log", 2)] {
+    for (source, value) in [("backup", 1), ("3", 2)] {
         let (root, new) = (tempfile::tempdir().unwrap(), cluster(2, &addresses::<2>()));
         let restore = |id: u32| {
             Node::<Registers>::restore(&new, id, root.path().join(id.to_string()), path(source))
@@ -212,7 +214,8 @@ async fn a_backup_or_a_log_is_restored_into_a_new_cluster_with_higher_tokens() {
             (spawn::<Registers>(&new, 1, root.path()), restore(2).unwrap().spawn().unwrap());
         expect_event(&two, |event| *event == Event::Stalled(Stall::BackupMismatch(1))).await;
         empty.shutdown().await.unwrap();
-        let nodes = [restore(1).unwrap().spawn().unwrap(), two];
+        drop(restore(1).unwrap());
+        let nodes = [spawn(&new, 1, root.path()), two];
         let token = token(&nodes).await;
         assert!(token > std::mem::replace(&mut highest, token));
         assert_eq!(nodes[1].propose(Swap(0, 3)).await.unwrap(), value);

@@ -105,8 +105,12 @@ impl<S: StateMachine> Core<S> {
         {
             return stall;
         }
-        let others = listed.iter().map(|(node, _)| *node).filter(|node| *node != me);
-        let missing: Vec<u32> = others.filter(|node| self.peer(*node).is_none()).collect();
+        let has_address = |node| {
+            let instance = if node == me { Some(self.me) } else { self.peer(node).map(|it| it.0) };
+            instance.is_some_and(|instance| !self.announced(instance).is_empty())
+        };
+        let missing: Vec<u32> =
+            listed.iter().map(|it| it.0).filter(|node| !has_address(*node)).collect();
         if missing.is_empty() { Stall::NoLeader } else { Stall::Bootstrapping(missing) }
     }
 

@@ -113,11 +113,6 @@ impl<S: StateMachine> Core<S> {
     ) -> Result<Core<S>, Error> {
         let mut random = fastrand::Rng::with_seed(settings.seed);
         let (mut log, torn) = Log::open(disk, Instance::new(settings.id, random.u32(..)))?;
-        if settings.backup.is_some() && log.meta.cluster.is_some() {
-            let reason =
-                "the state directory already belongs to a cluster; open it, or use an empty one";
-            return Err(Error::Restore(reason.to_owned()));
-        }
         let replicated = match log.applied {
             0 => Replicated::initial(initial)?,
             _ => Replicated::from_image(log.image())?,
@@ -177,6 +172,10 @@ impl<S: StateMachine> Core<S> {
 
     fn roster(&self) -> &Roster {
         &self.replicated.roster
+    }
+
+    pub fn has_cluster(&self) -> bool {
+        self.log().meta.cluster.is_some()
     }
 
     pub fn applied(&self) -> u64 {

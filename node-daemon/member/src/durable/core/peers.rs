@@ -46,6 +46,14 @@ impl<S: StateMachine> Core<S> {
             self.warn(format!(
                 "ignoring node {node}: its state directory belongs to another cluster"
             ));
+        } else if cluster.is_some()
+            && self.settings.backup.is_some()
+            && hello.applied > 0
+            && !hello.members.contains(&self.me)
+        {
+            self.warn(format!(
+                "the backup is not restored while node {node} runs with its old state directory"
+            ));
         }
         let is_new = !self.peers.contains_key(&from);
         if is_new && self.peers.len() >= MAX_PEERS {
@@ -83,11 +91,17 @@ impl<S: StateMachine> Core<S> {
             return Some(Stall::NodeListMismatch(node));
         }
         // Only the state of the lowest node is used, and a backup must not be dropped silently.
-        let (lowest, own, theirs) =
-            (self.settings.listed[0].0, self.settings.backup, peer.details.backup);
-        let is_dropped =
-            (lowest == self.me.node() && theirs.is_some()) || (lowest == node && own.is_some());
-        (is_dropped && own != theirs).then_some(Stall::BackupMismatch(lowest))
+        let lowest = self.settings.listed[0].0;
+        let used = if lowest == self.me.node() {
+            self.settings.backup
+        } else {
+            self.peer(lowest)?.1.details.backup
+        };
+        let is_dropped = |backup: &Option<_>| backup.is_some() && *backup != used;
+        [self.settings.backup, peer.details.backup]
+            .iter()
+            .any(is_dropped)
+            .then_some(Stall::BackupMismatch(lowest))
     }
 
     pub(super) fn note_peer(&mut self, from: Instance) {

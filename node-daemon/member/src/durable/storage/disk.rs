@@ -93,7 +93,7 @@ impl Directory {
         let absolute = std::path::absolute(path).map_err(failed(path))?;
         let missing = absolute.ancestors().take_while(|ancestor| !ancestor.exists()).count();
         DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(failed(path))?;
-        let lock = writable().create(true).truncate(true).open(path.join("lock"));
+        let lock = writable().create(true).truncate(true).open(path.join(super::LOCK));
         let lock = lock.map_err(failed(path))?;
         match lock.try_lock() {
             Ok(()) => {}

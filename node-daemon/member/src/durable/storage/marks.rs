@@ -7,9 +7,9 @@ use super::{Disk, File, LogFile};
 use crate::durable::Error;
 
 /// Text: why the log must not be used again.
-const CORRUPT: &str = "corrupt";
+pub(super) const CORRUPT: &str = "corrupt";
 /// An offset (8), and the CRC-32 of the log's first 40 bytes and that offset (4), little-endian.
-const SYNCED: &str = "synced";
+pub(super) const SYNCED: &str = "synced";
 
 pub(super) fn mark_corrupt(disk: &dyn Disk, reason: &str) -> Result<(), Error> {
     let file = disk.create("corrupt.new")?;

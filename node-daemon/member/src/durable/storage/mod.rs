@@ -10,6 +10,7 @@ mod marks;
 mod tests;
 
 use std::collections::VecDeque;
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use raft::eraftpb::{self, ConfState, HardState};
@@ -26,11 +27,21 @@ use super::Error;
 use super::message::{Entry, Part, Position};
 use super::roster::Instance;
 
+const LOCK: &str = "lock";
 pub(super) const LOG: &str = "log";
 /// The next log, while this node writes a snapshot.
 pub(super) const COMPACTED: &str = "log.new";
 /// The next log, while this node receives the state from the leader.
 pub(super) const RECEIVED: &str = "log.received";
+/// A copy of the backup that the node was restored from, until the node has joined its cluster.
+pub(super) const RESTORED: &str = "log.restored";
+
+/// Whether a path names one of the files that a node keeps in its state directory.
+pub(super) fn is_state_file(path: &Path) -> bool {
+    let names = [LOG, LOCK, COMPACTED, RECEIVED, RESTORED, marks::CORRUPT, marks::SYNCED];
+    names.iter().any(|name| path.ends_with(name))
+        && [LOG, LOCK].iter().all(|name| path.with_file_name(name).exists())
+}
 
 pub(super) struct Log {
     pub disk: Arc<dyn Disk>,
@@ -81,6 +92,9 @@ impl Log {
             return Err(Error::OtherNode(owner));
         }
         let synced = SyncedLength::check(&*disk, &file)?;
+        if file.last > 0 {
+            disk.remove(RESTORED)?;
+        }
         file.file.truncate(file.length)?;
         // This also syncs what a killed process had written, before the node acknowledges it.
         file.file.sync()?;
@@ -219,7 +233,8 @@ impl Log {
         (self.base, self.applied) = (draft.image().end, draft.last());
         (self.cache, self.cached_bytes) = (VecDeque::new(), 0);
         self.extend_cache(entries);
-        self.switch_to(RECEIVED, draft)
+        self.switch_to(RECEIVED, draft)?;
+        self.disk.remove(RESTORED)
     }
 }
 
