@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use cib_model::{Document, Element, schema, validate};
 use cluster_member::Cluster;
 use fencing::fencer::Configuration;
+use policy_engine::lint::{Assumptions, Code, NoAgents, Severity, lint};
 
 use crate::{Error, now};
 
@@ -118,7 +119,7 @@ pub(crate) fn acts_without_quorum(cib: &Document) -> bool {
     no_quorum_policies(cib).any(|policy| !matches!(&*policy, "freeze" | "ignore"))
 }
 
-/// A warning for each setting that does not have its usual effect.
+/// A warning for each setting that does not have its usual effect, and for mistakes such as a missing fence device.
 pub(crate) fn warnings(cib: &Document) -> Vec<String> {
     let all = || cib.root().children_named("configuration").flat_map(|it| it.descendants());
     let is_set = |name: &&str| {
@@ -131,7 +132,11 @@ pub(crate) fn warnings(cib: &Document) -> Vec<String> {
         "ignore" => Some("no-quorum-policy=ignore is treated as freeze".to_owned()),
         _ => Some(format!("no-quorum-policy={policy} is treated as stop")),
     });
-    ignored.map(|name| format!("{name} is ignored; it needs node-daemon")).chain(policies).collect()
+    let mistakes = lint(cib, now(), &Assumptions::default(), &NoAgents).into_iter().filter(|it| {
+        it.severity == Severity::Error || matches!(it.code, Code::UnknownOption | Code::UnknownNode)
+    });
+    let ignored = ignored.map(|name| format!("{name} is ignored; it needs node-daemon"));
+    ignored.chain(policies).chain(mistakes.map(|it| it.message)).collect()
 }
 
 fn unsupported(element: Element<'_>) -> Option<&'static str> {
@@ -144,5 +149,25 @@ fn unsupported(element: Element<'_>) -> Option<&'static str> {
         ("nvpair", "provides" | "requires", "unfencing") => Some("unfencing"),
         ("alert", ..) => Some("alerts"),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cib_model::configuration::{Configuration, Resource};
+
+    #[test]
+    fn a_missing_fence_device_and_a_misspelt_option_are_reported() {
+        let warnings = |it: &Configuration| super::warnings(&it.to_cib().unwrap()).join("; ");
+        let unfenced = Configuration::default()
+            .nodes(["a", "b"])
+            .resource("r", Resource::primitive("ocf:rust:R"));
+        let fenced = unfenced.clone().resource("power", Resource::primitive("stonith:fence_x"));
+        assert!(warnings(&unfenced).contains("fenc"), "{}", warnings(&unfenced));
+        assert_eq!(warnings(&fenced), "");
+        let watchdog =
+            unfenced.options("have-watchdog", "true").options("stonith-watchdog-timeout", "10s");
+        assert_eq!(warnings(&watchdog), "");
+        assert!(warnings(&fenced.options("no-quorum-polcy", "stop")).contains("no-quorum-policy"));
     }
 }

@@ -333,6 +333,8 @@ fn an_added_node_takes_over_and_is_removed_after_a_clean_shutdown() {
 
     hosts.size = 3;
     hosts.start(3, PLAIN);
+    let early = hosts.document(PLAIN);
+    assert!(hosts.cib(1).configure(early).unwrap_err().to_string().contains("add_node first"));
     let address = hosts.address(3);
     let added = hosts.cib(1).add_node(3, address).unwrap();
     hosts.wait(added);
