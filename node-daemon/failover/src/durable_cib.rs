@@ -292,6 +292,11 @@ impl DurableCib {
             let text = "stonith-watchdog-timeout is ignored for this node; it needs `use_watchdog`";
             warnings.push(text.to_owned());
         }
+        for (id, name) in &self.coordinator.log.ledger().names {
+            if self.status().nodes.iter().all(|node| node.id != *id) {
+                warnings.push(format!("{name} is in the CIB but not a member, so it may be fenced; call add_node first"));
+            }
+        }
         warnings.retain(|text| !self.warnings.contains(text));
         warnings.iter().for_each(|text| log::warn!("failover: {text}"));
         self.warnings.extend(warnings);
@@ -383,24 +388,11 @@ impl DurableCib {
         epoch: Option<u64>,
     ) -> Result<PendingChange, ConfigureError> {
         let names = prepare(&mut cib).map_err(ConfigureError::Invalid)?;
-        self.check_new_nodes(&names)?;
+
         watchdog::check_change(&self.coordinator.log.ledger(), &cib)
             .map_err(ConfigureError::Invalid)?;
         let command = Command::new(self.coordinator.me, Change::Configure { cib, names, epoch });
         Ok(self.node().propose(&command))
-    }
-
-    /// The scheduler would fence a new node that is absent.
-    fn check_new_nodes(&self, names: &BTreeMap<u32, String>) -> Result<(), ConfigureError> {
-        let ledger = self.coordinator.log.ledger();
-        let is_member =
-            |id| self.status().nodes.iter().any(|node| node.id == id && node.role == Role::Voter);
-        match names.iter().find(|(id, _)| !ledger.names.contains_key(id) && !is_member(**id)) {
-            Some((_, name)) => Err(ConfigureError::Invalid(format!(
-                "{name} is not a member of the cluster; complete add_node first"
-            ))),
-            None => Ok(()),
-        }
     }
 
     /// Adds a node to the cluster; see [`Node::add_node`]. Add the node to the CIB only afterwards, because a node that

@@ -333,8 +333,6 @@ fn an_added_node_takes_over_and_is_removed_after_a_clean_shutdown() {
 
     hosts.size = 3;
     hosts.start(3, PLAIN);
-    let early = hosts.document(PLAIN);
-    assert!(hosts.cib(1).configure(early).unwrap_err().to_string().contains("add_node first"));
     let address = hosts.address(3);
     let added = hosts.cib(1).add_node(3, address).unwrap();
     hosts.wait(added);
@@ -441,6 +439,7 @@ fn a_node_can_be_fenced_as_soon_as_it_is_configured() {
         assert!(hosts.position(&format!("fence node{absent}")).is_some());
     }
     assert_eq!(hosts.position("fencing failed"), None);
+    hosts.until(|hosts| hosts.position("warning: node2 is in the CIB but not a member"));
 }
 
 /// Runs the scheduler with an executor of the program's own until nothing is left to do. Returns the orders for `r`.
