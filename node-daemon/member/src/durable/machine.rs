@@ -3,6 +3,7 @@
 use std::io::{self, Read, Write};
 
 use bytes::Bytes;
+use ciborium::de;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -10,8 +11,8 @@ use super::RequestError;
 
 /// Longest command, in bytes of CBOR.
 pub const MAX_COMMAND: usize = 1 << 20;
-/// Most levels of nested maps, sequences and enums.
-const COMMAND_DEPTH: usize = 256;
+/// Most levels of nested maps, sequences and enums: the decoder's default, which applies to commands, and a state's.
+const DEFAULT_DEPTH: usize = 256;
 const STATE_DEPTH: usize = 4096;
 /// Bytes of stack for a state of that depth. Only the pages that are used take memory.
 pub(super) const STATE_STACK: usize = 64 << 20;
@@ -56,21 +57,32 @@ pub(super) fn encode(value: &impl Serialize, into: impl Write) -> Result<usize, 
     Ok(counted.1)
 }
 
-fn decode<T: DeserializeOwned>(bytes: impl Read, depth: usize) -> Result<T, String> {
-    use ciborium::de::Error;
-    ciborium::de::from_reader_with_recursion_limit(bytes, depth).map_err(|error| match error {
-        Error::Semantic(_, reason) => reason,
-        Error::RecursionLimitExceeded => format!("nested more than {depth} levels deep"),
-        Error::Syntax(_) | Error::Io(_) => "invalid CBOR".into(),
-    })
+fn explain(error: de::Error<io::Error>, depth: usize) -> String {
+    match error {
+        de::Error::Semantic(_, reason) => reason,
+        de::Error::RecursionLimitExceeded => format!("nested more than {depth} levels deep"),
+        de::Error::Syntax(_) | de::Error::Io(_) => "invalid CBOR".into(),
+    }
 }
 
-pub(super) fn decode_state<S: StateMachine>(bytes: impl Read) -> Result<S, String> {
-    stacker::maybe_grow(STATE_STACK / 2, STATE_STACK, || decode(bytes, STATE_DEPTH))
+/// `open` returns the bytes from their start.
+///
+/// A string that exceeds the decoder's buffer is grown by doubling, and keeps up to twice its size in memory. The decoder
+/// takes either a larger buffer or a greater depth.
+pub(super) fn decode_state<S: StateMachine, R: Read>(open: impl Fn() -> R) -> Result<S, String> {
+    let decode = || match de::from_reader_with_buffer(open(), &mut vec![0; MAX_COMMAND]) {
+        Err(de::Error::RecursionLimitExceeded) => {
+            de::from_reader_with_recursion_limit(open(), STATE_DEPTH)
+        }
+        result => result,
+    };
+    stacker::maybe_grow(STATE_STACK / 2, STATE_STACK, decode)
+        .map_err(|error| explain(error, STATE_DEPTH))
 }
 
 pub(super) fn decode_command<S: StateMachine>(bytes: &[u8]) -> Result<S::Command, String> {
-    decode(bytes, COMMAND_DEPTH)
+    let buffer = &mut vec![0; bytes.len()];
+    de::from_reader_with_buffer(bytes, buffer).map_err(|error| explain(error, DEFAULT_DEPTH))
 }
 
 pub(super) fn encode_command<S: StateMachine>(command: &S::Command) -> Result<Bytes, RequestError> {
@@ -78,8 +90,9 @@ pub(super) fn encode_command<S: StateMachine>(command: &S::Command) -> Result<By
     if encode(command, &mut bytes).map_err(RequestError::Encoding)? > MAX_COMMAND {
         return Err(RequestError::TooLong(bytes.len()));
     }
-    // Once committed, a command that cannot be decoded would stop every node.
-    decode_command::<S>(&bytes).map_err(RequestError::Encoding)?;
+    // Once committed, a command that cannot be decoded would stop every node. Release 0.2.0 has the default buffer.
+    de::from_reader::<S::Command, _>(&bytes[..])
+        .map_err(|error| RequestError::Encoding(explain(error, DEFAULT_DEPTH)))?;
     Ok(bytes.into())
 }
 
@@ -108,5 +121,33 @@ impl Sizes {
             );
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[derive(serde::Serialize, serde::Deserialize)]
+    struct Text(String);
+
+    impl StateMachine for Text {
+        type Command = String;
+        type Output = ();
+
+        fn apply(&mut self, text: String) {
+            self.0 = text;
+        }
+    }
+
+    #[test]
+    fn a_decoded_string_takes_no_more_memory_than_it_needs() {
+        for text in [String::new(), "é".to_owned(), "é".repeat(5000)] {
+            let bytes = encode_command::<Text>(&text).unwrap();
+            let state: Text = decode_state(|| &bytes[..]).unwrap();
+            for decoded in [state.0, decode_command::<Text>(&bytes).unwrap()] {
+                assert!(decoded == text && decoded.capacity() <= text.len() + 8);
+            }
+        }
     }
 }

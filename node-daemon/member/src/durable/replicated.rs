@@ -1,6 +1,7 @@
 //! The state that is derived from the Raft log: the application's state, the cluster membership, and which requests
 //! have been applied.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
@@ -56,12 +57,13 @@ pub(super) fn decode_snapshot<S: StateMachine>(
     mut chunks: Chunks,
 ) -> Result<Result<(Roster, Sessions, S), String>, Error> {
     let first = chunks.read()?.unwrap_or_default();
-    match postcard::take_from_bytes(&first) {
-        Ok(((roster, sessions), rest)) => chunks.stream(first.slice_ref(rest), |stream| {
-            decode_state(stream).map(|state| (roster, sessions, state))
-        }),
-        Err(error) => Ok(Err(error.to_string())),
-    }
+    let ((roster, sessions), rest) = match postcard::take_from_bytes(&first) {
+        Ok(prefix) => prefix,
+        Err(error) => return Ok(Err(error.to_string())),
+    };
+    let error = OnceCell::new();
+    let state = decode_state(|| chunks.stream(first.slice_ref(rest), &error));
+    error.into_inner().map_or(Ok(state.map(|state| (roster, sessions, state))), Err)
 }
 
 fn unencodable(reason: String) -> Error {
@@ -74,7 +76,7 @@ impl<S: StateMachine> Replicated<S> {
         let mut bytes = Vec::new();
         let sizes = Sizes::new(&state, encode(&state, &mut bytes).map_err(unencodable)?);
         drop(state);
-        let state = decode_state(&bytes[..]).map_err(|reason| {
+        let state = decode_state(|| &bytes[..]).map_err(|reason| {
             Error::Incompatible(format!("the initial state cannot be read back: {reason}"))
         })?;
         sizes.compare(&state).map_err(Error::Incompatible)?;

@@ -3,6 +3,7 @@
 //! Restarts, transfers to other nodes and backups all use an image, so none of them serializes the state or holds its
 //! bytes in memory. An image stays readable while the log grows or is compacted.
 
+use std::cell::OnceCell;
 use std::io::{self, Read};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -58,6 +59,7 @@ impl Extent {
 }
 
 /// The bytes of a snapshot. If any is damaged, an error takes the place of the last chunk.
+#[derive(Clone)]
 pub(in crate::durable) struct Chunks {
     file: Arc<dyn File>,
     whole: Extent,
@@ -82,28 +84,22 @@ impl Chunks {
         Ok(Some(bytes.into()))
     }
 
-    /// Passes `start` and the remaining chunks to `consume`. An error of the file outranks its result.
-    pub fn stream<T>(
-        self,
-        start: Bytes,
-        consume: impl FnOnce(&mut Stream) -> T,
-    ) -> Result<T, Error> {
-        let mut stream = Stream { chunks: self, current: start, error: None };
-        let result = consume(&mut stream);
-        stream.error.map_or(Ok(result), Err)
+    /// Reads `start` and then the remaining chunks. An error of the file is also stored in `error`.
+    pub fn stream(&self, start: Bytes, error: &OnceCell<Error>) -> impl Read {
+        Stream { chunks: self.clone(), current: start, error }
     }
 }
 
-pub(in crate::durable) struct Stream {
+struct Stream<'e> {
     chunks: Chunks,
     current: Bytes,
-    error: Option<Error>,
+    error: &'e OnceCell<Error>,
 }
 
-impl Read for Stream {
+impl Read for Stream<'_> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         if self.current.is_empty() {
-            let next = self.chunks.read().inspect_err(|error| self.error = Some(error.clone()));
+            let next = self.chunks.read().inspect_err(|error| drop(self.error.set(error.clone())));
             self.current = next.map_err(io::Error::other)?.unwrap_or_default();
         }
         (&mut self.current).reader().read(into)
