@@ -3,6 +3,7 @@
 //! A node feeds its watchdog only after a linearizable read has shown that it is a member and not being fenced. So a
 //! fence order that stays pending for the watchdog's worst-case time has reset its target, reachable or not.
 
+use std::panic::AssertUnwindSafe;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -60,7 +61,8 @@ pub(crate) struct OwnWatchdog {
     device: Mutex<Device>,
     plan: FeedingPlan,
     feeder: Feeder,
-    read: Option<Pending<()>>,
+    /// A panic cannot leave a result half received.
+    read: Option<AssertUnwindSafe<Pending<()>>>,
     read_at: Duration,
     pub is_armed: bool,
 }
@@ -88,9 +90,9 @@ impl OwnWatchdog {
         read: impl FnOnce() -> Option<Pending<()>>,
     ) -> Option<Duration> {
         if self.read.is_none() && now >= self.read_at + self.plan.trust / 4 {
-            (self.read, self.read_at) = (read(), now);
+            (self.read, self.read_at) = (read().map(AssertUnwindSafe), now);
         }
-        let result = self.read.as_mut()?.take()?;
+        let result = self.read.as_mut()?.0.take()?;
         self.read = None;
         result.ok().map(|()| self.read_at)
     }
