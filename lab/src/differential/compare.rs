@@ -42,7 +42,7 @@ pub struct Difference {
 /// up to `replays` times in all. Understudy plays once, and each of its steps must match a run of Pacemaker.
 pub fn compare(scenario: &Scenario, binary: &Path, mut replays: usize) -> Comparison {
     let stacks = [Stack::Understudy(binary.into()), Stack::Pacemaker];
-    let mut players = in_parallel(&stacks, |stack| Player::new(scenario, stack));
+    let mut players = in_parallel(&stacks, |stack| Player::with_fixed_dc(scenario, stack));
     let mut result = Comparison::default();
     // A monitor keeps its variables, so an explained difference in them comes again with each step.
     let mut lasting = BTreeSet::new();
@@ -64,6 +64,7 @@ pub fn compare(scenario: &Scenario, binary: &Path, mut replays: usize) -> Compar
                 .map(|fact| format!("ever {fact}")),
         );
         context.extend(calls.iter().cloned());
+        context.extend(seen[0].output.lines().map(|line| format!("printed {line}")));
         context.extend(seen[0].facts.iter().map(|fact| format!("seen {fact}")));
         context
             .extend((&log_lines(&players[0]) - &logged).iter().map(|line| format!("log {line}")));
@@ -100,7 +101,7 @@ pub fn compare(scenario: &Scenario, binary: &Path, mut replays: usize) -> Compar
                 return result;
             }
             replays -= 1;
-            players[1] = Player::new(scenario, &Stack::Pacemaker);
+            players[1] = Player::with_fixed_dc(scenario, &Stack::Pacemaker);
             for step in &history.steps {
                 begun = SystemTime::now();
                 seen[1] = players[1].step(step);

@@ -27,13 +27,40 @@ pub struct Player {
 impl Player {
     /// Starts the scenario's cluster, which has only the fence device `power`.
     pub fn new(scenario: &Scenario, stack: &Stack) -> Player {
+        let player = Player::build(scenario, Setup::new(stack.clone(), scenario.shape.nodes));
+        player.start(&scenario.shape.machines());
+        player.cluster.settle();
+        player
+    }
+
+    /// The same, with the last cluster node as DC. The election is otherwise arbitrary, and a transition that fences
+    /// its own DC ends differently from one that does not.
+    pub fn with_fixed_dc(scenario: &Scenario, stack: &Stack) -> Player {
+        // Pacemaker would fence the nameless nodes that have not started yet.
+        let setup =
+            Setup::new(stack.clone(), scenario.shape.nodes).option("startup-fencing", "false");
+        let (player, names) = (Player::build(scenario, setup), scenario.shape.machines());
+        player.form_ring(&names);
+        let dc = player.cluster.machine(&names[scenario.shape.nodes - 1]);
+        player.cluster.start(dc.name());
+        wait_until("the first node to start is DC", || {
+            Status::of(&dc).is_some_and(|status| status.dc.is_some())
+        });
+        player.start(&names);
+        player.cluster.settle();
+        dc.run("crm_attribute --name startup-fencing --delete");
+        player.cluster.settle();
+        player
+    }
+
+    fn build(scenario: &Scenario, setup: Setup) -> Player {
         let (shape, names) = (&scenario.shape, scenario.shape.machines());
-        let mut setup = Setup::new(stack.clone(), shape.nodes)
+        let mut setup = setup
             .corosync("totem.token", 3000)
             .option("dc-deadtime", "5s")
             .option("stonith-max-attempts", "2")
             .option("node-action-limit", "32");
-        if *stack == Stack::Pacemaker {
+        if setup.stack == Stack::Pacemaker {
             // With the default of 30 rotations after each message, corosync takes a third of the CPU time.
             setup = setup.corosync("totem.seqno_unchanged_const", 3);
         }
@@ -47,8 +74,6 @@ impl Player {
         if shape.remote {
             player.cluster.add_node();
         }
-        player.start(&names);
-        player.cluster.settle();
         player
     }
 
@@ -176,6 +201,12 @@ impl Player {
 
     /// Forms the ring first, so that no node of those is fenced for starting late.
     fn start(&self, names: &[String]) {
+        let powered = self.form_ring(names).into_iter().filter(Machine::is_on);
+        crate::in_parallel(powered, |machine| self.cluster.start(machine.name()));
+    }
+
+    /// Returns those of the machines whose node daemon does not run.
+    fn form_ring(&self, names: &[String]) -> Vec<Machine> {
         let machines = names.iter().map(|name| self.cluster.machine(name));
         let machines: Vec<Machine> = machines.filter(|machine| !is_up(machine)).collect();
         let has_messaging = |machine: &Machine| machine.daemon("messaging").is_running();
@@ -195,8 +226,7 @@ impl Player {
                 !has_messaging(machine) || machine.sh(&formed).succeeded()
             });
         }
-        let powered = machines.iter().filter(|machine| machine.is_on());
-        crate::in_parallel(powered, |machine| self.cluster.start(machine.name()));
+        machines
     }
 
     /// Commits edits as one patch, as pcs does.
