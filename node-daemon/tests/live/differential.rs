@@ -41,6 +41,7 @@ macro_rules! tests {
 tests! {
     agent_change: agrees(&read("agent-change")),
     agent_change_remote: agrees(&read("agent-change-remote")),
+    agent_change_beside_maintenance: holds(&read("agent-change-beside-maintenance")),
     agent_change_frozen: holds(&read("agent-change-frozen")),
     agent_change_restart: holds(&read("agent-change-restart")),
     cleanup: agrees(&read("cleanup")),

@@ -69,7 +69,7 @@ pub struct Switches {
     pub trace: bool,
     /// The caller inspects individual actions afterwards, so probes must not be stored in a compact table.
     pub all_actions: bool,
-    /// Whether to add hints for the executor, which Pacemaker's transition graphs lack.
+    /// Whether the transition is for a live cluster, so that it may differ from Pacemaker's.
     pub live: bool,
 }
 

@@ -182,7 +182,10 @@ impl<'s, 'd, S: Situation<'d>> Comparison<'s, 'd, S> {
             return;
         }
         let active = resource.active_on.contains(&node);
-        if let Some(change) = agent_change(cluster, r, lrm_resource) {
+        // A live node keeps the history of the agent that runs. A restart that cannot happen would then be scheduled
+        // again and again, and block the promotion of the clone's other instances.
+        let must_wait = cluster.switches.live && active && !self.at.is_managed(r);
+        if let Some(change) = agent_change(cluster, r, lrm_resource).filter(|_| !must_wait) {
             if active {
                 let (id, name) = (&resource.id, &cluster.node(node).name);
                 let text = format!("Forcing restart of {id} on {name} because {change}");
