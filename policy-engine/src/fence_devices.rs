@@ -64,16 +64,32 @@ pub struct FenceDevices {
 /// ```
 pub fn fence_devices(document: &Document, node: &str, now: DateTime) -> FenceDevices {
     let generated = input::generate(document);
+    usable(&Cluster::read_locations(document, &generated, now), node)
+}
+
+/// The same for each of several nodes.
+#[doc(hidden)]
+pub fn of_nodes(
+    document: &Document,
+    nodes: &[&str],
+    now: DateTime,
+    mut each: impl FnMut(&str, FenceDevices),
+) {
+    let generated = input::generate(document);
     let cluster = Cluster::read_locations(document, &generated, now);
+    nodes.iter().for_each(|node| each(node, usable(&cluster, node)));
+}
+
+fn usable(cluster: &Cluster<'_>, node: &str) -> FenceDevices {
     let Some(node) = cluster.find_node(None, Some(node)) else { return FenceDevices::default() };
     let mut candidates = Vec::new();
-    for top in cluster.order.clone() {
-        collect(&cluster, top, &mut candidates);
+    for top in &cluster.order {
+        collect(cluster, *top, &mut candidates);
     }
     let (mut devices, mut notes) = (Vec::new(), cluster.notes.clone());
     for id in candidates {
-        if !cluster.is_disabled(id) && is_allowed(&cluster, id, node) {
-            devices.push(describe(&cluster, id, node, &mut notes));
+        if !cluster.is_disabled(id) && is_allowed(cluster, id, node) {
+            devices.push(describe(cluster, id, node, &mut notes));
         }
     }
     FenceDevices { devices, recheck_by: notes.recheck_by }

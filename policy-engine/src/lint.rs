@@ -18,8 +18,6 @@
 //! # Ok::<(), cib_model::ParseError>(())
 //! ```
 
-#[doc(hidden)]
-pub use crate::explain::checks::unfenceable_nodes;
 pub use crate::explain::checks::{
     Agent, AgentLookup, Agents, Code, Finding, NoAgents, Severity, UnknownCode, lint,
 };

@@ -3,7 +3,7 @@
 use indexmap::IndexMap;
 
 use super::write::exactly_one;
-use super::{Error, KeyPath, OneOrMany, ScoreValue, Text};
+use super::{Error, FailureKind, KeyPath, OneOrMany, QuorumAlgorithm, ScoreValue, Text};
 
 record! {
     /// An assertion that the configuration must satisfy, checked by simulation. Set exactly one of `survives`,
@@ -27,6 +27,11 @@ record! {
             /// A node attribute that defines failure domains: all nodes with the same value fail together. Replaces
             /// `node-failures`.
             domain: String,
+            /// What fails: a `node` by default; the network, in a `split` that cuts off the nodes or a domain; or the
+            /// `start` or `stop` in the recovery of a resource.
+            failure: FailureKind,
+            /// Checks also at the times within this many days at which date rules change.
+            days: u16,
         }
     }
 }
@@ -48,6 +53,16 @@ record! {
 record! {
     /// Cluster status to assume in simulations when the CIB records none. The node name `*` means every node.
     Assumptions {
+        values {
+            /// Whether either of two nodes has quorum alone (`two_node`).
+            two_node: bool,
+            /// The algorithm of the quorum device, if there is one.
+            quorum_device: QuorumAlgorithm,
+            /// The node whose half keeps quorum in an even split.
+            tie_breaker: String,
+            /// Whether every node has a watchdog.
+            watchdog: bool,
+        }
         lists {
             /// Tickets to treat as granted.
             tickets: String,
@@ -57,6 +72,8 @@ record! {
             attributes: IndexMap<String, Text>,
             /// For each promotable resource, its promotion score on each node.
             promotion: IndexMap<String, ScoreValue>,
+            /// The votes of each node; 1 by default.
+            votes: u32,
         }
     }
 }
@@ -78,6 +95,19 @@ impl Expectation {
         }
         if self.resource.is_some() != self.runs_on.is_some() {
             return Err(path.error("`resource` and `runs-on` need each other"));
+        }
+        if let Some(FailureKind::Other(_)) = self.failure {
+            return Err(path.key("failure").error("write node, split, start or stop"));
+        }
+        if self.restarts_only.is_some() && (self.failure.is_some() || self.days.is_some()) {
+            return Err(path.error("`restarts-only` takes neither `failure` nor `days`"));
+        }
+        if matches!(self.failure, Some(FailureKind::Start | FailureKind::Stop))
+            && (self.node_failures.is_some() || self.domain.is_some())
+        {
+            return Err(
+                path.error("a failed start or stop takes neither `node-failures` nor `domain`")
+            );
         }
         let failures = [
             ("node-failures", self.node_failures.is_some()),

@@ -101,4 +101,8 @@ keywords! {
     CompareWith { Literal = "literal", Param = "param", Meta = "meta" }
     /// The access that a permission grants.
     Access { Read = "read", Write = "write", Deny = "deny" }
+    /// What fails in the scenarios of an expectation.
+    FailureKind { Node = "node", Split = "split", Start = "start", Stop = "stop" }
+    /// How a quorum device chooses a partition.
+    QuorumAlgorithm { FiftyFifty = "ffsplit", LastManStanding = "lms" }
 }

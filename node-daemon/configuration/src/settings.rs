@@ -164,7 +164,11 @@ pub fn host_name() -> String {
 }
 
 /// Reads the file into keys.
-pub(crate) fn parse(path: &Path) -> Result<ConfigurationMap, SettingsError> {
+///
+/// # Errors
+/// When it cannot be read, or is malformed.
+#[doc(hidden)]
+pub fn parse(path: &Path) -> Result<ConfigurationMap, SettingsError> {
     read_configuration(path).map_err(|error| match error {
         LoadError::Read { path, source } => SettingsError::Read { path, source },
         LoadError::Configuration(error) => error.into(),

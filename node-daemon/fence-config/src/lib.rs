@@ -39,6 +39,17 @@ pub fn read(
     now: DateTime,
 ) -> Reading {
     let usable = policy_engine::fence_devices(document, node, now);
+    let devices = usable.devices.into_iter().filter_map(definition).collect();
+    let configuration = Configuration { devices, ..without_devices(document, own_watchdog, now) };
+    Reading { configuration, recheck_by: usable.recheck_by }
+}
+
+/// The part that does not depend on a node's name.
+pub fn without_devices(
+    document: &Document,
+    own_watchdog: Option<Duration>,
+    now: DateTime,
+) -> Configuration {
     let root = document.root();
     let own = (root.name() == "configuration").then_some(root);
     let reader = own.or_else(|| root.child("configuration")).map(|configuration| Reader {
@@ -47,17 +58,17 @@ pub fn read(
         now,
     });
     let (attributes, node_ids) = reader.as_ref().map(Reader::nodes).unwrap_or_default();
-    let configuration = Configuration {
-        devices: usable.devices.into_iter().filter_map(definition).collect(),
+    Configuration {
+        devices: Vec::new(),
         levels: reader.as_ref().map(Reader::levels).unwrap_or_default(),
         attributes,
         node_ids,
         watchdog_timeout: WatchdogOption::parse(watchdog_option(document)).effective(own_watchdog),
-    };
-    Reading { configuration, recheck_by: usable.recheck_by }
+    }
 }
 
-fn definition(device: FenceDevice) -> Option<DeviceDefinition> {
+/// `None` if the fencer does not accept its id or agent.
+pub fn definition(device: FenceDevice) -> Option<DeviceDefinition> {
     let mut parameters = Parameters::new();
     for (name, value) in device.parameters {
         parameters.set(name, value);

@@ -1,6 +1,7 @@
 //! The input of an assessment.
 
 use cib_model::{DateTime, Document};
+use cluster_infrastructure::Environment;
 
 /// The result of collecting one fact.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,6 +47,8 @@ pub struct Facts {
     pub drift: Probe<Drift>,
     /// The time of the last drill in seconds since 1970, if it found a fault.
     pub drill_alarm: Option<i64>,
+    /// What forecasts need besides the CIB.
+    pub environment: Environment,
 }
 
 impl Facts {
@@ -61,6 +64,7 @@ impl Facts {
             replaced_binary: Probe::Skipped,
             drift: Probe::Skipped,
             drill_alarm: None,
+            environment: Environment::default(),
         }
     }
 }

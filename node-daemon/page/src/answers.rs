@@ -198,9 +198,11 @@ impl Answers {
             "/api/what-if" => whatif::what_if(&seen, &question.changes)
                 .map(|answer| json(&answer))
                 .map_err(refused),
-            "/api/survey" => whatif::survey(&seen.cib, seen.now, &question.changes)
-                .map(|failures| json(&failures))
-                .map_err(refused),
+            "/api/survey" => {
+                whatif::survey_in(&seen.environment, &seen.cib, seen.now, &question.changes)
+                    .map(|failures| json(&failures))
+                    .map_err(refused)
+            }
             "/api/policy" => {
                 let text = policy::export(&seen.cib, &question.changes).map_err(unreadable)?;
                 Ok(download("application/toml", "what-if.toml", text))

@@ -7,6 +7,7 @@ use crate::secrets::mask;
 use cib_model::{DateTime, Document};
 use cluster_health::Assessment;
 use cluster_incident::exchange::Records;
+use cluster_infrastructure::Environment;
 use policy_engine::{Options, Plan, plan};
 use serde::Serialize;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -42,16 +43,17 @@ pub struct Seen {
     /// The view model that the web UI renders for this CIB snapshot.
     pub picture: Picture,
     pub(crate) annex: Annex,
+    pub(crate) environment: Environment,
     explained: OnceLock<Plan>,
     /// The health that this CIB alone shows.
     pub(crate) assessed: OnceLock<Assessment>,
 }
 
 impl Seen {
-    pub(crate) fn new(number: u64, cib: Document, now: DateTime) -> Seen {
+    pub(crate) fn new(number: u64, cib: Document, now: DateTime, environment: Environment) -> Seen {
         let (picture, annex) = Picture::with_annex(&cib, now);
         let (explained, assessed) = Default::default();
-        Seen { number, cib, now, picture, annex, explained, assessed }
+        Seen { number, cib, now, picture, annex, environment, explained, assessed }
     }
 
     /// The scheduler's result for this CIB snapshot, with the reasons for its decisions. Calculated on first use.
@@ -234,9 +236,15 @@ impl Board {
 
     /// Updates the cache with a CIB of the current schema, evaluated at `now`.
     pub fn show(&self, cib: Document, now: DateTime) {
+        self.show_in(Environment::default(), cib, now);
+    }
+
+    /// The same, with what forecasts need besides the CIB.
+    #[doc(hidden)]
+    pub fn show_in(&self, environment: Environment, cib: Document, now: DateTime) {
         let number = self.lock().number + 1;
         // The cluster is looked at without the lock: others go on seeing the state before.
-        let seen = Arc::new(Seen::new(number, cib, now));
+        let seen = Arc::new(Seen::new(number, cib, now, environment));
         self.change(|state| {
             state.seen = Some(seen);
             state.contact = Contact::Present;

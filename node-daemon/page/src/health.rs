@@ -19,7 +19,10 @@ pub(crate) fn of_node(board: &Board, cache: &Cache<Assessment>) -> Option<Arc<As
 pub(crate) fn of_cib(seen: &Seen) -> &Assessment {
     seen.assessed.get_or_init(|| {
         let cib = Probe::Known(with_masked_reasons(&seen.cib));
-        masked(assess(&Facts::of_cib(cib, seen.now, "understudy")))
+        masked(assess(&Facts {
+            environment: seen.environment.clone(),
+            ..Facts::of_cib(cib, seen.now, "understudy")
+        }))
     })
 }
 

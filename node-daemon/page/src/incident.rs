@@ -74,7 +74,7 @@ impl Incident {
             return Ok(Arc::clone(seen));
         }
         let cib = (self.load)(index).map_err(|reason| format!("{}: {reason}", input.name))?;
-        let seen = Arc::new(Seen::new(index as u64 + 1, cib, input.time));
+        let seen = Arc::new(Seen::new(index as u64 + 1, cib, input.time, Default::default()));
         kept.push_front((index, Arc::clone(&seen)));
         kept.truncate(KEPT);
         Ok(seen)

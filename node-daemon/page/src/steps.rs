@@ -3,9 +3,9 @@
 use crate::board::Seen;
 use crate::change::Change;
 use crate::picture::is_masked;
-use crate::whatif::{BOUNDS, WhatIfError, settled};
+use crate::whatif::{BOUNDS, WhatIfError, changed, simulate};
 use cib_model::Document;
-use policy_engine::simulate::{Bounds, Ending, Step, simulate, simulate_in};
+use policy_engine::simulate::{Bounds, Ending, Step};
 use policy_engine::transition::{ActionKind, ClusterTask, FenceTask, GraphAction, Synapse};
 use policy_engine::{Options, plan};
 use serde::Serialize;
@@ -35,12 +35,12 @@ pub(crate) fn of(seen: &Seen, changes: &[Change]) -> Result<Vec<Steps>, WhatIfEr
         all.push(steps(transition_of(&seen.cib, is_masked(&seen.cib)).synapses(), &|_| true));
     } else {
         let bounds = |transitions| Bounds { transitions, ..BOUNDS };
-        let (cib, events) = settled(seen, changes)?;
-        let mut simulation = simulate_in(cib, &events, seen.now, &bounds(0));
+        let (cib, events) = changed(&seen.cib, changes)?;
+        let mut simulation = simulate(seen, cib, &events, &bounds(0)).0;
         while matches!(simulation.ending, Ending::TransitionBound(_)) && all.len() < MAX_TRANSITIONS
         {
             let transition = transition_of(&simulation.cib, false);
-            simulation = simulate(&simulation.cib, &[], seen.now, &bounds(1));
+            simulation = simulate(seen, Document::clone(&simulation.cib), &[], &bounds(1)).0;
             // A transition that gets stuck executes only some of its actions.
             let executed = simulation.rounds.iter().flat_map(|round| &round.steps);
             let executed: BTreeSet<Action> = executed.filter_map(Action::executed).collect();

@@ -6,11 +6,12 @@ use crate::board::Seen;
 use crate::change::Change;
 use crate::picture::Annex;
 use crate::whatif::{self, WhatIfError};
-use policy_engine::simulate::{Ending, Places};
+use policy_engine::forecast::infrastructure::Basis;
+use policy_engine::simulate::Places;
 use policy_engine::survey::{Depth, Move, Outcome, Surveyor};
 use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -59,6 +60,8 @@ pub(crate) struct Survival {
     idle: Names,
     /// Single failures first.
     failures: Vec<Failure>,
+    /// What their outcomes assume.
+    assumed: BTreeSet<String>,
 }
 
 #[derive(Debug, Clone, Serialize)]
@@ -130,7 +133,12 @@ impl Survey {
     fn prepare(seen: &Arc<Seen>, changes: Vec<Change>) -> Result<Survey, WhatIfError> {
         let members = seen.picture.nodes.iter().filter(|node| node.kind == "member").count();
         let depth = if members > MAX_NODES_FOR_PAIRS { Depth::Single } else { Depth::Pairs };
-        let surveyor = whatif::surveyor(whatif::settled(seen, &changes)?, seen.now, depth);
+        let surveyor = whatif::surveyor(
+            whatif::changed(&seen.cib, &changes)?,
+            seen.now,
+            depth,
+            &seen.environment,
+        );
         let singles = surveyor.scenarios().iter().filter(|scenario| scenario.faults.len() == 1);
         let result = Survival {
             number: seen.number,
@@ -140,6 +148,7 @@ impl Survey {
             nodes: singles.flat_map(|scenario| scenario.nodes()).map(str::to_owned).collect(),
             idle: Names::of(surveyor.idle().iter().map(ToString::to_string)),
             failures: Vec::new(),
+            assumed: BTreeSet::new(),
         };
         let (seen, surveyor) = (Arc::clone(seen), Some(surveyor));
         Ok(Survey { seen, changes, surveyor, spent: Duration::ZERO, result })
@@ -151,9 +160,10 @@ impl Survey {
         let idle: Vec<String> = surveyor.idle().iter().map(ToString::to_string).collect();
         let baseline = surveyor.report(Vec::new()).baseline;
         for scenario in surveyor.scenarios().iter().skip(self.result.failures.len()) {
-            let mut outcome = surveyor.run(scenario);
+            let (mut outcome, basis) = surveyor.run_with_basis(scenario);
             fold_bundles(&mut outcome.lost, &self.seen.annex, &baseline);
-            self.result.failures.push(Failure::of(outcome, &idle));
+            self.result.failures.push(Failure::of(outcome, &basis, &idle));
+            self.result.assumed.extend(basis.assumed);
             if began.elapsed() >= SLICE {
                 break;
             }
@@ -167,7 +177,8 @@ impl Survey {
 
     fn is_of(&self, seen: &Arc<Seen>) -> bool {
         let is_recent = self.seen.now.epoch().abs_diff(seen.now.epoch()) < LIFE_SECONDS;
-        Arc::ptr_eq(&self.seen, seen) || is_recent && self.seen.cib == seen.cib
+        Arc::ptr_eq(&self.seen, seen)
+            || is_recent && self.seen.cib == seen.cib && self.seen.environment == seen.environment
     }
 
     /// Such a survey is repeated after each change of the cluster; others only on request.
@@ -195,9 +206,9 @@ fn fold_bundles(lost: &mut Vec<String>, annex: &Annex, baseline: &Places) {
 }
 
 impl Failure {
-    fn of(outcome: Outcome, idle: &[String]) -> Failure {
+    fn of(outcome: Outcome, basis: &Basis, idle: &[String]) -> Failure {
         let skipped = outcome.skipped.into_iter().find(|text| !idle.contains(text));
-        let ending = (outcome.ending != Ending::Stable).then(|| whatif::ending(&outcome.ending));
+        let ending = whatif::caveat(&outcome.ending, basis);
         let has_moved = |to: &&Move| to.after.iter().any(|place| !to.before.contains(place));
         Failure {
             nodes: outcome.scenario.nodes().into_iter().map(str::to_owned).collect(),

@@ -6,7 +6,9 @@ use crate::picture::Picture;
 use cib_model::{DateTime, Document, schema, validate};
 use policy_engine::report::summary::Summary;
 
-use policy_engine::simulate::{Bounds, Ending, Event, Place, simulate_in};
+use cluster_infrastructure::Environment;
+use policy_engine::forecast::infrastructure::Basis;
+use policy_engine::simulate::{Bounds, Ending, Event, Place, Simulation, simulate_with};
 use policy_engine::survey::{Depth, Outcome, Survey, Surveyor};
 use serde::Serialize;
 use std::num::NonZero;
@@ -107,10 +109,9 @@ pub fn changed(cib: &Document, changes: &[Change]) -> Result<(Document, Vec<Even
 /// # Errors
 /// As [`changed`].
 pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
-    let (cib, events) = settled(seen, changes)?;
-    let quorum_lost = events.first() == Some(&Event::Quorum(false));
+    let (cib, events) = changed(&seen.cib, changes)?;
     let commands = changes.iter().filter_map(|change| change.command(&cib)).collect();
-    let simulation = simulate_in(cib, &events, seen.now, &BOUNDS);
+    let (simulation, basis) = simulate(seen, cib, &events, &BOUNDS);
     let stable = simulation.ending == Ending::Stable;
     let after = match stable {
         true => Picture::before(&simulation.cib, seen.now, Summary::default()),
@@ -126,13 +127,13 @@ pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
         (before != after).then(|| Moved { resource: resource.clone(), before, after })
     });
     Ok(Answer {
-        ending: ending(&simulation.ending),
+        ending: caveat(&simulation.ending, &basis).unwrap_or_else(|| ending(&simulation.ending)),
         stable,
-        quorum_lost,
+        quorum_lost: basis.quorum_lost.is_some(),
         actions: simulation.rounds.iter().map(|round| round.actions).sum(),
         moved: moved.collect(),
         plan: simulation.rounds.into_iter().map(|round| round.summary).collect(),
-        skipped: simulation.skipped,
+        skipped: simulation.skipped.into_iter().chain(basis.unknown).collect(),
         commands,
         after,
     })
@@ -143,35 +144,26 @@ pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
 /// # Errors
 /// As [`changed`].
 pub fn after(seen: &Seen, changes: &[Change]) -> Result<Seen, WhatIfError> {
-    let (cib, events) = settled(seen, changes)?;
-    let simulation = simulate_in(cib, &events, seen.now, &BOUNDS);
-    Ok(Seen::new(seen.number, Document::clone(&simulation.cib), seen.now))
+    let (cib, events) = changed(&seen.cib, changes)?;
+    let (simulation, _) = simulate(seen, cib, &events, &BOUNDS);
+    Ok(Seen::new(seen.number, Document::clone(&simulation.cib), seen.now, seen.environment.clone()))
 }
 
-/// The changed copy and all events, the loss of quorum first if it comes with them.
-pub(crate) fn settled(
+pub(crate) fn simulate(
     seen: &Seen,
-    changes: &[Change],
-) -> Result<(Document, Vec<Event>), WhatIfError> {
-    let (cib, mut events) = changed(&seen.cib, changes)?;
-    if loses_quorum(&seen.picture, &events) {
-        events.insert(0, Event::Quorum(false));
-    }
-    Ok((cib, events))
+    cib: Document,
+    events: &[Event],
+    bounds: &Bounds,
+) -> (Simulation, Basis) {
+    simulate_with(cib, events, seen.now, bounds, &seen.environment.clone().assumptions())
 }
 
-/// Quorum needs more than half of the configured members; with two of them, one is enough.
-fn loses_quorum(picture: &Picture, events: &[Event]) -> bool {
-    let fails = |name: &str| events.contains(&Event::NodeFails(name.to_owned()));
-    let joins = |name: &str| events.contains(&Event::NodeUp(name.to_owned()));
-    let members: Vec<_> = picture.nodes.iter().filter(|node| node.kind == "member").collect();
-    let is_up = |state: &str| !["offline", "unclean", "joining"].contains(&state);
-    let left = members
-        .iter()
-        .filter(|node| (is_up(node.state) || joins(&node.name)) && !fails(&node.name))
-        .count();
-    let enough = 2 * left > members.len() || (members.len() == 2 && left == 1);
-    picture.quorate && !enough && members.iter().any(|node| fails(&node.name))
+/// A sentence on why a simulation does not become stable, or why its result is not certain.
+pub(crate) fn caveat(end: &Ending, basis: &Basis) -> Option<String> {
+    let unfenced =
+        basis.unfenced.as_ref().map(|sentence| sentence.trim_end_matches('.').to_owned());
+    let unstable = (*end != Ending::Stable).then(|| ending(end));
+    unfenced.or(unstable).or_else(|| Some(format!("not checked: {}", basis.unknown.as_ref()?)))
 }
 
 /// How a simulation ended, in words.
@@ -212,11 +204,11 @@ pub struct Failure {
 }
 
 impl Failure {
-    fn of(outcome: &Outcome) -> Failure {
+    fn of((outcome, basis): &(Outcome, Basis)) -> Failure {
         Failure {
             failure: outcome.scenario.to_string(),
-            ending: ending(&outcome.ending),
-            harmless: outcome.is_harmless(),
+            ending: caveat(&outcome.ending, basis).unwrap_or_else(|| ending(&outcome.ending)),
+            harmless: outcome.is_harmless() && basis.unknown.is_none(),
             quorum_lost: outcome.scenario.quorum_lost,
             lost: outcome.lost.clone(),
             fewer: outcome.fewer.iter().map(|fewer| fewer.resource.clone()).collect(),
@@ -230,9 +222,12 @@ pub(crate) fn surveyor(
     (cib, events): (Document, Vec<Event>),
     now: DateTime,
     nodes: Depth,
+    environment: &Environment,
 ) -> Surveyor {
-    let start = simulate_in(cib, &events, now, &BOUNDS).cib;
-    Surveyor::prepare(&start, now, &Survey { nodes, bounds: BOUNDS, ..Survey::default() })
+    let assumptions = environment.clone().assumptions();
+    let start = simulate_with(cib, &events, now, &BOUNDS, &assumptions).0.cib;
+    let survey = Survey { nodes, bounds: BOUNDS, ..Survey::default() };
+    Surveyor::prepare_with(&start, now, &survey, &assumptions)
 }
 
 /// Simulates the failure of every node and of every pair of nodes, after applying these changes.
@@ -244,7 +239,16 @@ pub fn survey(
     now: DateTime,
     changes: &[Change],
 ) -> Result<Vec<Failure>, WhatIfError> {
-    let surveyor = surveyor(changed(cib, changes)?, now, Depth::Pairs);
+    survey_in(&Environment::default(), cib, now, changes)
+}
+
+pub(crate) fn survey_in(
+    environment: &Environment,
+    cib: &Document,
+    now: DateTime,
+    changes: &[Change],
+) -> Result<Vec<Failure>, WhatIfError> {
+    let surveyor = surveyor(changed(cib, changes)?, now, Depth::Pairs, environment);
     let scenarios = surveyor.scenarios();
     if scenarios.len() > MOST_FAILURES {
         return Err(WhatIfError::TooManyFailures(scenarios.len()));
@@ -255,7 +259,7 @@ pub fn survey(
             let at = next.fetch_add(1, Ordering::Relaxed);
             scenarios.get(at).map(|scenario| (at, scenario))
         } {
-            let failure = Failure::of(&surveyor.run(scenario));
+            let failure = Failure::of(&surveyor.run_with_basis(scenario));
             if let Ok(mut found) = found.lock() {
                 found.push((at, failure));
             }

@@ -1,6 +1,7 @@
 //! Converts a policy file's TOML tables `expect`, `assume` and `suppress` to the types of the policy engine.
 
-use cib_model::configuration::{self, Configuration, KeyPath};
+use cib_model::configuration::{self, Configuration, FailureKind, KeyPath};
+use cluster_infrastructure::Environment;
 use policy_engine::expect::{Expectation, Failures};
 use policy_engine::forecast::Assumptions;
 use policy_engine::lint::Code;
@@ -23,17 +24,32 @@ fn expectations_of(entry: &configuration::Expectation) -> Vec<Expectation> {
         all.push(Expectation::runs_on(resource, &nodes.0));
     }
     all.extend(entry.restarts_only.as_ref().map(Expectation::restarts_only));
-    let nodes = entry.node_failures.map(|count| Failures::Nodes(count.into()));
-    match entry.domain.clone().map(Failures::Domain).or(nodes) {
-        Some(failures) => {
-            all.into_iter().map(|expectation| expectation.under(failures.clone())).collect()
-        }
-        None => all,
-    }
+    let under = |expectation: Expectation| match failures(entry) {
+        Some(failures) => expectation.under(failures),
+        None => expectation,
+    };
+    all.into_iter()
+        .map(under)
+        .map(|it| entry.days.into_iter().fold(it, Expectation::for_days))
+        .collect()
 }
 
-pub(crate) fn assumptions(configuration: &Configuration) -> Assumptions {
-    let mut result = Assumptions::default();
+/// `None` for the expectation's default.
+fn failures(entry: &configuration::Expectation) -> Option<Failures> {
+    let count = entry.node_failures.map(usize::from);
+    Some(match (&entry.failure, entry.domain.clone()) {
+        (Some(FailureKind::Start), _) => Failures::Start,
+        (Some(FailureKind::Stop), _) => Failures::Stop,
+        (Some(FailureKind::Split), Some(domain)) => Failures::SplitDomain(domain),
+        (Some(FailureKind::Split), None) => Failures::SplitNodes(count.unwrap_or(1)),
+        (_, Some(domain)) => Failures::Domain(domain),
+        (Some(_), None) => Failures::Nodes(count.unwrap_or(1)),
+        (None, None) => Failures::Nodes(count?),
+    })
+}
+
+pub(crate) fn assumptions(configuration: &Configuration, environment: Environment) -> Assumptions {
+    let mut result = environment.assumptions();
     let Some(assume) = &configuration.assume else { return result };
     for (node, attributes) in &assume.attributes {
         for (name, value) in attributes {

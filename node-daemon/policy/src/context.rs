@@ -3,6 +3,7 @@ use std::path::{Path, PathBuf};
 
 use cib_model::DateTime;
 use cib_model::configuration::ValueSource;
+use cluster_infrastructure::Votes;
 use policy_engine::lint::{Agents, NoAgents};
 
 /// Longest secret that is read from a file, in bytes.
@@ -15,12 +16,20 @@ pub struct Context<'c> {
     pub(crate) progress: &'c dyn Fn(usize, usize),
     /// Where secret files are; `None` if secrets are not read.
     directory: Option<PathBuf>,
+    pub(crate) votes: Option<Votes>,
 }
 
 impl<'c> Context<'c> {
     /// Creates a context that evaluates date-based rules at `now`, has no agent metadata, and reads no secrets.
     pub fn at(now: DateTime) -> Context<'c> {
-        Context { now, agents: &NoAgents, progress: &|_, _| {}, directory: None }
+        Context { now, agents: &NoAgents, progress: &|_, _| {}, directory: None, votes: None }
+    }
+
+    /// Uses a cluster's real votes instead of those that the policy assumes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn votes(self, votes: Option<Votes>) -> Context<'c> {
+        Context { votes, ..self }
     }
 
     /// Lints parameters and operations against the metadata of these agents.

@@ -71,7 +71,7 @@ pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Resul
         plan.verification.expectations = check(&forecast, &expectations, context.progress);
         plan.forecast = Some(forecast);
     } else if !expectations.is_empty() {
-        let forecast = settle(&before, context.now, &checks::assumptions(&policy.configuration))?;
+        let forecast = settle(&before, context.now, &policy.assumptions(&before, context)?)?;
         plan.verification.expectations = check(&forecast, &expectations, context.progress);
     }
     plan.verification.notes.extend(plan.rendered.unresolved.iter().map(describe));
@@ -105,7 +105,7 @@ impl Plan {
         before: &Document,
         context: &Context<'_>,
     ) -> Result<Forecast, Error> {
-        let assumptions = checks::assumptions(&policy.configuration);
+        let assumptions = policy.assumptions(&self.rendered.cib, context)?;
         let after = for_scheduler(&self.rendered.cib)?;
         let forecast = predict(before, &after, context.now, &assumptions)?;
         self.verification = Verification::lint(policy, &after, Some(&self.rendered), context)?;

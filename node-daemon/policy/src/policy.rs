@@ -2,7 +2,8 @@ use cib_model::configuration::{
     self, Configuration, ExportOptions, Positions, Rendered, SecretLookup, Suppression, trial,
 };
 use cib_model::{Document, schema};
-use policy_engine::forecast::settle;
+use cluster_infrastructure::{Environment, Votes};
+use policy_engine::forecast::{Assumptions, settle};
 
 use crate::{Context, Error, checks};
 
@@ -102,7 +103,28 @@ impl Policy {
     /// When the policy is invalid.
     pub fn at_rest(&self, context: &Context<'_>) -> Result<Document, Error> {
         let (cib, _) = self.offline(&|source| context.secret(source))?;
-        Ok(settle(&cib, context.now, &checks::assumptions(&self.configuration))?.cib().clone())
+        Ok(settle(&cib, context.now, &self.assumptions(&cib, context)?)?.cib().clone())
+    }
+
+    /// What the `assume` table says about the votes and watchdogs of the nodes in `cib`.
+    ///
+    /// # Errors
+    /// When it does not fit those nodes.
+    #[doc(hidden)]
+    pub fn environment(&self, cib: &Document) -> Result<Environment, Error> {
+        let Some(assume) = &self.configuration.assume else { return Ok(Environment::default()) };
+        let votes = Votes::assumed(assume, cib).map_err(|error| self.locate(error))?;
+        Ok(Environment { watchdog: assume.watchdog, ..Environment::of(votes) })
+    }
+
+    pub(crate) fn assumptions(
+        &self,
+        cib: &Document,
+        context: &Context<'_>,
+    ) -> Result<Assumptions, Error> {
+        let assumed = self.environment(cib)?;
+        let votes = context.votes.clone().or(assumed.votes);
+        Ok(checks::assumptions(&self.configuration, Environment { votes, ..assumed }))
     }
 
     /// Converts the policy to a CIB as it is written, without filling in secrets.

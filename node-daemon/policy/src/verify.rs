@@ -47,12 +47,13 @@ pub struct Verification {
 }
 
 impl Verification {
-    /// Whether no finding is an error, and every expectation holds.
+    /// Whether no finding is an error, and every expectation holds or is [inconclusive](Checked::is_inconclusive).
     ///
     /// Warnings pass, such as a constraint on an unknown node, which may be misspelt or yet to join. To reject them as
-    /// `verify --strict` does, also check their [`count`](Verification::count).
+    /// `verify --strict` does, also check their [`count`](Verification::count), and that each expectation holds.
     pub fn passes(&self) -> bool {
-        self.count(Severity::Error) == 0 && self.expectations.iter().all(Checked::holds)
+        self.count(Severity::Error) == 0
+            && self.expectations.iter().all(|it| it.holds() || it.is_inconclusive())
     }
 
     /// The number of findings with this severity.
@@ -73,7 +74,7 @@ impl Verification {
             finding.code == *code && finding.subject == *subject
         };
         let mut findings =
-            lint(cib, context.now, &checks::assumptions(&policy.configuration), context.agents);
+            lint(cib, context.now, &policy.assumptions(cib, context)?, context.agents);
         // Only a warning, because a program may override a base configuration on purpose.
         findings.extend(rendered.iter().flat_map(|rendered| &rendered.replaced).map(|path| {
             let message = format!("{path} is set more than once; only the last value is used");
@@ -133,7 +134,7 @@ pub fn verify(policy: &Policy, context: &Context<'_>) -> Result<Verification, Er
     let expectations = checks::expectations(&policy.configuration);
     // Settling also rejects an assumption with a misspelt name.
     if !expectations.is_empty() || policy.configuration.assume.is_some() {
-        let forecast = settle(&cib, context.now, &checks::assumptions(&policy.configuration))?;
+        let forecast = settle(&cib, context.now, &policy.assumptions(&cib, context)?)?;
         verification.expectations = check(&forecast, &expectations, context.progress);
     }
     Ok(verification)

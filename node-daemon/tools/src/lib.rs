@@ -85,6 +85,7 @@ mod stonith_admin;
 pub mod survey;
 mod validity;
 mod version;
+mod votes;
 #[doc(hidden)]
 pub mod why;
 

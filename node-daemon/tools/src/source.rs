@@ -424,11 +424,6 @@ pub fn read(path: &Path) -> std::io::Result<Vec<u8>> {
     decompressed(bytes)
 }
 
-/// As [`read`], but a TOML policy file gives the XML of its cluster at rest.
-pub fn read_cib(path: &Path) -> std::io::Result<Vec<u8>> {
-    crate::policy::as_xml(path, read(path)?)
-}
-
 /// The content of a file that may be compressed with bzip2.
 pub(crate) fn decompressed(bytes: Vec<u8>) -> std::io::Result<Vec<u8>> {
     if bytes.starts_with(b"BZh") {

@@ -9,6 +9,11 @@ pub fn members(document: &Document) -> impl Iterator<Item = Element<'_>> {
     nodes.filter(|node| node.attribute("type").is_none_or(|kind| kind == "member"))
 }
 
+/// The name of a `node` element.
+pub fn name(node: Element<'_>) -> Option<&str> {
+    node.attribute("uname").or(node.xml_id())
+}
+
 /// Does the status record the state of any node?
 pub fn has_status(document: &Document) -> bool {
     document.root().child("status").is_some_and(|status| status.child("node_state").is_some())
@@ -30,6 +35,7 @@ pub fn all_up(document: &Document) -> Document {
     if let Some(configuration) = document.root().child("configuration") {
         out.copy_subtree(root, configuration);
     }
+    presume_watchdog(&mut out);
     let status = out.append_element(root, "status");
     for node in members(document) {
         let Some(id) = node.xml_id() else { continue };
@@ -52,4 +58,23 @@ pub fn all_up(document: &Document) -> Document {
         out.copy_subtree(status, tickets);
     }
     out
+}
+
+/// With watchdog fencing, a node starts only if it has a watchdog, and the DC then sets `have-watchdog`.
+fn presume_watchdog(cib: &mut Document) -> Option<()> {
+    let options = cib.root().child("configuration")?.child("crm_config")?;
+    let pair = |name| options.descendants().find(|pair| pair.attribute("name") == Some(name));
+    let timeout = pair("fencing-watchdog-timeout").or_else(|| pair("stonith-watchdog-timeout"))?;
+    let is_off =
+        cib_model::scalar::parse_interval_ms(timeout.attribute("value")?).is_ok_and(|ms| ms == 0);
+    if is_off || pair("have-watchdog").is_some() {
+        return None;
+    }
+    let set = timeout.parent()?;
+    let id = format!("{}-have-watchdog", set.xml_id()?);
+    let added = cib.append_element(set.id(), "nvpair");
+    for (name, value) in [("id", &*id), ("name", "have-watchdog"), ("value", "true")] {
+        cib.set_attribute(added, name, value);
+    }
+    Some(())
 }

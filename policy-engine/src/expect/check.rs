@@ -1,13 +1,14 @@
 //! Runs the scenarios and evaluates the expectations in each.
 
 use super::condition::{Condition, Evidence};
-use super::{Checked, Expectation, Failures, Fault, Status, scenarios};
+use super::{Checked, Expectation, Failures, Status};
 use crate::cluster::Cluster;
 use crate::cluster::input::generate;
-use crate::forecast::{Event, Forecast};
+use crate::forecast::scenarios::{self, Scenario};
+use crate::forecast::{Forecast, times};
 use crate::simulate::read;
-use crate::survey::Scenario;
-use std::collections::BTreeMap;
+use cib_model::DateTime;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Checks expectations against the final state of a forecast. Returns one result per expectation, in order.
 ///
@@ -17,125 +18,168 @@ pub fn check(
     expectations: &[Expectation],
     progress: &dyn Fn(usize, usize),
 ) -> Vec<Checked> {
-    let generated = generate(forecast.cib());
-    let cluster = read(forecast.cib(), &generated, forecast.state.now);
-    let mut schedule = Schedule::default();
-    let mut checks: Vec<Check> = Vec::new();
-    for (index, expectation) in expectations.iter().enumerate() {
-        let mut check = match Condition::of(&expectation.claim, &cluster, forecast) {
-            Err(status) => Check::Done(status),
-            Ok(condition) => match schedule.add(&cluster, &expectation.failures, index) {
-                Ok(()) => Check::Open { condition, held: 0 },
-                Err(cause) => Check::Done(Status::Unchecked { cause }),
-            },
-        };
-        check.observe(&[], forecast);
-        checks.push(check);
+    let (cib, now) = (forecast.cib(), forecast.state.now);
+    let generated = generate(cib);
+    let cluster = read(cib, &generated, now);
+    let has_dates = times::expressions(cib).next().is_some();
+    let mut checks: Vec<Check<'_>> =
+        expectations.iter().map(|it| Check::new(it, &cluster, forecast, has_dates)).collect();
+    play(forecast, &cluster, &mut Vec::from_iter(&mut checks), None, progress);
+    for days in BTreeSet::from_iter(expectations.iter().filter_map(|it| it.days)) {
+        let mut due: Vec<_> =
+            checks.iter_mut().filter(|it| it.expectation.days == Some(days)).collect();
+        if let Err(cause) = play_later(forecast, days, &mut due, progress) {
+            due.iter_mut().for_each(|check| check.abandon(&cause));
+        }
     }
-    let scenarios = schedule.into_scenarios();
-    for (done, (faults, concerned)) in scenarios.iter().enumerate() {
-        if concerned.iter().any(|index| matches!(checks[*index], Check::Open { .. })) {
-            let state = forecast.then_unexplained(&events(faults));
-            for index in concerned {
-                match &state {
-                    Ok(state) => checks[*index].observe(faults, state),
-                    Err(error) => checks[*index].abandon(error.to_string()),
+    checks.into_iter().map(Check::finish).collect()
+}
+
+fn play_later(
+    start: &Forecast,
+    days: u16,
+    checks: &mut [&mut Check<'_>],
+    progress: &dyn Fn(usize, usize),
+) -> Result<(), String> {
+    let mut state = start.clone();
+    for time in times::of(start.cib(), start.state.now, days)? {
+        state = state.at(time).map_err(|error| error.to_string())?;
+        let generated = generate(state.cib());
+        play(&state, &read(state.cib(), &generated, time), checks, Some(time), progress);
+    }
+    Ok(())
+}
+
+/// Evaluates the checks at rest, and then in each of their scenarios, the smallest first.
+fn play(
+    start: &Forecast,
+    cluster: &Cluster<'_>,
+    checks: &mut [&mut Check<'_>],
+    time: Option<DateTime>,
+    progress: &dyn Fn(usize, usize),
+) {
+    let mut kinds: Vec<&Failures> = Vec::new();
+    for check in checks.iter().filter(|check| check.state.is_ok()) {
+        if !kinds.contains(&&check.expectation.failures) {
+            kinds.push(&check.expectation.failures);
+        }
+    }
+    let mut all: BTreeMap<_, (Scenario, Vec<&Failures>)> = BTreeMap::new();
+    for kind in kinds {
+        match scenarios::of(cluster, kind) {
+            Ok(scenarios) => {
+                for scenario in scenarios {
+                    let key = (scenario.faults().len(), scenario.to_string());
+                    all.entry(key).or_insert((scenario, Vec::new())).1.push(kind);
                 }
             }
-        }
-        progress(done + 1, scenarios.len());
-    }
-    let results = expectations.iter().cloned().zip(checks);
-    results.map(|(expectation, check)| Checked { expectation, status: check.status() }).collect()
-}
-
-fn events(faults: &[Fault]) -> Vec<Event> {
-    let scenario = Scenario { faults: faults.to_vec(), quorum_lost: false };
-    scenario.nodes().into_iter().map(|node| Event::NodeFails(node.to_owned())).collect()
-}
-
-#[derive(Default)]
-struct Schedule<'e>(Vec<Batch<'e>>);
-
-/// The scenarios of one kind of failures.
-struct Batch<'e> {
-    failures: &'e Failures,
-    scenarios: Vec<Vec<Fault>>,
-    /// The positions of the expectations under it.
-    concerned: Vec<usize>,
-}
-
-impl<'e> Schedule<'e> {
-    fn add(
-        &mut self,
-        cluster: &Cluster<'_>,
-        failures: &'e Failures,
-        index: usize,
-    ) -> Result<(), String> {
-        if let Some(batch) = self.0.iter_mut().find(|batch| batch.failures == failures) {
-            batch.concerned.push(index);
-            return Ok(());
-        }
-        let scenarios = scenarios::of(cluster, failures)?;
-        self.0.push(Batch { failures, scenarios, concerned: vec![index] });
-        Ok(())
-    }
-
-    /// Each scenario once, the smallest first.
-    fn into_scenarios(self) -> Vec<(Vec<Fault>, Vec<usize>)> {
-        let mut merged: BTreeMap<_, (Vec<Fault>, Vec<usize>)> = BTreeMap::new();
-        for Batch { scenarios, concerned, .. } in self.0 {
-            for faults in scenarios {
-                let key = (faults.len(), Vec::from_iter(faults.iter().map(Fault::to_string)));
-                merged.entry(key).or_insert((faults, Vec::new())).1.extend(&concerned);
+            Err(cause) => {
+                let concerned = checks.iter_mut().filter(|it| it.expectation.failures == *kind);
+                concerned.for_each(|check| check.abandon(&cause));
             }
         }
-        merged.into_values().collect()
+    }
+    checks.iter_mut().for_each(|check| check.observe(None, time, start));
+    for (done, (scenario, kinds)) in all.values().enumerate() {
+        let mut result = None;
+        for check in checks
+            .iter_mut()
+            .filter(|it| it.state.is_ok() && kinds.contains(&&it.expectation.failures))
+        {
+            match result.get_or_insert_with(|| scenario.play(start, cluster)) {
+                Ok(state) => check.observe(Some(scenario), time, state),
+                Err(error) => check.abandon(&error.to_string()),
+            }
+        }
+        progress(done + 1, all.len());
     }
 }
 
-enum Check {
-    Open { condition: Condition, held: usize },
-    Done(Status),
+struct Check<'e> {
+    expectation: &'e Expectation,
+    /// `Err` once it is decided.
+    state: Result<Condition, Status>,
+    held: usize,
+    when: Option<String>,
+    unknown: Option<String>,
+    assumed: BTreeSet<String>,
 }
 
-impl Check {
-    fn observe(&mut self, faults: &[Fault], state: &Forecast) {
-        let Check::Open { condition, held } = self else { return };
-        match condition.evaluate(state, faults.is_empty()) {
-            Evidence::Holds => *held += 1,
+impl<'e> Check<'e> {
+    fn new(
+        expectation: &'e Expectation,
+        cluster: &Cluster<'_>,
+        start: &Forecast,
+        has_dates: bool,
+    ) -> Self {
+        let state = Condition::of(&expectation.claim, cluster, start);
+        let dates =
+            format!("date rules stay as they are at {} (`days` checks later times)", cluster.now);
+        let assumptions = [
+            (true, "operations succeed, unless the scenario fails them"),
+            (
+                start.state.assumptions.has_status(),
+                "the assumed attributes, scores and tickets are set",
+            ),
+            (has_dates && expectation.days.is_none(), &dates),
+            (
+                !cluster.options.fencing_enabled && expectation.failures != Failures::Nodes(0),
+                "a lost node is really off, since fencing is disabled",
+            ),
+        ];
+        let made = assumptions.into_iter().filter(|(is_made, _)| *is_made && state.is_ok());
+        let assumed = made.map(|(_, text)| text.to_owned()).collect();
+        Check { expectation, state, held: 0, when: None, unknown: None, assumed }
+    }
+
+    fn observe(&mut self, scenario: Option<&Scenario>, time: Option<DateTime>, state: &Forecast) {
+        let Ok(condition) = &self.state else { return };
+        self.assumed.extend(state.basis.assumed.iter().cloned());
+        match condition.evaluate(state, scenario.is_none()) {
+            Evidence::Holds => self.held += 1,
+            Evidence::Unknown(cause) => _ = self.unknown.get_or_insert(cause),
             Evidence::None => {}
             Evidence::Broken { observed, resources } => {
-                let reason = reason(state, &resources);
-                *self = Check::Done(Status::Broken { scenario: faults.to_vec(), observed, reason });
+                let parts =
+                    [time.map(|it| format!("at {it}")), scenario.map(|it| format!("when {it}"))];
+                self.when = parts
+                    .into_iter()
+                    .flatten()
+                    .reduce(|time, scenario| format!("{time}, {scenario}"));
+                let scenario = scenario.map_or(Vec::new(), |it| it.faults().to_vec());
+                self.state =
+                    Err(Status::Broken { scenario, observed, reason: reason(state, &resources) });
             }
         }
     }
 
-    fn abandon(&mut self, cause: String) {
-        if matches!(self, Check::Open { .. }) {
-            *self = Check::Done(Status::Unchecked { cause });
+    fn abandon(&mut self, cause: &str) {
+        if self.state.is_ok() {
+            self.state = Err(Status::Unchecked { cause: cause.to_owned() });
         }
     }
 
-    fn status(self) -> Status {
-        match self {
-            Check::Done(status) => status,
-            Check::Open { held: 0, .. } => {
+    fn finish(self) -> Checked {
+        let Check { expectation, state, held, when, unknown, assumed } = self;
+        let is_inconclusive = state.is_ok() && unknown.is_some();
+        let status = state.err().unwrap_or_else(|| match (unknown, held) {
+            (Some(cause), _) => Status::Unchecked { cause },
+            (None, 0) => {
                 Status::Unchecked { cause: "in no scenario do both resources run".to_owned() }
             }
-            Check::Open { held, .. } => Status::Holds { scenarios: held },
-        }
+            (None, scenarios) => Status::Holds { scenarios },
+        });
+        Checked { expectation: expectation.clone(), status, when, assumed, is_inconclusive }
     }
 }
 
+/// The scheduler expects fencing to succeed, and does not know why quorum is lost.
 fn reason(state: &Forecast, resources: &[&str]) -> Option<String> {
-    // The scheduler expects fencing to succeed, so its reasons would not mention this.
-    if let Some(node) = &state.unfenced {
-        return Some(format!(
-            "Recovery waits for the fencing of {node}, but no other node can fence it."
-        ));
-    }
-    let sentences: Vec<String> = resources.iter().filter_map(|id| state.reason(id)).collect();
+    resources.first()?;
+    let quorum = state.basis.quorum_lost.iter().map(|reason| format!("Quorum is lost: {reason}."));
+    let sentences: Vec<String> = match &state.basis.unfenced {
+        Some(sentence) => quorum.chain([sentence.clone()]).collect(),
+        None => quorum.chain(resources.iter().filter_map(|id| state.reason(id))).collect(),
+    };
     (!sentences.is_empty()).then(|| sentences.join(" "))
 }

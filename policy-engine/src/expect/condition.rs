@@ -20,6 +20,8 @@ pub(super) enum Condition {
 /// What one state shows.
 pub(super) enum Evidence<'c> {
     Holds,
+    /// It holds, but that depends on something unknown.
+    Unknown(String),
     /// The state says nothing about it, as when only one of two resources runs.
     None,
     Broken {
@@ -47,7 +49,9 @@ impl Condition {
             }
             Claim::Survives { resource } => Condition::Runs(find(resource)?),
             Claim::Together { resources: [a, b] } => Condition::Together(find(a)?, find(b)?),
-            Claim::Apart { resources: [a, b] } => Condition::Apart(find(a)?, find(b)?),
+            Claim::Apart { resources: [a, b] } => {
+                Condition::Apart(find(a)?.on_hosts(cluster), find(b)?.on_hosts(cluster))
+            }
             Claim::RunsOn { resource, nodes } => Condition::RunsOn(
                 find(resource)?,
                 nodes.iter().map(node).collect::<Result<_, _>>()?,
@@ -94,6 +98,9 @@ fn listed(nodes: &BTreeSet<&str>) -> String {
 }
 
 fn runs<'s>(subject: &'s Subject, state: &Forecast) -> Evidence<'s> {
+    if let Some(harm) = &state.basis.harm {
+        return Evidence::Broken { observed: harm.clone(), resources: Vec::new() };
+    }
     if let Some((member, lacks)) = subject.missing(&state.after) {
         return Evidence::Broken { observed: format!("{member} {lacks}"), resources: vec![member] };
     }
@@ -102,7 +109,7 @@ fn runs<'s>(subject: &'s Subject, state: &Forecast) -> Evidence<'s> {
             let observed = format!("the cluster does not become stable ({})", state.end);
             Evidence::Broken { observed, resources: Vec::new() }
         }
-        _ => Evidence::Holds,
+        _ => state.basis.unknown.clone().map_or(Evidence::Holds, Evidence::Unknown),
     }
 }
 

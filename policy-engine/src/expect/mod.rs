@@ -27,13 +27,13 @@
 
 mod check;
 mod condition;
-mod scenarios;
 mod subject;
 
 pub use crate::survey::Fault;
 pub use check::check;
 
 use serde::Serialize;
+use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};
 
 /// The failures under which an expectation must hold. The expectation must also hold without any failure.
@@ -45,6 +45,14 @@ pub enum Failures {
     Nodes(usize),
     /// All nodes with the same value of this node attribute are lost at once.
     Domain(String),
+    /// A network split cuts up to this many cluster nodes off from the others.
+    SplitNodes(usize),
+    /// A network split cuts off the cluster nodes with the same value of this node attribute.
+    SplitDomain(String),
+    /// An active primitive fails, and then cannot be started on that node.
+    Start,
+    /// An active primitive fails, and then cannot be stopped.
+    Stop,
 }
 
 /// An assertion about where resources run, checked by simulation.
@@ -56,6 +64,8 @@ pub struct Expectation {
     #[serde(flatten)]
     claim: Claim,
     failures: Failures,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    days: Option<u16>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -71,40 +81,62 @@ enum Claim {
 impl Expectation {
     /// Expects the resource to be running, and to be recovered after each of the given failures.
     pub fn survives(resource: &str, failures: Failures) -> Expectation {
-        Expectation { claim: Claim::Survives { resource: resource.to_owned() }, failures }
+        Expectation {
+            claim: Claim::Survives { resource: resource.to_owned() },
+            failures,
+            days: None,
+        }
     }
 
     /// Expects two resources to be colocated: whenever both run, the one on fewer nodes runs only on nodes that also
     /// run the other. For a promotable clone, only promoted instances count. Checked under every single node failure.
     pub fn together(first: &str, second: &str) -> Expectation {
         let resources = [first.to_owned(), second.to_owned()];
-        Expectation { claim: Claim::Together { resources }, failures: Failures::Nodes(1) }
+        Expectation {
+            claim: Claim::Together { resources },
+            failures: Failures::Nodes(1),
+            days: None,
+        }
     }
 
     /// Expects two resources never to share a node. For a promotable clone, only promoted instances count. Checked
     /// under every single node failure.
     pub fn apart(first: &str, second: &str) -> Expectation {
         let resources = [first.to_owned(), second.to_owned()];
-        Expectation { claim: Claim::Apart { resources }, failures: Failures::Nodes(1) }
+        Expectation { claim: Claim::Apart { resources }, failures: Failures::Nodes(1), days: None }
     }
 
     /// Expects the resource to be running, and only on the given nodes. Checked without failures.
     pub fn runs_on(resource: &str, nodes: impl IntoIterator<Item = impl Into<String>>) -> Self {
         let (resource, nodes) = (resource.to_owned(), nodes.into_iter().map(Into::into).collect());
-        Expectation { claim: Claim::RunsOn { resource, nodes }, failures: Failures::Nodes(0) }
+        Expectation {
+            claim: Claim::RunsOn { resource, nodes },
+            failures: Failures::Nodes(0),
+            days: None,
+        }
     }
 
     /// Expects a configuration change to [interrupt](crate::forecast::ChangeKind::interrupts) only these resources and
     /// their members. No failures are simulated.
     pub fn restarts_only(resources: impl IntoIterator<Item = impl Into<String>>) -> Expectation {
         let resources = resources.into_iter().map(Into::into).collect();
-        Expectation { claim: Claim::RestartsOnly { resources }, failures: Failures::Nodes(0) }
+        Expectation {
+            claim: Claim::RestartsOnly { resources },
+            failures: Failures::Nodes(0),
+            days: None,
+        }
     }
 
     /// Replaces the failures under which this expectation is checked.
     #[must_use]
     pub fn under(self, failures: Failures) -> Expectation {
         Expectation { failures, ..self }
+    }
+
+    /// Checks it also at the times within this many days at which date rules change.
+    #[must_use]
+    pub fn for_days(self, days: u16) -> Expectation {
+        Expectation { days: Some(days), ..self }
     }
 }
 
@@ -117,6 +149,13 @@ pub struct Checked {
     /// The result of the check.
     #[serde(flatten)]
     pub status: Status,
+    /// The time and scenario in which it is broken, such as `when anna is cut off`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub when: Option<String>,
+    /// What the result assumes, as clauses.
+    pub assumed: BTreeSet<String>,
+    #[serde(skip)]
+    is_inconclusive: bool,
 }
 
 /// Whether an expectation holds.
@@ -138,7 +177,7 @@ pub enum Status {
         /// A one-sentence explanation of why the scheduler produced that state.
         reason: Option<String>,
     },
-    /// The expectation could not be checked, which counts as an error.
+    /// The expectation could not be checked. That is an error unless it is [inconclusive](Checked::is_inconclusive).
     Unchecked {
         /// Why the expectation could not be checked, such as an unknown resource name.
         cause: String,
@@ -152,6 +191,11 @@ impl Checked {
     pub fn holds(&self) -> bool {
         matches!(self.status, Status::Holds { .. } | Status::NoChange)
     }
+
+    /// Whether it is not checked only because a fact about the cluster is unknown, and holds in the favourable case.
+    pub fn is_inconclusive(&self) -> bool {
+        self.is_inconclusive
+    }
 }
 
 impl Display for Failures {
@@ -161,12 +205,30 @@ impl Display for Failures {
             Failures::Nodes(1) => f.write_str("any 1 node failure"),
             Failures::Nodes(count) => write!(f, "any {count} node failures"),
             Failures::Domain(attribute) => write!(f, "the loss of any {attribute}"),
+            Failures::SplitNodes(1) => f.write_str("any split that cuts off 1 node"),
+            Failures::SplitNodes(count) => write!(f, "any split that cuts off up to {count} nodes"),
+            Failures::SplitDomain(attribute) => {
+                write!(f, "any split that cuts off one {attribute}")
+            }
+            Failures::Start => f.write_str("any failed start"),
+            Failures::Stop => f.write_str("any failed stop"),
         }
     }
 }
 
 impl Display for Expectation {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        self.describe(f)?;
+        match self.days {
+            None => Ok(()),
+            Some(1) => f.write_str(", for 1 day"),
+            Some(days) => write!(f, ", for {days} days"),
+        }
+    }
+}
+
+impl Expectation {
+    fn describe(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let at_rest = self.failures == Failures::Nodes(0);
         match &self.claim {
             Claim::Survives { resource } if at_rest => return write!(f, "{resource} runs"),
@@ -197,14 +259,9 @@ impl Display for Checked {
             Status::Holds { scenarios } => write!(f, "ok: {expectation} ({scenarios} scenarios)"),
             Status::Unchecked { cause } => write!(f, "not checked: {expectation}\n  {cause}"),
             Status::NoChange => write!(f, "skipped: {expectation} (no change to check)"),
-            Status::Broken { scenario, observed, reason } => {
+            Status::Broken { observed, reason, .. } => {
                 write!(f, "broken: {expectation}\n  ")?;
-                let faults: Vec<String> = scenario.iter().map(Fault::to_string).collect();
-                match faults.as_slice() {
-                    [] => {}
-                    [one] => write!(f, "when {one} fails, ")?,
-                    several => write!(f, "when {} fail, ", several.join(" and "))?,
-                }
+                self.when.iter().try_for_each(|when| write!(f, "{when}, "))?;
                 f.write_str(observed)?;
                 reason.iter().try_for_each(|reason| write!(f, "\n  {reason}"))
             }

@@ -69,6 +69,15 @@ impl Subject {
         Ok(subject)
     }
 
+    /// Counts what runs in a guest node as running on the guest's host, with which it fails.
+    pub fn on_hosts(mut self, cluster: &Cluster<'_>) -> Subject {
+        self.containers.extend(cluster.nodes.iter().filter_map(|node| {
+            let launcher = cluster.resource(cluster.resource(node.connection?).launcher?);
+            Some((node.name.to_string(), launcher.printable_id().to_owned()))
+        }));
+        self
+    }
+
     fn add(&mut self, id: &str, instance: String) {
         match self.members.iter_mut().find(|member| member.id == id) {
             Some(member) => drop(member.instances.insert(instance)),

@@ -16,7 +16,7 @@ pub(super) fn validate(
     now: DateTime,
     assumptions: &Assumptions,
 ) -> Result<(), Error> {
-    if *assumptions == Assumptions::default() {
+    if !assumptions.has_status() {
         return Ok(());
     }
     let generated = generate(cib);
@@ -53,7 +53,7 @@ pub(super) fn apply(
     now: DateTime,
     assumptions: &Assumptions,
 ) -> Result<(), Error> {
-    if *assumptions == Assumptions::default() {
+    if !assumptions.has_status() {
         return Ok(());
     }
     let cib = working.snapshot();

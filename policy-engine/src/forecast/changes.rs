@@ -131,8 +131,6 @@ pub(super) struct Log {
     pub operations: Vec<Operation>,
     /// The resource changes that the simulation's last scheduler run called for but that were not executed.
     pub waiting: Vec<Change>,
-    /// The nodes that the simulation's last scheduler run wanted to fence but that were not fenced.
-    pub unclean: Vec<String>,
     transitions: usize,
 }
 
@@ -143,7 +141,6 @@ impl Log {
             let lines = turn.summary.resources.iter();
             self.waiting = lines.map(|line| self.waiting(turn, line)).collect();
             self.waiting.iter_mut().for_each(|change| reasons.complete(change));
-            self.unclean = turn.summary.nodes.iter().map(|line| line.node.clone()).collect();
             return;
         };
         let first = self.operations.len();

@@ -2,18 +2,12 @@
 
 use super::{Error, TicketChange};
 use crate::cluster::input::generate;
-use crate::cluster::situation::Situation;
 use crate::cluster::{Cluster, presumed};
-use crate::model::ids::{NodeId, ResourceId};
-use crate::model::role::Role;
+use crate::model::ids::NodeId;
+use crate::simulate::faults::{NOT_RUNNING, fail_monitor};
 use crate::simulate::{self, Run, Working, read, unmatched_operations};
-use crate::survey::scenario::monitor_interval;
 use cib_model::{DateTime, Document, Element};
 use std::sync::Arc;
-
-/// Exit codes of OCF agents.
-const GENERIC_ERROR: i32 = 1;
-const NOT_RUNNING: i32 = 7;
 
 /// A cluster event to simulate in a forecast. Nodes are identified by name.
 ///
@@ -108,14 +102,12 @@ fn apply_in(run: &mut Run, cluster: &Cluster<'_>, event: &Event) -> Result<(), E
     };
     match event {
         Event::NodeFails(name) => match cluster.node(find(name)?).connection {
-            Some(connection) => lose_remote_node(run, cluster, connection),
+            Some(_) => Ok(run.inject(&[simulate::Event::NodeFails(name.clone())])?),
             None => refuse(cluster.no_such_node(name)),
         },
         Event::NodeLeaves(name) if !cluster.node(find(name)?).is_pacemaker_remote() => {
             let since = cluster.now_epoch().max(1).to_string();
-            set_attribute(&mut run.working, cluster, find(name)?, "shutdown", Some(&since))?;
-            run.follows_shutdowns = true;
-            Ok(())
+            set_attribute(&mut run.working, cluster, find(name)?, "shutdown", Some(&since))
         }
         Event::NodeLeaves(name) | Event::NodeJoins(name) => {
             find(name)?;
@@ -134,7 +126,9 @@ fn apply_in(run: &mut Run, cluster: &Cluster<'_>, event: &Event) -> Result<(), E
                 *r.id == **resource || r.base_id == **resource
             });
             match (instance, cluster.resource_named(resource)) {
-                (Some(instance), _) => fail_monitor(run, cluster, *instance, node, NOT_RUNNING),
+                (Some(instance), _) => {
+                    Ok(fail_monitor(run, cluster, *instance, node, NOT_RUNNING)?)
+                }
                 (None, None) => refuse(cluster.no_such_resource(resource)),
                 (None, Some(_)) => refuse(format!(
                     "{resource} is not a primitive that is active on {}",
@@ -177,37 +171,5 @@ fn set_attribute(
         working.set_transient(state, name, value);
     }
     working.commit();
-    Ok(())
-}
-
-fn fail_monitor(
-    run: &mut Run,
-    cluster: &Cluster<'_>,
-    r: ResourceId,
-    node: NodeId,
-    exit_code: i32,
-) -> Result<(), Error> {
-    let (id, node) = (cluster.resource(r).history_name(), &cluster.node(node).name);
-    let result = format!("{id}_monitor_{}@{node}={exit_code}", monitor_interval(cluster, r));
-    Ok(run.inject(&[simulate::Event::Result(result)])?)
-}
-
-/// The connection fails, and no node can open it again.
-fn lose_remote_node(
-    run: &mut Run,
-    cluster: &Cluster<'_>,
-    connection: ResourceId,
-) -> Result<(), Error> {
-    let id = &cluster.resource(connection).id;
-    if cluster.current_role(connection) != Role::Stopped {
-        for host in &cluster.resource(connection).active_on {
-            fail_monitor(run, cluster, connection, *host, GENERIC_ERROR)?;
-        }
-    }
-    for node in cluster.nodes.iter().filter(|node| node.online && !node.is_pacemaker_remote()) {
-        let state = run.working.node_state(&node.name, Some(&node.id))?;
-        run.working.count_failure(state, id, "start", 0, GENERIC_ERROR, true);
-    }
-    run.working.commit();
     Ok(())
 }

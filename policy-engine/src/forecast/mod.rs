@@ -27,6 +27,15 @@
 mod assume;
 mod changes;
 mod events;
+pub(crate) mod scenarios;
+mod split;
+pub(crate) mod times;
+
+#[doc(hidden)]
+pub mod infrastructure {
+    pub use crate::cluster::presumed::members as cluster_nodes;
+    pub use crate::model::infrastructure::*;
+}
 
 pub use crate::model::assumptions::Assumptions;
 pub use crate::simulate::{Place, Places, TicketChange};
@@ -35,7 +44,9 @@ pub use events::Event;
 
 use crate::cluster::input::generate;
 use crate::cluster::presumed;
-use crate::explain::{Record, checks};
+use crate::explain::Record;
+use crate::model::infrastructure::{Basis, Delay, Model};
+use crate::simulate::estimate;
 use crate::simulate::{Bounds, Ending, Run, Simulation, Working, WorkingError, read};
 use changes::Log;
 use cib_model::{DateTime, Document};
@@ -62,9 +73,11 @@ pub struct Forecast {
     /// The CIB before its configuration was replaced, if it was.
     #[serde(skip)]
     pub(crate) replaced: Option<Arc<Document>>,
-    /// A node that still has to be fenced at the end, and that no device can fence.
     #[serde(skip)]
-    pub(crate) unfenced: Option<String>,
+    pub(crate) basis: Basis,
+    /// The delay after which this side of a network split first fences a node of the other.
+    #[serde(skip)]
+    fencing_delay: Option<Delay>,
     #[serde(skip)]
     pub(crate) state: State,
     #[serde(skip)]
@@ -109,8 +122,10 @@ pub enum Error {
 pub(crate) struct State {
     pub cib: Arc<Document>,
     pub now: DateTime,
-    assumptions: Arc<Assumptions>,
-    unfenceable: Vec<String>,
+    pub assumptions: Arc<Assumptions>,
+    model: Arc<dyn Model>,
+    /// The nodes on the other side of a network split.
+    rivals: Vec<String>,
 }
 
 /// Simulates transitions until the cluster is stable. If the status section lists no nodes, all nodes are assumed to be
@@ -166,6 +181,12 @@ impl Forecast {
         self.state.forecast(self.after.clone(), events, false)
     }
 
+    /// The cluster's reaction once the clock has advanced to `now`.
+    pub(crate) fn at(&self, now: DateTime) -> Result<Forecast, Error> {
+        let model = estimate::model(&self.state.assumptions, self.cib(), now);
+        State { now, model, ..self.state.clone() }.forecast(self.after.clone(), &[], false)
+    }
+
     /// The CIB in the final state of the forecast.
     pub fn cib(&self) -> &Document {
         &self.state.cib
@@ -188,32 +209,42 @@ impl State {
         assume::apply(&mut working, now, assumptions)?;
         let cib = working.into_document();
         let places = Places::of(&read(&cib, &generate(&cib), now));
-        let unfenceable = checks::unfenceable_nodes(&cib, now);
-        Ok((State { cib, now, assumptions: Arc::new(assumptions.clone()), unfenceable }, places))
+        let model = estimate::model(assumptions, &cib, now);
+        Ok((
+            State {
+                cib,
+                now,
+                assumptions: Arc::new(assumptions.clone()),
+                model,
+                rivals: Vec::new(),
+            },
+            places,
+        ))
     }
 
     fn forecast(&self, before: Places, events: &[Event], trace: bool) -> Result<Forecast, Error> {
         let mut state = self.clone();
-        let mut run = Run::new(Working::live(Arc::clone(&self.cib), self.now.epoch()), self.now);
+        let working = Working::live(Arc::clone(&self.cib), self.now.epoch());
+        let mut run = Run::new(working, self.now, Arc::clone(&self.model));
         let mut replaced = None;
         for event in events {
             events::apply(&mut run, self.now, event)?;
             if matches!(event, Event::Configuration(_)) {
                 replaced = Some(Arc::clone(&self.cib));
-                state.unfenceable = checks::unfenceable_nodes(run.working.document(), self.now);
+                state.model = estimate::model(&self.assumptions, run.working.document(), self.now);
+                run.membership.model = Arc::clone(&state.model);
             }
             if matches!(event, Event::Configuration(_) | Event::NodeJoins(_)) {
                 assume::apply(&mut run.working, self.now, &self.assumptions)?;
             }
         }
-        run.recount_quorum();
-        (run.unfenceable, run.trace) = (state.unfenceable.clone(), trace);
+        (run.membership.rivals, run.trace) = (self.rivals.clone(), trace);
         let mut log = Log::default();
-        let simulation = run.finish(Ok(()), before, &Bounds::default(), &mut |turn| log.add(&turn));
+        let (simulation, membership) =
+            run.finish(Ok(()), before, &Bounds::default(), &mut |turn| log.add(&turn));
         let (fenced, end) = (simulation.fenced(), End::of(&simulation.ending, &log));
         let Simulation { before, after, cib, .. } = simulation;
-        let Log { changes, operations, unclean, .. } = log;
-        let unfenced = unclean.into_iter().find(|node| state.unfenceable.contains(node));
+        let Log { changes, operations, .. } = log;
         let (state, record) = (State { cib, ..state }, OnceLock::new());
         Ok(Forecast {
             changes,
@@ -223,7 +254,8 @@ impl State {
             before,
             after,
             replaced,
-            unfenced,
+            basis: membership.basis,
+            fencing_delay: membership.fencing_delay,
             state,
             record,
         })

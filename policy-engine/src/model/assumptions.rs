@@ -1,6 +1,8 @@
 //! Assumed run-time state, such as node attributes and tickets, for simulating a configuration that has no live status.
 
+use super::infrastructure::Infrastructure;
 use cib_model::Score;
+use std::sync::Arc;
 
 /// Run-time state to assume in a simulation: node attributes, promotion scores and tickets that agents or
 /// administrators would set in a live cluster.
@@ -12,7 +14,20 @@ pub struct Assumptions {
     /// Named by resource.
     pub(crate) promotion_scores: Vec<Assumed>,
     pub(crate) tickets: Vec<String>,
+    pub(crate) infrastructure: Option<Shared>,
 }
+
+/// Equal only to its clones.
+#[derive(Debug, Clone)]
+pub(crate) struct Shared(pub Arc<dyn Infrastructure>);
+
+impl PartialEq for Shared {
+    fn eq(&self, other: &Shared) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for Shared {}
 
 /// A value on one node, or on all.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,6 +44,17 @@ impl Assumed {
 }
 
 impl Assumptions {
+    /// Lets `infrastructure` decide quorum and fencing, which are otherwise estimated.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn infrastructure(self, infrastructure: Arc<dyn Infrastructure>) -> Self {
+        Assumptions { infrastructure: Some(Shared(infrastructure)), ..self }
+    }
+
+    pub(crate) fn has_status(&self) -> bool {
+        !(self.attributes.is_empty() && self.promotion_scores.is_empty() && self.tickets.is_empty())
+    }
+
     /// Assumes a node attribute, such as `pingd`, on one node or on every node.
     #[must_use]
     pub fn attribute(mut self, node: Option<&str>, name: &str, value: &str) -> Self {

@@ -5,6 +5,7 @@
 pub mod assumptions;
 pub mod duration;
 pub mod ids;
+pub mod infrastructure;
 pub mod merge_sort;
 pub mod nearest;
 pub mod notes;

@@ -1,5 +1,6 @@
 //! Executes a transition on the simulated cluster's CIB.
 
+use super::membership::Membership;
 use super::upkeep;
 use super::working::{Agent, Recorded, Working};
 use crate::cluster::Cluster;
@@ -20,19 +21,19 @@ pub struct Executed {
 }
 
 /// Executes a transition. `op_fail` lists operations that fail if they are executed, as
-/// `RESOURCE_TASK_INTERVALMS@NODE=RC`; `unfenceable` lists nodes whose fencing fails.
+/// `RESOURCE_TASK_INTERVALMS@NODE=RC`. Without a `membership`, all fencing succeeds.
 pub fn execute(
     working: &mut Working,
     cluster: &Cluster<'_>,
     transition: Transition,
     op_fail: &[String],
-    unfenceable: &[String],
+    membership: Option<&mut Membership>,
 ) -> Executed {
     let mut driver = SimulatedNodes {
         working,
         cluster,
         op_fail,
-        unfenceable,
+        membership,
         steps: Vec::new(),
         errors: Vec::new(),
     };
@@ -52,7 +53,7 @@ struct SimulatedNodes<'a, 'd> {
     working: &'a mut Working,
     cluster: &'a Cluster<'d>,
     op_fail: &'a [String],
-    unfenceable: &'a [String],
+    membership: Option<&'a mut Membership>,
     steps: Vec<Step>,
     errors: Vec<String>,
 }
@@ -91,8 +92,14 @@ impl SimulatedNodes<'_, '_> {
     fn fence(&mut self, action: &GraphAction) -> Outcome {
         let (node, id) = action.head.node.as_deref().cloned().unwrap_or_default();
         let op = action.attributes.get("CRM_meta_stonith_action").unwrap_or("");
-        if op != "on" && self.unfenceable.contains(&node) {
-            return Outcome::Failed;
+        let delay =
+            action.attributes.get("CRM_meta_priority_fencing_delay").and_then(|it| it.parse().ok());
+        if op != "on"
+            && let Some(membership) = &mut self.membership
+            && !membership.fence(self.working.document(), &node, op, delay.unwrap_or(0))
+        {
+            // It never completes: once the DC has given up, the actions that do not depend on it continue.
+            return Outcome::Started;
         }
         self.steps.push(Step::Fencing { target: node.clone(), op: op.to_owned() });
         if !op.eq_ignore_ascii_case("on") {
@@ -100,6 +107,10 @@ impl SimulatedNodes<'_, '_> {
                 Ok(state) => {
                     self.working.set_membership(state, ["false", "offline", "down", "down"]);
                     self.working.forget_node(state);
+                    if self.membership.as_mut().is_some_and(|it| it.update(self.working)) {
+                        // The loss of quorum aborts the transition.
+                        return Outcome::Failed;
+                    }
                 }
                 Err(error) => {
                     self.errors.push(error.to_string());

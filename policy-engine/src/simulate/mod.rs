@@ -1,11 +1,13 @@
 //! Offline simulation, as in `crm_simulate`: injects events, runs the scheduler, and executes the transition on a copy
 //! of the CIB.
 
+pub(crate) mod estimate;
 mod execute;
+pub(crate) mod faults;
 mod inject;
+pub(crate) mod membership;
 mod opspec;
 mod places;
-pub(crate) mod quorum;
 mod report;
 mod rounds;
 mod signature;
@@ -21,6 +23,9 @@ pub use opspec::{OperationKey, OperationSpec, OperationSpecError};
 pub use places::{Overload, Place, Places};
 pub use report::{Artifacts, End, Request, RunData, SimulationReport, run};
 pub(crate) use rounds::{Run, Turn, read};
+pub(crate) use story::play;
+#[doc(hidden)]
+pub use story::simulate_with;
 pub use story::{Bounds, Ending, Event, Round, Simulation, simulate, simulate_in};
 pub use unmatched::unmatched_operations;
 pub(crate) use working::Working;

@@ -238,7 +238,7 @@ fn stages(
     artifacts.transition = match transition {
         Some(transition) if request.simulate => {
             let executed =
-                execute::execute(&mut working, &cluster, transition, &request.op_fail, &[]);
+                execute::execute(&mut working, &cluster, transition, &request.op_fail, None);
             completed = executed.end == Progress::Complete;
             Some(tell_executed(&working, executed, request, out, errors, data))
         }

@@ -1,14 +1,15 @@
 //! The loop of a simulation: schedule, execute, and schedule again.
 
 use super::inject::{self, Injections};
+use super::membership::Membership;
 use super::places::Places;
-use super::quorum::Votes;
 use super::story::{Bounds, Ending, Event, Round, Simulation};
 use super::working::{Working, WorkingError};
-use super::{TicketChange, execute, signature, unmatched_operations};
+use super::{TicketChange, execute, faults, signature, unmatched_operations};
 use crate::actions::Graph;
 use crate::cluster::input::generate;
 use crate::cluster::{Cluster, Switches};
+use crate::model::infrastructure::Model;
 use crate::report::step::Step;
 use crate::report::summary::Summary;
 use crate::transition::executor::Progress;
@@ -17,6 +18,7 @@ use crate::{actions, ordering, placement, transition};
 use cib_model::{DateTime, Document};
 use foldhash::{HashMap, HashMapExt};
 use std::cell::OnceCell;
+use std::sync::Arc;
 
 /// Reads the cluster state from a CIB, with the options that simulations use.
 pub fn read<'d>(document: &'d Document, generated: &'d Document, now: DateTime) -> Cluster<'d> {
@@ -37,10 +39,7 @@ pub struct Turn<'t, 'd> {
 /// A simulation in progress.
 pub struct Run {
     pub working: Working,
-    /// Nodes whose fencing fails.
-    pub unfenceable: Vec<String>,
-    /// Recount quorum after each transition, because a node is about to leave.
-    pub follows_shutdowns: bool,
+    pub membership: Membership,
     /// Keep the traces that explanations need.
     pub trace: bool,
     rounds: Vec<Round>,
@@ -49,8 +48,6 @@ pub struct Run {
     seen: HashMap<u64, usize>,
     /// Operations that fail whenever they are executed.
     fails: Vec<String>,
-    /// Members before the events; none once an event has set quorum.
-    votes: Option<usize>,
     actions: usize,
     /// The last transition could not be completed, or only announced what is blocked.
     stalled: bool,
@@ -58,12 +55,10 @@ pub struct Run {
 }
 
 impl Run {
-    pub fn new(working: Working, now: DateTime) -> Run {
+    pub fn new(working: Working, now: DateTime, model: Arc<dyn Model>) -> Run {
         Run {
-            votes: Some(Votes::of(working.document()).present()),
+            membership: Membership::new(working.document(), model),
             working,
-            unfenceable: Vec::new(),
-            follows_shutdowns: false,
             trace: false,
             rounds: Vec::new(),
             skipped: Vec::new(),
@@ -83,6 +78,11 @@ impl Run {
         let mut cluster = None;
         let known_fails = self.fails.len();
         for event in events {
+            if let Event::NodeFails(node) = event
+                && faults::lose_remote_node(self, node, self.now)?
+            {
+                continue;
+            }
             let one = self.injections(event);
             self.working.create_nodes = matches!(event, Event::NodeUp(_));
             let mut injected = inject::apply(&mut self.working, &one)?;
@@ -107,7 +107,7 @@ impl Run {
             Event::NodeFails(node) => one.node_fail.push(node.clone()),
             Event::Quorum(quorum) => {
                 one.quorum = Some(u8::from(*quorum).to_string());
-                self.votes = None;
+                self.membership.has_fixed_quorum = true;
             }
             Event::Ticket { ticket, change } => {
                 let list = match change {
@@ -124,18 +124,6 @@ impl Run {
         one
     }
 
-    /// Recalculates quorum after nodes joined or left. Losing nodes never gains quorum and adding nodes never loses it,
-    /// because the recorded quorum may depend on votes that the CIB does not show.
-    pub fn recount_quorum(&mut self) {
-        let Some(before) = self.votes else { return };
-        let votes = Votes::of(self.working.document());
-        match (votes.present().cmp(&before), votes.suffice_without(&[])) {
-            (std::cmp::Ordering::Less, false) => self.working.set_quorum("0"),
-            (std::cmp::Ordering::Greater, true) => self.working.set_quorum("1"),
-            _ => {}
-        }
-    }
-
     /// Schedules and executes transitions until the simulation ends. `injected` is the result of applying the initial
     /// events.
     pub fn finish(
@@ -144,17 +132,21 @@ impl Run {
         before: Places,
         bounds: &Bounds,
         observe: &mut dyn FnMut(Turn<'_, '_>),
-    ) -> Simulation {
+    ) -> (Simulation, Membership) {
         let (ending, after) = match injected {
             Err(error) => (Ending::Invalid(error.to_string()), before.clone()),
             Ok(()) => loop {
+                self.membership.update(&mut self.working);
                 if let Some(end) = self.round(bounds, observe) {
                     break end;
                 }
             },
         };
-        let Run { rounds, skipped, working, .. } = self;
-        Simulation { rounds, ending, before, after, skipped, cib: working.into_document() }
+        let Run { rounds, skipped, working, membership, .. } = self;
+        (
+            Simulation { rounds, ending, before, after, skipped, cib: working.into_document() },
+            membership,
+        )
     }
 
     /// Schedules and executes once. Returns the end of the simulation, if this is it.
@@ -179,8 +171,8 @@ impl Run {
             return Some((ending, places));
         }
         self.actions += actions;
-        let Run { working, fails, unfenceable, .. } = self;
-        let executed = execute::execute(working, &cluster, transition, fails, unfenceable);
+        let Run { working, fails, membership, .. } = self;
+        let executed = execute::execute(working, &cluster, transition, fails, Some(membership));
         observe(Turn { graph, places: &places, summary: &summary, steps: Some(&executed.steps) });
         if cluster.resources.iter().any(|resource| resource.flags.start_pending) {
             self.working.remove_overtaken();
@@ -189,9 +181,6 @@ impl Run {
         self.stalled =
             executed.end != Progress::Complete || executed.steps.iter().all(changes_nothing);
         self.rounds.push(Round { summary, steps: executed.steps, actions });
-        if self.follows_shutdowns {
-            self.recount_quorum();
-        }
         None
     }
 

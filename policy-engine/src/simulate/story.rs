@@ -1,9 +1,12 @@
 //! Simulates events and then transitions until the cluster is stable.
 
 use super::TicketChange;
+use super::estimate::{self, Estimate};
 use super::places::Places;
 use super::rounds::{Run, read};
 use super::working::Working;
+use crate::model::assumptions::Assumptions;
+use crate::model::infrastructure::{Basis, Model};
 use crate::report::step::Step;
 use crate::report::summary::Summary;
 use cib_model::{DateTime, Document};
@@ -175,9 +178,34 @@ pub fn simulate_in(
     now: DateTime,
     bounds: &Bounds,
 ) -> Simulation {
+    let model = Arc::new(Estimate::with_perfect_fencing(&document));
+    play(document, events, now, bounds, model).0
+}
+
+/// Like [`simulate_in`], but the assumed infrastructure decides quorum and fencing.
+#[doc(hidden)]
+pub fn simulate_with(
+    document: Document,
+    events: &[Event],
+    now: DateTime,
+    bounds: &Bounds,
+    assumptions: &Assumptions,
+) -> (Simulation, Basis) {
+    let model = estimate::model(assumptions, &document, now);
+    play(document, events, now, bounds, model)
+}
+
+pub(crate) fn play(
+    document: Document,
+    events: &[Event],
+    now: DateTime,
+    bounds: &Bounds,
+    model: Arc<dyn Model>,
+) -> (Simulation, Basis) {
     let document = Arc::new(document);
     let before = Places::of(&read(&document, &crate::cluster::input::generate(&document), now));
-    let mut run = Run::new(Working::live(document, now.epoch()), now);
-    let injected = run.inject(events).map(|()| run.recount_quorum());
-    run.finish(injected, before, bounds, &mut |_| {})
+    let mut run = Run::new(Working::live(document, now.epoch()), now, model);
+    let injected = run.inject(events);
+    let (simulation, membership) = run.finish(injected, before, bounds, &mut |_| {});
+    (simulation, membership.basis)
 }

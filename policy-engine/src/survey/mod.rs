@@ -43,7 +43,9 @@ pub use scenario::{Depth, Fault, QuorumRule, Scenario, Survey, UnknownDomain};
 
 use crate::cluster::input::generate;
 use crate::cluster::presumed;
-use crate::simulate::{Ending, Places, Round, Run, Simulation, Working, read, simulate_in};
+use crate::forecast::{Assumptions, scenarios};
+use crate::model::infrastructure::{Basis, Model};
+use crate::simulate::{Ending, Places, Round, Run, Simulation, Working, estimate, play, read};
 use cib_model::{DateTime, Document};
 use serde::Serialize;
 use std::sync::Arc;
@@ -74,6 +76,9 @@ pub struct Surveyor {
     baseline: Simulation,
     /// The baseline's end, indexed: every scenario starts from a copy.
     working: Working,
+    model: Arc<dyn Model>,
+    /// A fence device can be used while its resource is stopped.
+    fence_devices: Vec<String>,
     scenarios: Vec<Scenario>,
     idle: Vec<Idle>,
     unknown_domains: Vec<UnknownDomain>,
@@ -85,14 +90,30 @@ impl Surveyor {
     /// Runs the cluster to its stable state and lists the failure scenarios. If the status section lists no nodes, all
     /// nodes are assumed to be online.
     pub fn prepare(document: &Document, now: DateTime, survey: &Survey) -> Surveyor {
-        let baseline = simulate_in(presumed::running(document), &[], now, &survey.bounds);
+        Surveyor::prepare_with(document, now, survey, &Assumptions::default())
+    }
+
+    /// The same; the assumed infrastructure decides quorum and fencing.
+    #[doc(hidden)]
+    pub fn prepare_with(
+        document: &Document,
+        now: DateTime,
+        survey: &Survey,
+        assumptions: &Assumptions,
+    ) -> Surveyor {
+        let running = presumed::running(document);
+        let model = estimate::model(assumptions, &running, now);
+        let (baseline, _) = play(running, &[], now, &survey.bounds, Arc::clone(&model));
         let (cib, generated) = (Arc::clone(&baseline.cib), generate(&baseline.cib));
         let cluster = read(&cib, &generated, now).with_constraints();
-        let up = scenario::members_up(&cluster);
-        let domains = survey.domains.iter().map(|name| scenario::domains(&cluster, &up, name));
+        let up = Vec::from_iter(scenarios::nodes_up(&cluster));
+        let devices = cluster.resources.iter().filter(|resource| resource.flags.fence_device);
+        let domains = survey.domains.iter().map(|name| scenarios::domains(&cluster, &up, name));
         Surveyor {
             unknown_domains: domains.filter_map(Result::err).collect(),
-            scenarios: scenario::all(&cluster, survey),
+            scenarios: scenario::all(&cluster, survey, &*model),
+            model,
+            fence_devices: devices.map(|device| device.printable_id().to_owned()).collect(),
             idle: idle::all(&cluster, &baseline.after),
             working: Working::live(Arc::clone(&cib), now.epoch()),
             baseline,
@@ -115,7 +136,7 @@ impl Surveyor {
     /// loop.
     pub fn repeating(&self, scenario: Option<&Scenario>) -> Vec<Round> {
         match scenario {
-            Some(scenario) => self.simulate(scenario).repeating().to_vec(),
+            Some(scenario) => self.simulate(scenario).0.repeating().to_vec(),
             None => self.baseline.repeating().to_vec(),
         }
     }
@@ -127,17 +148,36 @@ impl Surveyor {
 
     /// Simulates one scenario, starting from the stable baseline state.
     pub fn run(&self, scenario: &Scenario) -> Outcome {
-        let simulation = self.simulate(scenario);
-        let mut outcome = Outcome::of(scenario.clone(), &simulation);
-        let idle = self.idle.iter().filter(|idle| idle.is_so_in(&simulation.after));
-        outcome.skipped.extend(idle.map(Idle::to_string));
-        outcome
+        self.run_with_basis(scenario).0
     }
 
-    fn simulate(&self, scenario: &Scenario) -> Simulation {
-        let mut run = Run::new(self.working.clone(), self.now);
-        let injected = run.inject(&scenario.events());
-        run.finish(injected, self.baseline.after.clone(), &self.survey.bounds, &mut |_| {})
+    /// The same, with what the outcome rests on.
+    #[doc(hidden)]
+    pub fn run_with_basis(&self, scenario: &Scenario) -> (Outcome, Basis) {
+        let (simulation, basis) = self.simulate(scenario);
+        let mut outcome = Outcome::of(scenario.clone(), &simulation);
+        // The connection to a remote node has that node's name.
+        let failed = scenario.nodes();
+        outcome
+            .lost
+            .retain(|id| !self.fence_devices.contains(id) && !failed.contains(&id.as_str()));
+        outcome.scenario.quorum_lost |= basis.quorum_lost.is_some();
+        let idle = self.idle.iter().filter(|idle| idle.is_so_in(&simulation.after));
+        outcome.skipped.extend(idle.map(Idle::to_string));
+        (outcome, basis)
+    }
+
+    fn simulate(&self, scenario: &Scenario) -> (Simulation, Basis) {
+        let mut run = Run::new(self.working.clone(), self.now, Arc::clone(&self.model));
+        run.membership.has_fixed_quorum = self.survey.quorum == QuorumRule::Keep;
+        let injected = run.inject(&Scenario { quorum_lost: false, ..scenario.clone() }.events());
+        // The model goes first, because it also knows what else a loss of quorum causes.
+        if scenario.quorum_lost && !run.membership.update(&mut run.working) {
+            run.working.set_quorum("0");
+        }
+        let (simulation, membership) =
+            run.finish(injected, self.baseline.after.clone(), &self.survey.bounds, &mut |_| {});
+        (simulation, membership.basis)
     }
 
     /// Combines outcomes into a report. They must be in the order of [`scenarios`](Self::scenarios).

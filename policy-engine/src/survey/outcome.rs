@@ -17,7 +17,7 @@ pub struct Outcome {
     pub actions: usize,
     /// Nodes fenced, in order.
     pub fenced: Vec<String>,
-    /// Resources that ran before and run nowhere at the end.
+    /// Resources that ran before and run nowhere at the end, except fence devices and the connections to failed nodes.
     pub lost: Vec<String>,
     /// Resources with fewer active instances than before.
     pub fewer: Vec<Fewer>,

@@ -1,15 +1,13 @@
 //! Failure scenarios.
 
 use crate::cluster::Cluster;
-use crate::cluster::node::NodeKind;
-use crate::cluster::situation::Situation;
-use crate::model::ids::{NodeId, ResourceId};
-use crate::model::nearest::{did_you_mean, nearest};
-use crate::model::role::Role;
-use crate::simulate::quorum::Votes;
+use crate::forecast::scenarios::{domains, nodes_up, resource_faults};
+use crate::model::ids::NodeId;
+use crate::model::infrastructure::{Model, Partition};
+use crate::model::nearest::did_you_mean;
+use crate::simulate::membership::members;
 use crate::simulate::{Bounds, Event};
 use serde::Serialize;
-use std::collections::BTreeMap;
 use std::fmt;
 
 /// How many simultaneous failures of one kind to simulate.
@@ -36,7 +34,7 @@ pub enum QuorumRule {
 /// Selects the failures that a survey simulates.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Survey {
-    /// How many simultaneous cluster node failures to simulate.
+    /// How many simultaneous cluster node failures to simulate. Remote nodes fail only singly.
     pub nodes: Depth,
     /// How many simultaneous resource failures (a monitor returns "not running") to simulate.
     pub resources: Depth,
@@ -92,6 +90,16 @@ pub enum Fault {
     },
 }
 
+impl Fault {
+    pub(crate) fn nodes(&self) -> &[String] {
+        match self {
+            Fault::Node(node) => std::slice::from_ref(node),
+            Fault::Domain { nodes, .. } => nodes,
+            Fault::Resource { .. } => &[],
+        }
+    }
+}
+
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -126,14 +134,8 @@ impl fmt::Display for Scenario {
 impl Scenario {
     /// The names of the nodes that fail in this scenario.
     pub fn nodes(&self) -> Vec<&str> {
-        let mut out: Vec<&str> = Vec::new();
-        for fault in &self.faults {
-            match fault {
-                Fault::Node(node) => out.push(node),
-                Fault::Domain { nodes, .. } => out.extend(nodes.iter().map(String::as_str)),
-                Fault::Resource { .. } => {}
-            }
-        }
+        let mut out: Vec<&str> =
+            self.faults.iter().flat_map(Fault::nodes).map(String::as_str).collect();
         out.sort_unstable();
         out.dedup();
         out
@@ -164,11 +166,15 @@ impl Scenario {
 }
 
 /// All scenarios of a survey: singles before pairs, nodes before domains before resources.
-pub(super) fn all(cluster: &Cluster<'_>, survey: &Survey) -> Vec<Scenario> {
-    let up = members_up(cluster);
+pub(super) fn all(cluster: &Cluster<'_>, survey: &Survey, model: &dyn Model) -> Vec<Scenario> {
+    let up: Vec<NodeId> = nodes_up(cluster).collect();
     let name = |n: &NodeId| cluster.node(*n).name.to_string();
     let mut kinds: Vec<(Depth, Vec<Fault>)> = Vec::new();
-    kinds.push((survey.nodes, up.iter().map(|n| Fault::Node(name(n))).collect()));
+    // Remote nodes have no votes, and there may be hundreds, so they fail only singly.
+    for (depth, is_remote) in [(survey.nodes, false), (survey.nodes.min(Depth::Single), true)] {
+        let nodes = up.iter().filter(|n| cluster.node(**n).is_pacemaker_remote() == is_remote);
+        kinds.push((depth, nodes.map(|n| Fault::Node(name(n))).collect()));
+    }
     for attribute in &survey.domains {
         kinds.push((survey.domain_depth, domains(cluster, &up, attribute).unwrap_or_default()));
     }
@@ -176,11 +182,15 @@ pub(super) fn all(cluster: &Cluster<'_>, survey: &Survey) -> Vec<Scenario> {
         kinds.push((survey.resources, resource_faults(cluster)));
     }
     let quorate = cluster.quorate && survey.quorum == QuorumRule::Majority;
-    let votes = Votes::of(cluster.document);
+    let before = &members(cluster.document);
     let finish = |faults: Vec<Fault>| {
         let mut scenario = Scenario { faults, quorum_lost: false };
         let lost = scenario.nodes();
-        scenario.quorum_lost = quorate && !lost.is_empty() && !votes.suffice_without(&lost);
+        let members =
+            &Vec::from_iter(before.iter().filter(|node| !lost.contains(&node.as_str())).cloned());
+        let partition = Partition { before, had_quorum: true, members, rivals: &[] };
+        scenario.quorum_lost =
+            quorate && members != before && !model.quorum(&partition).decision.is_possible();
         scenario
     };
     let mut out = Vec::new();
@@ -202,17 +212,6 @@ pub(super) fn all(cluster: &Cluster<'_>, survey: &Survey) -> Vec<Scenario> {
     out
 }
 
-/// Cluster nodes and remote nodes that can fail. Guest nodes are resources, and fail with their hosts.
-pub(crate) fn nodes_up<'c>(cluster: &'c Cluster<'_>) -> impl Iterator<Item = NodeId> + 'c {
-    let is_up = |n: &NodeId| cluster.presence(*n).is_sound() && !cluster.is_guest(*n);
-    cluster.node_order.iter().copied().filter(is_up)
-}
-
-/// The cluster nodes among them.
-pub(super) fn members_up(cluster: &Cluster<'_>) -> Vec<NodeId> {
-    nodes_up(cluster).filter(|n| cluster.node(*n).kind == NodeKind::Cluster).collect()
-}
-
 /// A requested fault domain attribute that no online node has.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("no node that is up has the attribute {attribute}{}", did_you_mean(nearest.as_deref()))]
@@ -222,67 +221,4 @@ pub struct UnknownDomain {
     pub attribute: String,
     /// An existing attribute with a similar name, as a suggestion.
     pub nearest: Option<String>,
-}
-
-/// One fault for each value that an attribute has on these nodes.
-pub(crate) fn domains(
-    cluster: &Cluster<'_>,
-    nodes: &[NodeId],
-    attribute: &str,
-) -> Result<Vec<Fault>, UnknownDomain> {
-    let nodes = || nodes.iter().map(|node| cluster.node(*node));
-    let mut domains: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for node in nodes() {
-        if let Some(value) = node.attributes.get(attribute) {
-            domains.entry(value.to_string()).or_default().push(node.name.to_string());
-        }
-    }
-    if domains.is_empty() {
-        let known = nodes().flat_map(|node| node.attributes.keys()).map(|name| &**name);
-        let nearest = nearest(attribute, known).map(str::to_owned);
-        return Err(UnknownDomain { attribute: attribute.to_owned(), nearest });
-    }
-    let domain = |(value, nodes)| Fault::Domain { attribute: attribute.to_owned(), value, nodes };
-    Ok(domains.into_iter().map(domain).collect())
-}
-
-/// One fault per active instance.
-fn resource_faults(cluster: &Cluster<'_>) -> Vec<Fault> {
-    let mut out = Vec::new();
-    for top in &cluster.order {
-        for leaf in cluster.leaves(*top) {
-            let r = cluster.resource(leaf);
-            if r.flags.removed || !r.flags.managed {
-                continue;
-            }
-            for node in &r.active_on {
-                let n = cluster.node(*node);
-                if n.online && !n.unclean {
-                    out.push(Fault::Resource {
-                        resource: r.history_name().to_owned(),
-                        shown: r.printable_id().to_owned(),
-                        node: n.name.to_string(),
-                        interval_ms: monitor_interval(cluster, leaf),
-                    });
-                }
-            }
-        }
-    }
-    out
-}
-
-/// The interval of the monitor that watches a resource in its role.
-pub(crate) fn monitor_interval(cluster: &Cluster<'_>, r: ResourceId) -> u64 {
-    let res = cluster.resource(r);
-    let promoted = res.current_role == Role::Promoted;
-    let operations = &cluster.definitions[res.definition.index()].operations;
-    let watches = |op: &&crate::cluster::resource::OperationDefinition<'_>| {
-        let role = op.element.attribute("role").and_then(Role::parse);
-        op.name == "monitor"
-            && op.interval_ms > 0
-            && op.enabled
-            && role != Some(Role::Stopped)
-            && promoted == (role == Some(Role::Promoted))
-    };
-    operations.iter().find(watches).map_or(0, |op| op.interval_ms)
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cib_model::scalar::{is_true, parse_interval_ms};
 use cluster_client::leaves;
-use policy_engine::lint::unfenceable_nodes;
+use policy_engine::lint::{self, NoAgents};
 use policy_engine::report::snapshot::PrimitiveStatus;
 
 use super::{Cluster, JOURNAL, counted, value_of};
@@ -23,9 +23,11 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
         let finding = Finding::new(Critical, Code::NoFencing, "fencing", title, reason);
         out.push(finding.fix("Add one. List the agents", &["stonith_admin", "--list-installed"]));
     }
-    for node in unfenceable_nodes(cluster.cib, cluster.facts.now) {
-        let reason = "If it fails, its resources are not recovered. Every fence device is disabled, is banned from the \
-                      other nodes, or lacks it in pcmk_host_list and pcmk_host_map.";
+    let assumptions = cluster.facts.environment.clone().assumptions();
+    let findings = lint::lint(cluster.cib, cluster.facts.now, &assumptions, &NoAgents).into_iter();
+    for lint::Finding { subject: node, message: reason, .. } in
+        findings.filter(|it| it.code == lint::Code::UnfenceableNode)
+    {
         let title = format!("Node {node} cannot be fenced");
         let finding = Finding::new(Critical, Code::UnfenceableNode, &node, title, reason);
         out.push(

@@ -31,6 +31,7 @@ import { capital, count, listed } from "./words.js";
  * @property {string[]} nodes
  * @property {Names} idle
  * @property {Failure[]} failures
+ * @property {string[]} assumed
  */
 
 /** @type {Query<Survival>} */
@@ -150,7 +151,7 @@ const worstFirst = (failures) =>
   ["bad", "warn", "ok"].flatMap((tone) => failures.filter((failure) => toneOf(failure) === tone));
 
 /** @param {Survival} survey @param {Model} model @param {Change[]} changes */
-function singles({ nodes, failures, idle }, model, changes) {
+function singles({ nodes, failures, idle, assumed }, model, changes) {
   const drill = changes.length ? undefined : lastDrill();
   const own = failures.filter((failure) => failure.nodes.length === 1);
   const isAlarm = (/** @type {Failure} */ { nodes }) =>
@@ -174,6 +175,7 @@ function singles({ nodes, failures, idle }, model, changes) {
     more,
     idle.count > 0 &&
       h("p.inset.faint", {}, `Not counted, because it is so already: ${listed(idle.first.slice(0, 2), idle.count)}`),
+    assumed.length > 0 && h("p.inset.faint", {}, `Assumed: ${assumed.join("; ")}.`),
     !changes.length && drillSummary(drill, model),
   );
 }

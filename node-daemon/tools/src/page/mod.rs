@@ -16,6 +16,7 @@ use clap::Args;
 use cluster_client::{Event, Status, Watch};
 use cluster_configuration::settings;
 use cluster_health::assess;
+use cluster_infrastructure::Environment;
 use cluster_ipc::server::Authority;
 use cluster_page::access::AccessError;
 use cluster_page::credentials::read_token;
@@ -25,6 +26,7 @@ use crate::crm_verify::advised_timeouts;
 use crate::simulate::{Voice, input};
 use crate::source::{USER_VARIABLE, now};
 use crate::status::live_facts_with;
+use crate::votes::{self, VotesArguments};
 
 fn voice() -> Voice {
     Voice { tool: cluster_configuration::command_name!("page"), classic: false }
@@ -69,6 +71,8 @@ pub struct Arguments {
     /// State directory of the node
     #[arg(long, value_name = "DIR", default_value_os_t = settings::default_state().to_owned())]
     state: PathBuf,
+    #[command(flatten)]
+    votes: VotesArguments,
 }
 
 /// Serves the web UI until the process is terminated.
@@ -85,7 +89,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
 fn serve(arguments: &Arguments) -> Result<(), String> {
     let mut access = access(arguments)?;
     let board = match &arguments.cib {
-        Some(path) => open(path)?,
+        Some(path) => open(path, &arguments.votes)?,
         None if arguments.health_only => {
             access = access.for_health_only();
             Arc::new(Board::new("").with_health_check(serving::follow(arguments.state.clone())?))
@@ -100,7 +104,10 @@ fn serve(arguments: &Arguments) -> Result<(), String> {
             let shown = Arc::clone(&board);
             let watch =
                 crate::node::cluster(voice().tool).watch().map_err(|error| error.to_string())?;
-            thread::spawn(move || follow_cluster(&shown, watch));
+            let (given, state) = (arguments.votes.given()?, arguments.state.clone());
+            let environment =
+                move || Environment::of(given.clone().or_else(|| votes::of_node(&state)));
+            thread::spawn(move || follow_cluster(&shown, watch, &environment));
             access = access.with_readers(readers(Arc::clone(&board)));
             board
         }
@@ -121,19 +128,22 @@ fn with_node(board: Board, arguments: &Arguments) -> Board {
     board.with_records(move || crate::why::read_cluster(&state).map_err(|error| error.to_string()))
 }
 
-fn open(path: &Path) -> Result<Arc<Board>, String> {
+fn open(path: &Path, votes: &VotesArguments) -> Result<Arc<Board>, String> {
     let board = Board::of_file(&path.file_name().unwrap_or(path.as_os_str()).to_string_lossy());
     let report =
         report::open(path).map_err(|error| format!("{}: {}", path.display(), input::cause(&error)));
     if let Some(report::Report { incident, records }) = report? {
+        if votes.given()?.is_some() {
+            return Err("--corosync-conf does not apply to a report".to_owned());
+        }
         return Ok(Arc::new(board.with_incident(incident).with_records(move || records.clone())));
     }
     // What is wrong with a file is said at once.
     let time = changed_at(path);
-    show_file(&board, path)?;
+    show_file(&board, path, votes)?;
     let board = Arc::new(board);
-    let (shown, path) = (Arc::clone(&board), path.to_owned());
-    thread::spawn(move || follow_file(&shown, &path, time));
+    let (shown, path, votes) = (Arc::clone(&board), path.to_owned(), votes.clone());
+    thread::spawn(move || follow_file(&shown, &path, &votes, time));
     Ok(board)
 }
 
@@ -174,10 +184,12 @@ fn readers(board: Arc<Board>) -> impl Fn(u32) -> bool {
     }
 }
 
-fn show_file(board: &Board, path: &Path) -> Result<(), String> {
-    let cib = prepare(input::read(voice(), Some(path)).map_err(reason)?)?;
+fn show_file(board: &Board, path: &Path, votes: &VotesArguments) -> Result<(), String> {
+    let (bytes, assumed) = input::read_with_environment(voice(), Some(path)).map_err(reason)?;
+    let cib = prepare(bytes)?;
+    let environment = votes.complete(assumed, &cib)?;
     let planned = cib.root().attribute("execution-date").and_then(|date| date.parse().ok());
-    board.show(cib, planned.and_then(local_time).unwrap_or_else(now));
+    board.show_in(environment, cib, planned.and_then(local_time).unwrap_or_else(now));
     Ok(())
 }
 
@@ -199,20 +211,20 @@ fn changed_at(path: &Path) -> Option<SystemTime> {
     std::fs::metadata(path).and_then(|file| file.modified()).ok()
 }
 
-fn follow_file(board: &Board, path: &Path, mut shown: Option<SystemTime>) {
+fn follow_file(board: &Board, path: &Path, votes: &VotesArguments, mut shown: Option<SystemTime>) {
     loop {
         thread::sleep(INTERVAL);
         let time = changed_at(path);
         if time != shown {
             shown = time;
-            if let Err(reason) = show_file(board, path) {
+            if let Err(reason) = show_file(board, path, votes) {
                 board.lose(&reason);
             }
         }
     }
 }
 
-fn follow_cluster(board: &Board, mut watch: Watch) {
+fn follow_cluster(board: &Board, mut watch: Watch, environment: &dyn Fn() -> Environment) {
     let mut last = None;
     loop {
         if let Some(mut event) = watch.next_timeout(SILENCE) {
@@ -228,14 +240,14 @@ fn follow_cluster(board: &Board, mut watch: Watch) {
             last = event.status().cloned();
         }
         if let Some(status) = &last {
-            show_cluster(board, status);
+            show_cluster(board, status, environment());
         }
     }
 }
 
-fn show_cluster(board: &Board, status: &Status) {
+fn show_cluster(board: &Board, status: &Status, environment: Environment) {
     match input::complete(voice(), status.cib().clone(), &mut |line| log::debug!("{line}")) {
-        Ok(cib) => board.show(cib, now()),
+        Ok(cib) => board.show_in(environment, cib, now()),
         Err(error) => board.lose(&error.to_string()),
     }
 }

@@ -32,6 +32,8 @@ pub(super) struct PolicyArguments {
     /// Do not run the installed agents to check their names, parameters and operations
     #[arg(long)]
     pub no_agents: bool,
+    #[command(flatten)]
+    pub votes: crate::votes::VotesArguments,
 }
 
 /// Options of `verify`.
@@ -45,7 +47,7 @@ pub struct VerifyArguments {
     /// Print the result as JSON
     #[arg(long)]
     pub(super) json: bool,
-    /// Exit with 1 on warnings, too
+    /// Exit with 1 on warnings and on any expectation that is not checked, too
     #[arg(long)]
     pub(super) strict: bool,
 }

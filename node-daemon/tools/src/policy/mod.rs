@@ -14,6 +14,7 @@ use cib_model::configuration::{Configuration, ExportOptions, Positions};
 use cib_model::operation::Operation;
 use cib_model::{DateTime, Document};
 use cluster_client::cib::CibError;
+use cluster_infrastructure::{Environment, Votes};
 use cluster_policy::{Context, Error, Outcome, Plan, Policy, Store, is_xml};
 use policy_engine::lint::{Agents, NoAgents, Severity};
 use policy_engine::simulate::Request;
@@ -76,16 +77,16 @@ fn is_toml(path: &Path, bytes: &[u8]) -> bool {
             || Configuration::decode(bytes).is_ok_and(|text| parses(&text)))
 }
 
-/// The XML of a policy's cluster at rest; other files stay as they are.
-pub(crate) fn as_xml(path: &Path, bytes: Vec<u8>) -> io::Result<Vec<u8>> {
+/// The XML of a policy's cluster at rest, with what it assumes; other files stay as they are.
+pub(crate) fn as_xml(path: &Path, bytes: Vec<u8>) -> io::Result<(Vec<u8>, Environment)> {
     if !is_toml(path, &bytes) {
-        return Ok(bytes);
+        return Ok((bytes, Environment::default()));
     }
-    let cib = Policy::parse(&bytes).and_then(|policy| policy.at_rest(&Context::at(source::now())));
-    Ok(cib
-        .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))?
-        .to_xml()
-        .into_bytes())
+    let converted = Policy::parse(&bytes).and_then(|policy| {
+        let cib = policy.at_rest(&Context::at(source::now()))?;
+        Ok((cib.to_xml().into_bytes(), policy.environment(&cib)?))
+    });
+    converted.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
 }
 
 /// Refuses a simulation that would replace a policy file with XML.
@@ -111,12 +112,19 @@ impl PolicyArguments {
         self.parse(&read(&self.file)?).map_err(|error| about(&self.file, error))
     }
 
-    fn with_context<T>(&self, now: DateTime, work: impl FnOnce(&Context<'_>) -> T) -> T {
+    fn with_context<T>(
+        &self,
+        now: DateTime,
+        votes: Option<Votes>,
+        work: impl FnOnce(&Context<'_>) -> T,
+    ) -> T {
         let installed = InstalledAgents::default();
         let agents: &dyn Agents = if self.no_agents { &NoAgents } else { &installed };
         let directory = self.file.parent().unwrap_or(Path::new(""));
         crate::progress::with_progress(|progress| {
-            work(&Context::at(now).agents(agents).progress(progress).secrets(directory))
+            work(
+                &Context::at(now).agents(agents).progress(progress).secrets(directory).votes(votes),
+            )
         })
     }
 
@@ -126,13 +134,24 @@ impl PolicyArguments {
         if !is_toml(path, &bytes) {
             return parse_cib(path, &bytes);
         }
-        let at_rest =
-            |earlier: Policy| self.with_context(source::now(), |context| earlier.at_rest(context));
+        let at_rest = |earlier: Policy| {
+            self.with_context(source::now(), None, |context| earlier.at_rest(context))
+        };
         Policy::parse(&bytes).and_then(at_rest).map_err(|error| about(path, error))
     }
 
-    fn plan(&self, policy: &Policy, current: &Document) -> Result<Plan, String> {
-        let plan = self.with_context(time_of(current), |context| {
+    /// A mistake in the policy's assumptions is left for the check itself to report.
+    fn offline_votes(&self, policy: &Policy, cib: &Document) -> Result<Option<Votes>, String> {
+        match policy.environment(cib) {
+            Ok(assumed) if assumed.votes.is_none() => Ok(self.votes.complete(assumed, cib)?.votes),
+            _ => self.votes.given(),
+        }
+    }
+
+    fn plan(&self, policy: &Policy, current: &Document, is_live: bool) -> Result<Plan, String> {
+        let votes =
+            if is_live { self.votes.of_cluster() } else { self.offline_votes(policy, current) };
+        let plan = self.with_context(time_of(current), votes?, |context| {
             cluster_policy::plan(policy, current, context)
         });
         plan.map_err(|error| about(&self.file, error))
@@ -170,8 +189,12 @@ pub fn export(arguments: &ExportArguments) -> ExitCode {
 pub fn verify(arguments: &VerifyArguments) -> ExitCode {
     let VerifyArguments { policy: input, json, strict } = arguments;
     let run = || {
-        let result = input.parse(&read(&input.file)?).and_then(|policy| {
-            input.with_context(time_of(&policy.to_cib()?), |context| {
+        let parsed =
+            input.parse(&read(&input.file)?).and_then(|policy| Ok((policy.to_cib()?, policy)));
+        let votes =
+            parsed.as_ref().map_or(Ok(None), |(cib, policy)| input.offline_votes(policy, cib))?;
+        let result = parsed.and_then(|(cib, policy)| {
+            input.with_context(time_of(&cib), votes, |context| {
                 cluster_policy::verify(&policy, context)
             })
         });
@@ -184,8 +207,9 @@ pub fn verify(arguments: &VerifyArguments) -> ExitCode {
         } else {
             print!("{}", text::verification(&verification));
         }
-        let passes =
-            verification.passes() && !(*strict && verification.count(Severity::Warning) > 0);
+        let is_clean = verification.count(Severity::Warning) == 0
+            && verification.expectations.iter().all(|it| it.holds());
+        let passes = verification.passes() && (is_clean || !*strict);
         Ok(if passes { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     };
     finish("verify", run())
@@ -212,7 +236,11 @@ pub fn plan(arguments: &PlanArguments) -> ExitCode {
             Some(path) => arguments.policy.saved_cluster(path)?,
             None => connect()?.1,
         };
-        let plan = arguments.policy.plan(&policy, &current)?;
+        let plan = arguments.policy.plan(
+            &policy,
+            &current,
+            arguments.against.is_none() && source::file().is_none(),
+        )?;
         if let Some(path) = &arguments.save_cib {
             source::write(path, plan.cib().to_xml().as_bytes())
                 .map_err(|error| about(path, source::cause(&error)))?;
@@ -242,7 +270,7 @@ fn try_apply(arguments: &ApplyArguments) -> Result<ExitCode, String> {
     if arguments.trial.is_some() && !source.is_live() {
         return Err("--try needs a running cluster, but CIB_file or CIB_shadow is set".to_owned());
     }
-    let plan = arguments.policy.plan(&policy, &current)?;
+    let plan = arguments.policy.plan(&policy, &current, source.is_live())?;
     show(&plan);
     plan.check_applicable(arguments.trial.is_some()).map_err(|error| error.to_string())?;
     if !plan.verification.passes() && !arguments.force {

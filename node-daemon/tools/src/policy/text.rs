@@ -1,7 +1,7 @@
 //! Verifications and plans as text.
 
 use cluster_policy::{Plan, Verification};
-use policy_engine::expect::Status;
+use policy_engine::expect::{Checked, Status};
 use policy_engine::forecast::End;
 use policy_engine::lint::Severity;
 
@@ -18,10 +18,20 @@ fn section(out: &mut String, heading: &str, items: impl IntoIterator<Item = impl
     }
 }
 
+/// The results, and then each of their assumptions once.
+fn verdicts<'c>(
+    results: impl Iterator<Item = &'c Checked> + Clone,
+) -> impl Iterator<Item = String> {
+    let assumed = std::collections::BTreeSet::from_iter(results.clone().flat_map(|it| &it.assumed));
+    results
+        .map(ToString::to_string)
+        .chain(assumed.into_iter().map(|text| format!("assumed: {text}")))
+}
+
 pub fn verification(result: &Verification) -> String {
     let findings = result.findings.iter().map(ToString::to_string);
     let notes = result.notes.iter().map(|note| format!("note: {note}"));
-    let expectations = result.expectations.iter().map(ToString::to_string);
+    let expectations = verdicts(result.expectations.iter());
     let mut summary = vec![
         counted(result.count(Severity::Error), "error"),
         counted(result.count(Severity::Warning), "warning"),
@@ -75,7 +85,7 @@ pub fn plan(plan: &Plan) -> String {
     section(
         &mut out,
         "Expectations",
-        expectations.filter(|checked| plan.has_changes() || !checked.holds()),
+        verdicts(expectations.filter(|checked| plan.has_changes() || !checked.holds())),
     );
     out
 }

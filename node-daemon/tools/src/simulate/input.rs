@@ -7,6 +7,7 @@ use cib_model::Document;
 use cib_model::document::ParseLimits;
 use cib_model::schema::{UpgradeError, claimed, upgrade};
 use cib_model::validate::{Finding, conforms, validate};
+use cluster_infrastructure::Environment;
 use std::io::ErrorKind;
 use std::path::Path;
 
@@ -91,9 +92,23 @@ impl InputError {
 
 /// Reads a file, or standard input, decompressed.
 pub fn read(voice: Voice, path: Option<&Path>) -> Result<Vec<u8>, InputError> {
+    Ok(read_with_environment(voice, path)?.0)
+}
+
+/// The same, with what a policy file assumes.
+pub(crate) fn read_with_environment(
+    voice: Voice,
+    path: Option<&Path>,
+) -> Result<(Vec<u8>, Environment), InputError> {
     let path = path.unwrap_or(Path::new("-"));
-    let read = if voice.classic { source::read } else { source::read_cib };
-    read(path).map_err(|error| {
+    let convert = |bytes| {
+        if voice.classic {
+            Ok((bytes, Environment::default()))
+        } else {
+            crate::policy::as_xml(path, bytes)
+        }
+    };
+    source::read(path).and_then(convert).map_err(|error| {
         let cause = cause(&error);
         let is_named = path != Path::new("-") && error.kind() != ErrorKind::FileTooLarge;
         let reason = if is_named { format!("{}: {cause}", path.display()) } else { cause };

@@ -70,6 +70,7 @@ fn of_node(arguments: &Arguments, cib: Option<Document>) -> Facts {
     };
     facts.membership = membership(&report)
         .map_or_else(|| Probe::Failed("Messaging reports no votes.".to_owned()), Probe::Known);
+    facts.environment.votes = crate::votes::of_report(&report);
     facts.drift = drift(&arguments.config, &report);
     // With ACLs, only the owner may read the result.
     let drill = cluster_drill::load(&crate::drill::last_result(&arguments.state)).ok().flatten();

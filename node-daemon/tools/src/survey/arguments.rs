@@ -28,7 +28,7 @@ pub struct Arguments {
     /// A node attribute (like rack): nodes with the same value fail together; may be given several times
     #[arg(long, value_name = "ATTRIBUTE", help_heading = "What fails")]
     pub domain: Vec<String>,
-    /// Leave quorum as it is; otherwise it is lost without a majority of the nodes
+    /// Leave quorum as it is, whatever the votes
     #[arg(long, help_heading = "What fails")]
     pub keep_quorum: bool,
 
@@ -64,6 +64,8 @@ pub struct Invocation {
     /// Survey the running cluster
     #[arg(short = 'L', long, conflicts_with = "cib", help_heading = None)]
     pub(super) live_check: bool,
+    #[command(flatten, next_help_heading = None)]
+    pub(super) votes: crate::votes::VotesArguments,
 }
 
 impl Arguments {

@@ -1,8 +1,10 @@
 //! The report of a survey, with the causes that it does not carry itself.
 
+use policy_engine::forecast::infrastructure::Basis;
 use policy_engine::simulate::{Ending, Round, Step};
 use policy_engine::survey::{Idle, Outcome, Report, Scenario, Surveyor};
 use serde::Serialize;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// All that `survey` shows.
 #[derive(Debug, Serialize)]
@@ -12,6 +14,12 @@ pub struct Findings {
     /// Resources that do not run even without a failure.
     pub idle: Vec<Idle>,
     loops: Vec<Loop>,
+    /// What the outcomes assume.
+    pub assumed: BTreeSet<String>,
+    /// Why a harmless outcome is not certain, by the name of its scenario.
+    pub not_checked: BTreeMap<String, String>,
+    /// Why a node is not fenced, by the name of the scenario.
+    pub unfenced: BTreeMap<String, String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -23,8 +31,17 @@ struct Loop {
 }
 
 impl Findings {
-    pub fn of(surveyor: &Surveyor, outcomes: Vec<Outcome>) -> Findings {
-        let report = surveyor.report(outcomes);
+    pub fn of(surveyor: &Surveyor, outcomes: Vec<(Outcome, Basis)>) -> Findings {
+        let (mut assumed, mut not_checked, mut unfenced) =
+            (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
+        let outcomes = outcomes.into_iter().map(|(outcome, basis)| {
+            let named = |text| (outcome.scenario.to_string(), text);
+            assumed.extend(basis.assumed);
+            not_checked.extend(basis.unknown.filter(|_| outcome.is_harmless()).map(named));
+            unfenced.extend(basis.unfenced.map(named));
+            outcome
+        });
+        let report = surveyor.report(outcomes.collect());
         let endings = report.outcomes.iter().map(|o| (Some(&o.scenario), &o.ending));
         let looping = std::iter::once((None, &report.baseline_ending))
             .chain(endings)
@@ -33,7 +50,14 @@ impl Findings {
             scenario: scenario.cloned(),
             actions: actions(&surveyor.repeating(scenario)),
         });
-        Findings { loops: loops.collect(), idle: surveyor.idle().to_vec(), report }
+        Findings {
+            loops: loops.collect(),
+            idle: surveyor.idle().to_vec(),
+            report,
+            assumed,
+            not_checked,
+            unfenced,
+        }
     }
 
     /// The actions that repeat after a scenario, or without any, as a list.

@@ -10,7 +10,9 @@ pub use arguments::{Arguments, Invocation};
 
 use crate::progress::with_progress;
 use crate::simulate::{Voice, input, now};
+use cluster_infrastructure::Environment;
 use findings::Findings;
+use policy_engine::forecast::infrastructure::Basis;
 use policy_engine::simulate::Request;
 use policy_engine::survey::{Outcome, Surveyor, UnknownDomain};
 use rayon::prelude::*;
@@ -34,6 +36,8 @@ enum SurveyError {
     Domain(#[from] UnknownDomain),
     #[error("{tool}: nothing to survey: no {0} is up or active", tool = voice().tool)]
     Nothing(&'static str),
+    #[error("{tool}: {0}", tool = voice().tool)]
+    Votes(String),
     #[error("{tool}: could not write '{path}': {reason}", tool = voice().tool)]
     Output { path: String, reason: std::io::Error },
     #[error("{tool}: could not write JSON: {0}", tool = voice().tool)]
@@ -42,7 +46,11 @@ enum SurveyError {
 
 /// Makes the survey and shows it.
 pub fn run(arguments: &Arguments) -> ExitCode {
-    invoke(&Invocation { arguments: arguments.clone(), live_check: false })
+    invoke(&Invocation {
+        arguments: arguments.clone(),
+        live_check: false,
+        votes: Default::default(),
+    })
 }
 
 /// The same with all options of the command line.
@@ -62,13 +70,17 @@ pub fn invoke(invocation: &Invocation) -> ExitCode {
 fn execute(invocation: &Invocation) -> Result<(), SurveyError> {
     let arguments = &invocation.arguments;
     let warn = &mut |line: &str| eprintln!("{line}");
-    let document = if invocation.live_check {
-        input::complete(voice(), input::read_live(voice())?, warn)?
+    let (environment, document) = if invocation.live_check {
+        let document = input::complete(voice(), input::read_live(voice())?, warn)?;
+        (invocation.votes.of_cluster().map(Environment::of), document)
     } else {
-        input::prepare(voice(), input::read(voice(), arguments.file())?, warn)?
+        let (bytes, assumed) = input::read_with_environment(voice(), arguments.file())?;
+        let document = input::prepare(voice(), bytes, warn)?;
+        (invocation.votes.complete(assumed, &document), document)
     };
+    let assumptions = environment.map_err(SurveyError::Votes)?.assumptions();
     let time = Request { now: Some(now()), ..Request::default() }.evaluation_time(&document);
-    let surveyor = Surveyor::prepare(&document, time, &arguments.survey());
+    let surveyor = Surveyor::prepare_with(&document, time, &arguments.survey(), &assumptions);
     if let Some(unknown) = surveyor.unknown_domains().first() {
         return Err(unknown.clone().into());
     }
@@ -84,12 +96,12 @@ fn execute(invocation: &Invocation) -> Result<(), SurveyError> {
 }
 
 /// Runs all scenarios on all threads; their order stays.
-fn all(surveyor: &Surveyor) -> Vec<Outcome> {
+fn all(surveyor: &Surveyor) -> Vec<(Outcome, Basis)> {
     let scenarios = surveyor.scenarios();
     let done = AtomicUsize::new(0);
     with_progress(|report| {
         let run = |scenario| {
-            let outcome = surveyor.run(scenario);
+            let outcome = surveyor.run_with_basis(scenario);
             report(done.fetch_add(1, Ordering::Relaxed) + 1, scenarios.len());
             outcome
         };

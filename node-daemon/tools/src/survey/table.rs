@@ -49,7 +49,17 @@ pub fn causes(findings: &Findings, outcome: &Outcome) -> Vec<String> {
     let repeating = findings.repeating(Some(&outcome.scenario));
     let repeating = repeating.map(|actions| format!("repeats: {actions}"));
     let skipped = findings.skipped(outcome).map(|text| format!("could not happen: {text}"));
-    repeating.into_iter().chain(skipped).collect()
+    let name = outcome.scenario.to_string();
+    let unknown = findings.not_checked.get(&name).map(|cause| format!("not checked: {cause}"));
+    findings
+        .unfenced
+        .get(&name)
+        .cloned()
+        .into_iter()
+        .chain(unknown)
+        .chain(repeating)
+        .chain(skipped)
+        .collect()
 }
 
 /// The table, and a summary under it.
@@ -113,7 +123,7 @@ fn line(out: &mut String, cells: &[String; 8], widths: &[usize; 8]) {
 pub fn summary(findings: &Findings) -> String {
     let report = &findings.report;
     let count = |f: &dyn Fn(&Outcome) -> bool| report.outcomes.iter().filter(|o| f(o)).count();
-    let harmless = count(&Outcome::is_harmless);
+    let harmless = count(&Outcome::is_harmless) - findings.not_checked.len();
     let lossy = count(&|o| !o.lost.is_empty());
     let needless = count(&|o| o.needless().next().is_some());
     let mut out = format!(
@@ -121,6 +131,9 @@ pub fn summary(findings: &Findings) -> String {
          need not move.\n",
         report.outcomes.len()
     );
+    if !findings.not_checked.is_empty() {
+        let _ = writeln!(out, "{} not checked.", findings.not_checked.len());
+    }
     let loops = count(&|o| matches!(o.ending, Ending::Loop { .. }));
     let bounds =
         count(&|o| matches!(o.ending, Ending::TransitionBound(_) | Ending::ActionBound(_)));
@@ -145,6 +158,7 @@ pub fn summary(findings: &Findings) -> String {
         let never = if idle.unpromoted { "is never promoted" } else { "never runs" };
         let _ = writeln!(out, "{} {never}, even without a failure: {}", idle.resource, idle.reason);
     }
+    out.extend(findings.assumed.iter().map(|text| format!("Assumed: {text}.\n")));
     out
 }
 
@@ -171,7 +185,8 @@ mod tests {
             input::prepare(crate::survey::voice(), cib.to_vec(), &mut |_| {}).expect("a valid CIB");
         let now = DateTime::from_epoch(1_700_000_000, 0);
         let surveyor = Surveyor::prepare(&document, now, &Survey::default());
-        let outcomes = surveyor.scenarios().iter().map(|scenario| surveyor.run(scenario)).collect();
+        let outcomes =
+            surveyor.scenarios().iter().map(|scenario| surveyor.run_with_basis(scenario)).collect();
         let text = table(&Findings::of(&surveyor, outcomes));
         let lines: Vec<&str> = text.lines().collect();
         assert!(lines[0].starts_with("Failure  End     Actions"), "{text}");

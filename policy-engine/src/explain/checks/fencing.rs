@@ -1,70 +1,73 @@
 //! Finds nodes that cannot be fenced, and fencing levels that cannot work.
 
-use super::{Code, Finding};
-use crate::cluster::input::generate;
+use super::{Code, Finding, Severity};
+use crate::cluster::options::NoQuorumPolicy;
 use crate::cluster::{Cluster, presumed};
-use cib_model::{DateTime, Document, Element};
-use std::cell::OnceCell;
-use std::collections::BTreeSet;
+use crate::model::assumptions::Assumptions;
+use crate::model::infrastructure::{Decision, FenceRequest, Model, Partition};
+use crate::model::nearest::nearest;
+use crate::simulate::estimate;
+use cib_model::Element;
 
-/// A fence device that names its targets.
-struct Device<'d> {
-    id: &'d str,
-    targets: Vec<&'d str>,
-}
-
-/// The names of the nodes that no other node can fence.
-pub fn unfenceable_nodes(document: &Document, now: DateTime) -> Vec<String> {
-    let generated = generate(document);
-    let findings = check(&Cluster::read_configuration(document, &generated, now));
-    findings.into_iter().map(|finding| finding.subject).collect()
-}
-
-pub(super) fn check(cluster: &Cluster<'_>) -> Vec<Finding> {
-    let (document, now) = (cluster.document, cluster.now);
-    if !cluster.options.fencing_enabled || cluster.options.have_watchdog {
+/// A cluster without any device or watchdog has an error of the scheduler instead.
+pub(super) fn check(cluster: &Cluster<'_>, assumptions: &Assumptions) -> Vec<Finding> {
+    let all: Vec<String> =
+        presumed::members(cluster.document).filter_map(presumed::name).map(str::to_owned).collect();
+    if !cluster.options.fencing_enabled || all.is_empty() {
         return Vec::new();
     }
-    let Some(configuration) = document.root().child("configuration") else { return Vec::new() };
-    let elements = || configuration.descendants();
-    let primitives = elements().filter(|element| element.name() == "primitive");
-    let fences = primitives.filter(|primitive| {
-        let resource = primitive.xml_id().and_then(|id| cluster.resource_named(id));
-        resource.is_some_and(|r| cluster.resource(r).flags.fence_device)
-    });
-    let all: Vec<Element<'_>> = fences.collect();
-    let devices: Vec<Device<'_>> = all.iter().filter_map(|device| Device::of(*device)).collect();
-    // A device that names no targets is asked for them, or fences any node.
-    if devices.is_empty() || devices.len() < all.len() {
+    let model = estimate::model(assumptions, cluster.document, cluster.now);
+    if !cluster.fence_device_exists && !model.resets_without_quorum(&all[0]) {
         return Vec::new();
     }
-    let members = presumed::members(document);
-    let nodes: Vec<&str> = members.filter_map(|node| node.attribute("uname")).collect();
-    // Each node costs a reading of the cluster, and mostly the first two settle the question.
-    let usable: Vec<OnceCell<BTreeSet<String>>> = vec![OnceCell::new(); nodes.len()];
-    let usable_by = |index: usize| {
-        usable[index].get_or_init(|| {
-            let devices = crate::fence_devices(document, nodes[index], now).devices;
-            devices.into_iter().map(|device| device.id).collect()
-        })
+    let is_target = |node: &&_| {
+        let found = cluster.node(**node);
+        !cluster.is_guest(**node)
+            && (found.connection.is_some() || all.iter().any(|name| *name == found.name))
     };
-    let told = nodes.iter().filter_map(|target| {
-        let of_target: Vec<&str> =
-            devices.iter().filter(|device| device.can_fence(target)).map(|d| d.id).collect();
-        let mut by_others = (0..nodes.len()).filter(|i| nodes[*i] != *target).flat_map(usable_by);
-        let text = match &of_target[..] {
-            [] => format!("{target} cannot be fenced: no fence device has it among its hosts"),
-            known if nodes.len() > 1 && !by_others.any(|id| known.contains(&id.as_str())) => {
-                format!("{target} cannot be fenced: no other node may use {}", known.join(", "))
-            }
-            _ => return None,
+    let findings = cluster.node_order.iter().filter(is_target).filter_map(|node| {
+        let (target, action) = (&*cluster.node(*node).name, &*cluster.options.fencing_action);
+        let members =
+            &Vec::from_iter(all.iter().filter(|it| *it != target || all.len() == 1).cloned());
+        let request = FenceRequest { target, action, members, has_quorum: true };
+        let (code, reason) = match model.fence(&request).0.decision {
+            Decision::Yes | Decision::Unknown(_) => return None,
+            Decision::No(reason) => (Code::UnfenceableNode, reason),
+            Decision::Harmful(reason) => (Code::WrongFenceTarget, reason),
         };
-        Some(Finding::new(Code::UnfenceableNode, target, text))
+        Some(Finding::new(code, target, format!("{target} cannot be fenced: {reason}")))
     });
-    told.collect()
+    // The estimate knows no delays.
+    let race = assumptions.infrastructure.as_ref().and_then(|_| race(cluster, &*model, &all));
+    findings.chain(race).collect()
 }
 
-/// A device that the CIB lacks is left out: it may be registered with the fencer directly.
+/// With more than two nodes, only `no-quorum-policy=ignore` lets both sides fence, and that has its own finding.
+fn race(cluster: &Cluster<'_>, model: &dyn Model, all: &[String]) -> Option<Finding> {
+    let [first, second] = all else { return None };
+    let options = &cluster.options;
+    let delay = |members: &[String], rivals: &[String]| {
+        let partition = Partition { before: all, had_quorum: true, members, rivals };
+        let has_quorum = model.quorum(&partition).decision.is_possible();
+        let request = FenceRequest {
+            target: &rivals[0],
+            action: &options.fencing_action,
+            members,
+            has_quorum,
+        };
+        let (answer, delay) = model.fence(&request);
+        let acts = has_quorum || options.no_quorum_policy == NoQuorumPolicy::Ignore;
+        (acts && answer.decision.is_possible()).then_some(delay)
+    };
+    let (one, other) = (delay(&all[..1], &all[1..])?, delay(&all[1..], &all[..1])?);
+    let has_priorities = options.priority_fencing_delay_ms > 0
+        && cluster.resources.iter().any(|it| it.priority != cib_model::Score::ZERO);
+    (one == other && one.min == one.max && !has_priorities).then(|| {
+        let text = format!("in a network split, {first} and {second} may power each other off");
+        Finding::new(Code::FenceRace, "fencing", text)
+    })
+}
+
 pub(super) fn levels(cluster: &Cluster<'_>, configuration: Element<'_>) -> Vec<Finding> {
     let mut out = Vec::new();
     for level in configuration.child("fencing-topology").into_iter().flat_map(Element::children) {
@@ -80,36 +83,28 @@ pub(super) fn levels(cluster: &Cluster<'_>, configuration: Element<'_>) -> Vec<F
             cluster.resource_named(device).is_some_and(|r| !cluster.resource(r).flags.fence_device)
         };
         let devices = level.attribute("devices").unwrap_or_default().split(',');
+        let known =
+            cluster.resources.iter().filter(|it| it.flags.fence_device).map(|it| &*it.base_id);
+        let is_missing =
+            |device: &&str| *device != "watchdog" && cluster.resource_named(device).is_none();
+        out.extend(devices.clone().filter(is_missing).map(|device| {
+            let text = format!("{id} names {device}, which is not configured");
+            // It may be registered with the fencer directly.
+            let finding = Finding {
+                severity: Severity::Warning,
+                ..Finding::on(Code::InvalidFencingLevel, id, text)
+            };
+            finding.suggesting(nearest(device, known.clone()))
+        }));
+        let index = level.attribute("index").unwrap_or_default();
+        if !matches!(index.trim().parse(), Ok(1..=9_u8)) {
+            let text = format!("{id} is ignored: its index {index} is not between 1 and 9");
+            out.push(Finding::on(Code::InvalidFencingLevel, id, text));
+        }
         out.extend(devices.filter(is_other).map(|device| {
             let text = format!("{id} always fails: {device} is not a fence device");
             Finding::on(Code::InvalidFencingLevel, id, text)
         }));
     }
     out
-}
-
-impl<'d> Device<'d> {
-    fn can_fence(&self, node: &str) -> bool {
-        self.targets.iter().any(|target| target.eq_ignore_ascii_case(node))
-    }
-
-    /// None if it does not name its targets, or may have others.
-    fn of(primitive: Element<'d>) -> Option<Device<'d>> {
-        let parameter = |wanted: &str| {
-            let pairs = primitive.children_named("instance_attributes").flat_map(Element::children);
-            let mut pairs = pairs.filter(|pair| pair.attribute("name") == Some(wanted));
-            pairs.next()?.attribute("value")
-        };
-        let has_rules = primitive.descendants().any(|element| element.name() == "rule");
-        if has_rules || parameter("pcmk_host_check").is_some_and(|check| check != "static-list") {
-            return None;
-        }
-        let is_separator = |c: char| c == ';' || c == ',' || c.is_whitespace();
-        let map = parameter("pcmk_host_map").unwrap_or_default().split(is_separator);
-        let list = parameter("pcmk_host_list").unwrap_or_default().split(is_separator);
-        let hosts = map.filter_map(|entry| entry.split([':', '=']).next()).chain(list);
-        let targets: Vec<&str> = hosts.filter(|host| !host.is_empty()).collect();
-        let id = primitive.xml_id()?;
-        (!targets.is_empty()).then_some(Device { id, targets })
-    }
 }

@@ -121,6 +121,10 @@ codes! {
     UnfenceableNode = "unfenceable-node", Error;
     /// An error or warning of the scheduler.
     Scheduler = "scheduler", Warning;
+    /// Fencing a node would switch a management board or plug that another node has too.
+    WrongFenceTarget = "wrong-fence-target", Error;
+    /// In a network split, two nodes fence each other at the same time.
+    FenceRace = "fence-race", Warning;
 }
 
 /// Error for text that is not the name of a lint [`Code`].

@@ -10,7 +10,6 @@ mod primitives;
 mod settings;
 
 pub use agents::{Agent, AgentLookup, Agents, NoAgents};
-pub use fencing::unfenceable_nodes;
 pub use finding::{Code, Finding, Severity, UnknownCode};
 
 use super::with_graph;
@@ -34,7 +33,9 @@ pub fn lint(
     let mut out = with_cluster(cib, now, |cluster, configuration| {
         let agents = agents::Cache::new(cluster, agents);
         let assumed: Vec<&str> = assumptions.attributes.iter().map(|a| a.name.as_str()).collect();
-        let mut out = structure(cluster, configuration, &|agent, op| agents.timeout_ms(agent, op));
+        let mut out = structure(cluster, configuration, assumptions, &|agent, op| {
+            agents.timeout_ms(agent, op)
+        });
         out.extend(settings::check(cluster, configuration));
         out.extend(primitives::check(cluster, &agents));
         out.extend(constraints::leftovers(cluster));
@@ -58,7 +59,9 @@ pub(super) fn with_topic(
     now: DateTime,
     advised: &dyn Fn(&str, &str) -> Option<u64>,
 ) -> Vec<Finding> {
-    with_cluster(cib, now, |cluster, configuration| structure(cluster, configuration, advised))
+    with_cluster(cib, now, |cluster, configuration| {
+        structure(cluster, configuration, &Assumptions::default(), advised)
+    })
 }
 
 fn with_cluster(
@@ -75,13 +78,14 @@ fn with_cluster(
 fn structure(
     cluster: &Cluster<'_>,
     configuration: Element<'_>,
+    assumptions: &Assumptions,
     advised: &dyn Fn(&str, &str) -> Option<u64>,
 ) -> Vec<Finding> {
     let mut out = places::check(cluster);
     out.extend(constraints::contradictions(configuration));
     out.extend(constraints::unknown_nodes(cluster));
     out.extend(circles::check(configuration));
-    out.extend(fencing::check(cluster));
+    out.extend(fencing::check(cluster, assumptions));
     out.extend(primitives::short_timeouts(cluster, advised));
     out.extend(settings::former_names(configuration));
     out

@@ -1,0 +1,301 @@
+//! The fencing configuration of all nodes, and whether it fences a target.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use cib_model::scalar::is_true;
+use cib_model::{DateTime, Document, Element};
+use fencing::agent::Action;
+use fencing::clock::{Moment, Seconds};
+use fencing::device::Device;
+use fencing::fencer::{Configuration, FenceOrder};
+use fencing::name::NodeName;
+use fencing::topology::Topology;
+use fencing::{Fencer, Input};
+use policy_engine::fence_devices;
+use policy_engine::forecast::infrastructure::{
+    Answer, Decision, Delay, FenceRequest, cluster_nodes,
+};
+
+use crate::agents::{self, Outlet, Reach};
+use crate::operation::{self, Member, Played};
+use crate::{Environment, Votes};
+
+/// sbd's default. It only sets how long the fencer waits.
+const WATCHDOG_TIMEOUT: Duration = Duration::from_secs(5);
+/// Simulated agents take no time, so any timeout does.
+const TIMEOUT: Seconds = Seconds(60);
+
+/// The fencers of all cluster nodes.
+#[derive(Debug)]
+pub struct Fencers {
+    nodes: Vec<String>,
+    /// Each device with the nodes that may use it; several times if its parameters depend on the node.
+    devices: Vec<(Device, BTreeSet<String>)>,
+    /// Without devices.
+    common: Configuration,
+    environment: Environment,
+    /// The targets whose fencing may switch another node, with the reason.
+    misdirected: OnceLock<BTreeMap<NodeName, String>>,
+}
+
+/// The predicted result of a fencing operation.
+#[derive(Debug)]
+pub struct Attempt<'f> {
+    /// Whether the target is fenced.
+    pub answer: Answer,
+    /// The sum of the configured delays.
+    pub delay: Delay,
+    /// The devices that act. A target that is fenced without any is reset by its watchdog.
+    pub used: Vec<&'f Device>,
+}
+
+impl Fencers {
+    /// Reads the configuration as each node's fencer does.
+    pub fn read(cib: &Document, now: DateTime, environment: &Environment) -> Fencers {
+        let nodes: Vec<&str> =
+            cluster_nodes(cib).filter_map(|node| node.attribute("uname")).collect();
+        let mut devices: BTreeMap<_, (Option<Device>, BTreeSet<String>)> = BTreeMap::new();
+        fence_devices::of_nodes(cib, &nodes, now, |node, usable| {
+            for device in usable.devices {
+                let entry = devices.entry((device.id.clone(), device.parameters.clone()));
+                let parse = || cluster_fence_config::definition(device).map(|it| Device::new(it).0);
+                entry.or_insert_with(|| (parse(), BTreeSet::new())).1.insert(node.to_owned());
+            }
+        });
+        let options = cib.root().child("configuration").and_then(|all| all.child("crm_config"));
+        let recorded = options
+            .into_iter()
+            .flat_map(Element::descendants)
+            .find(|it| it.attribute("name") == Some("have-watchdog"));
+        let mut common = cluster_fence_config::without_devices(cib, Some(WATCHDOG_TIMEOUT), now);
+        if environment.watchdog == Some(false)
+            || recorded.is_some_and(|pair| !is_true(pair.attribute("value")))
+        {
+            common.watchdog_timeout = None;
+        }
+        Fencers {
+            nodes: nodes.into_iter().map(str::to_owned).collect(),
+            devices: devices
+                .into_values()
+                .filter_map(|(device, users)| Some((device?, users)))
+                .collect(),
+            common,
+            environment: environment.clone(),
+            misdirected: OnceLock::new(),
+        }
+    }
+
+    /// Whether the other nodes rely on this node's watchdog.
+    pub fn relies_on_watchdog(&self, node: &str) -> bool {
+        let (Ok(name), Some(_)) = (NodeName::new(node), self.common.watchdog_timeout) else {
+            return false;
+        };
+        let own = self
+            .devices
+            .iter()
+            .filter(|(device, users)| is_watchdog(device) && users.contains(node));
+        let devices = own.map(|(device, _)| device.definition.clone()).collect();
+        let mut fencer = Fencer::new(name, "", 0);
+        fencer.handle(
+            Moment::default(),
+            Input::Configure(Configuration { devices, ..self.common.clone() }),
+        );
+        fencer.executor().watchdog.covers(fencer.local())
+    }
+
+    /// Predicts a fencing operation.
+    pub fn fence(&self, request: &FenceRequest<'_>) -> Attempt<'_> {
+        let refused = |decision| Attempt {
+            answer: Answer { decision, assumed: Vec::new() },
+            delay: Delay::default(),
+            used: Vec::new(),
+        };
+        let Ok(target) = NodeName::new(request.target) else {
+            return refused(Decision::No("its name is not valid for fencing".to_owned()));
+        };
+        let played = self.play(request, &target, true);
+        if !played.is_fenced {
+            return refused(Decision::No(self.obstacle(request, &target, &played)));
+        }
+        if let Some(reason) = self.misdirected.get_or_init(|| self.find_misdirected()).get(&target)
+        {
+            return refused(Decision::Harmful(reason.clone()));
+        }
+        let unknown = played.tried.iter().find_map(|(_, reach)| match reach {
+            Reach::Unknown(reason) => Some(reason.clone()),
+            _ => None,
+        });
+        let unknown = unknown.filter(|_| !self.play(request, &target, false).is_fenced);
+        let used: Vec<&Device> = played.used().collect();
+        let assumed = match used.is_empty() {
+            true => "a lost node's watchdog resets it",
+            false => "the fence devices work (`drill` tests them)",
+        };
+        let delays = played.tried.iter().map(|(device, _)| agents::delay(device, &target));
+        Attempt {
+            answer: Answer {
+                decision: unknown.map_or(Decision::Yes, Decision::Unknown),
+                assumed: vec![assumed.to_owned()],
+            },
+            delay: delays.fold(Delay::default(), |sum, it| Delay {
+                min: sum.min + it.min,
+                max: sum.max + it.max,
+            }),
+            used,
+        }
+    }
+
+    fn play(
+        &self,
+        request: &FenceRequest<'_>,
+        target: &NodeName,
+        with_unknown: bool,
+    ) -> Played<'_> {
+        let candidates: Vec<_> =
+            self.devices.iter().filter(|(it, _)| is_watchdog(it) || may_know(it, target)).collect();
+        let (mut members, mut seen): (Vec<Member<'_>>, _) = (Vec::new(), BTreeSet::new());
+        for (node, name) in
+            request.members.iter().filter_map(|it| Some((it, NodeName::new(it).ok()?)))
+        {
+            let own = candidates.iter().enumerate().filter(|(_, (_, users))| users.contains(node));
+            let mut own: Vec<_> =
+                own.map(|(at, (device, _))| (at, self.reach(node, device, target))).collect();
+            own.retain(|(_, reach)| {
+                *reach != Reach::Absent && (with_unknown || !matches!(reach, Reach::Unknown(_)))
+            });
+            // One of the nodes with the same devices stands for all, which keeps large clusters fast.
+            if name == *target || seen.insert(own.clone()) {
+                members.push((
+                    name,
+                    own.into_iter().map(|(at, reach)| (&candidates[at].0, reach)).collect(),
+                ));
+            }
+        }
+        members.sort_by_key(|(name, _)| name == target);
+        let action = if request.action == "reboot" { Action::Reboot } else { Action::Off };
+        let order = FenceOrder {
+            allow_self: request.members.len() == 1,
+            ..FenceOrder::new(target.clone(), action, TIMEOUT)
+        };
+        operation::play(&self.common, &members, &order, request.has_quorum && !self.shares_quorum())
+    }
+
+    fn reach(&self, node: &str, device: &Device, target: &NodeName) -> Reach {
+        if is_watchdog(device) {
+            return Reach::Works;
+        }
+        let key = (node.to_owned(), device.id().to_string(), target.to_string());
+        agents::reach(device, target, self.environment.devices.get(&key))
+    }
+
+    fn shares_quorum(&self) -> bool {
+        self.environment.votes.as_ref().is_some_and(Votes::are_shared)
+    }
+
+    /// Explains why the fencers have failed.
+    fn obstacle(
+        &self,
+        request: &FenceRequest<'_>,
+        target: &NodeName,
+        played: &Played<'_>,
+    ) -> String {
+        let failed = played.tried.iter().filter_map(|(_, reach)| match reach {
+            Reach::Fails(reason) => Some(reason.clone()),
+            _ => None,
+        });
+        let mut reasons: Vec<String> = failed.collect();
+        let knowing =
+            || self.devices.iter().filter(|(it, _)| !is_watchdog(it) && may_know(it, target));
+        let others = || request.members.iter().filter(|node| *node != request.target);
+        let is_usable = |id: &_| {
+            knowing().any(|(it, users)| it.id() == id && others().any(|node| users.contains(node)))
+        };
+        let mut topology = Topology::default();
+        topology.replace(&self.common.levels);
+        let levels = topology.levels(target, &self.common.attributes);
+        for (index, devices) in levels.iter().flatten() {
+            let missing = devices.iter().find(|id| !is_usable(id));
+            reasons.extend(
+                missing.map(|id| {
+                    format!("level {index} needs {id}, which no other node can use for it")
+                }),
+            );
+        }
+        if !reasons.is_empty() {
+            return reasons.join(", and ");
+        }
+        let banned = BTreeSet::from_iter(
+            knowing().map(|(it, _)| it.id()).filter(|id| !is_usable(id)).map(|id| id.as_str()),
+        );
+        match self.relies_on_watchdog(request.target) {
+            true if self.shares_quorum() => {
+                "a watchdog alone cannot fence with two_node".to_owned()
+            }
+            true if !request.has_quorum => {
+                "a watchdog cannot be relied on without quorum".to_owned()
+            }
+            _ if banned.is_empty() => "no enabled fence device has it among its hosts".to_owned(),
+            _ => format!("no other node may use {}", Vec::from_iter(banned).join(", ")),
+        }
+    }
+
+    /// A wrong board or plug answers like the right one, and leaves the target running.
+    fn find_misdirected(&self) -> BTreeMap<NodeName, String> {
+        // A host list may have a node under several names, so only a device's sole host counts as a remote node.
+        let sole = self
+            .devices
+            .iter()
+            .filter_map(|(it, _)| it.options.host_list.as_ref().filter(|hosts| hosts.len() == 1));
+        let targets: BTreeSet<NodeName> = self
+            .nodes
+            .iter()
+            .chain(sole.flatten())
+            .filter_map(|it| NodeName::new(it).ok())
+            .collect();
+        let mut users: BTreeMap<Outlet, Vec<(&NodeName, &Device)>> = BTreeMap::new();
+        for target in &targets {
+            let members =
+                &Vec::from_iter(self.nodes.iter().filter(|it| *it != target.as_str()).cloned());
+            let request =
+                FenceRequest { target: target.as_str(), action: "off", members, has_quorum: true };
+            for device in self.play(&request, target, false).used() {
+                users.entry(agents::outlet(device, target)).or_default().push((target, device));
+            }
+        }
+        let mut found = BTreeMap::new();
+        for (outlet, users) in &users {
+            for (target, device) in users {
+                let (id, other) = (device.id(), users.iter().find(|(other, _)| other != target));
+                let reason = match (outlet, other) {
+                    (Outlet::Plug { plug, .. }, _)
+                        if plug.eq_ignore_ascii_case(target.as_str()) =>
+                    {
+                        continue;
+                    }
+                    (Outlet::Plug { plug, .. }, _) if self.nodes.contains(plug) => {
+                        format!("{id} would switch off {plug} instead")
+                    }
+                    (Outlet::Plug { .. }, Some((other, _))) => {
+                        format!("{id} may switch off {other}, which has the same plug")
+                    }
+                    (Outlet::Board(_), Some((other, _))) => {
+                        format!("{id} may switch off {other}, which has the same management board")
+                    }
+                    (_, None) => continue,
+                };
+                found.insert((*target).clone(), reason);
+            }
+        }
+        found
+    }
+}
+
+fn is_watchdog(device: &Device) -> bool {
+    device.definition.agent.is_watchdog()
+}
+
+fn may_know(device: &Device, target: &NodeName) -> bool {
+    agents::reach(device, target, None) != Reach::Absent
+}

@@ -1,0 +1,191 @@
+//! What can fail, and the scenarios that are made of it.
+
+use super::{Error, Event, Forecast, split};
+use crate::cluster::Cluster;
+use crate::cluster::situation::Situation;
+use crate::expect::Failures;
+use crate::model::ids::NodeId;
+use crate::model::nearest::nearest;
+use crate::simulate::faults::{GENERIC_ERROR, monitor_interval};
+use crate::survey::{Fault, UnknownDomain};
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// More scenarios would take hours.
+const MOST: usize = 100_000;
+
+#[derive(Debug, Clone)]
+pub enum Scenario {
+    /// Nodes lose power.
+    Loss(Vec<Fault>),
+    /// Nodes are cut off from the others.
+    Split(Vec<Fault>),
+    /// A resource fails, and then this action of its recovery fails on the same node.
+    Recovery(Fault, &'static str),
+}
+
+impl Scenario {
+    pub fn faults(&self) -> &[Fault] {
+        match self {
+            Scenario::Loss(faults) | Scenario::Split(faults) => faults,
+            Scenario::Recovery(fault, _) => std::slice::from_ref(fault),
+        }
+    }
+
+    /// `cluster` is the final state of `start`.
+    pub fn play(&self, start: &Forecast, cluster: &Cluster<'_>) -> Result<Forecast, Error> {
+        let nodes = self.faults().iter().flat_map(Fault::nodes);
+        match self {
+            Scenario::Split(_) => {
+                split::forecast(start, cluster, &Vec::from_iter(nodes.map(String::as_str)))
+            }
+            Scenario::Recovery(Fault::Resource { shown, node, .. }, action) => start
+                .then_unexplained(&[
+                    Event::ResourceFails { resource: shown.clone(), node: node.clone() },
+                    Event::OperationFails {
+                        resource: shown.clone(),
+                        action: (*action).to_owned(),
+                        node: node.clone(),
+                        exit_code: GENERIC_ERROR,
+                    },
+                ]),
+            _ => start.then_unexplained(&Vec::from_iter(nodes.cloned().map(Event::NodeFails))),
+        }
+    }
+}
+
+/// A clause that can follow "when".
+impl fmt::Display for Scenario {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names = Vec::from_iter(self.faults().iter().map(Fault::to_string)).join(" and ");
+        match (self, self.faults().len()) {
+            (Scenario::Loss(_), 1) => write!(f, "{names} fails"),
+            (Scenario::Loss(_), _) => write!(f, "{names} fail"),
+            (Scenario::Split(_), 1) => write!(f, "{names} is cut off"),
+            (Scenario::Split(_), _) => write!(f, "{names} are cut off"),
+            (Scenario::Recovery(_, action), _) => write!(f, "{names} fails and cannot {action}"),
+        }
+    }
+}
+
+/// All scenarios with at least one failure, the smallest first.
+pub fn of(cluster: &Cluster<'_>, failures: &Failures) -> Result<Vec<Scenario>, String> {
+    let mut up: Vec<NodeId> = nodes_up(cluster).collect();
+    if up.is_empty() {
+        return Err("no node is configured and up".to_owned());
+    }
+    let recoveries = |action| {
+        resource_faults(cluster)
+            .into_iter()
+            .map(|fault| Scenario::Recovery(fault, action))
+            .collect()
+    };
+    let scenario = match failures {
+        Failures::SplitNodes(_) | Failures::SplitDomain(_) => {
+            up.retain(|node| !cluster.node(*node).is_pacemaker_remote());
+            Scenario::Split
+        }
+        _ => Scenario::Loss,
+    };
+    match failures {
+        Failures::Start => Ok(recoveries("start")),
+        Failures::Stop => Ok(recoveries("stop")),
+        Failures::Domain(attribute) | Failures::SplitDomain(attribute) => {
+            let faults = domains(cluster, &up, attribute).map_err(|error| error.to_string())?;
+            // A node outside all domains would never fail, which could make the expectation hold.
+            let mut nodes = up.iter().map(|node| cluster.node(*node));
+            if let Some(node) = nodes.find(|node| !node.attributes.contains_key(&**attribute)) {
+                return Err(format!("node {} has no attribute {attribute}", node.name));
+            }
+            Ok(faults.into_iter().map(|fault| scenario(vec![fault])).collect())
+        }
+        Failures::Nodes(most) | Failures::SplitNodes(most) => {
+            let subsets = subsets(up.len(), *most)
+                .ok_or_else(|| format!("{failures} makes more than {MOST} scenarios"))?;
+            let fault = |index: &usize| Fault::Node(cluster.node(up[*index]).name.to_string());
+            Ok(subsets.iter().map(|subset| scenario(subset.iter().map(fault).collect())).collect())
+        }
+    }
+}
+
+/// Cluster nodes and remote nodes that can fail. Guest nodes are resources, and fail with their hosts.
+pub fn nodes_up<'c>(cluster: &'c Cluster<'_>) -> impl Iterator<Item = NodeId> + 'c {
+    let is_up = |n: &NodeId| cluster.presence(*n).is_sound() && !cluster.is_guest(*n);
+    cluster.node_order.iter().copied().filter(is_up)
+}
+
+/// One fault for each value that an attribute has on these nodes.
+pub fn domains(
+    cluster: &Cluster<'_>,
+    nodes: &[NodeId],
+    attribute: &str,
+) -> Result<Vec<Fault>, UnknownDomain> {
+    let nodes = || nodes.iter().map(|node| cluster.node(*node));
+    let mut domains: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for node in nodes() {
+        if let Some(value) = node.attributes.get(attribute) {
+            domains.entry(value.to_string()).or_default().push(node.name.to_string());
+        }
+    }
+    if domains.is_empty() {
+        let known = nodes().flat_map(|node| node.attributes.keys()).map(|name| &**name);
+        let nearest = nearest(attribute, known).map(str::to_owned);
+        return Err(UnknownDomain { attribute: attribute.to_owned(), nearest });
+    }
+    let domain = |(value, nodes)| Fault::Domain { attribute: attribute.to_owned(), value, nodes };
+    Ok(domains.into_iter().map(domain).collect())
+}
+
+/// One fault per active instance.
+pub fn resource_faults(cluster: &Cluster<'_>) -> Vec<Fault> {
+    let mut out = Vec::new();
+    for top in &cluster.order {
+        for leaf in cluster.leaves(*top) {
+            let r = cluster.resource(leaf);
+            if r.flags.removed || !r.flags.managed {
+                continue;
+            }
+            for node in &r.active_on {
+                let n = cluster.node(*node);
+                if n.online && !n.unclean {
+                    out.push(Fault::Resource {
+                        resource: r.history_name().to_owned(),
+                        shown: r.printable_id().to_owned(),
+                        node: n.name.to_string(),
+                        interval_ms: monitor_interval(cluster, leaf),
+                    });
+                }
+            }
+        }
+    }
+    out
+}
+
+/// The non-empty subsets of `0..count` with up to `most` elements, by size; none if there are too many.
+fn subsets(count: usize, most: usize) -> Option<Vec<Vec<usize>>> {
+    let mut all = vec![Vec::new()];
+    let mut next = 0;
+    while let Some(subset) = all.get(next).filter(|subset| subset.len() < most).cloned() {
+        let from = subset.last().map_or(0, |last| last + 1);
+        all.extend((from..count).map(|added| [subset.as_slice(), &[added]].concat()));
+        if all.len() > MOST {
+            return None;
+        }
+        next += 1;
+    }
+    Some(all.split_off(1))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::subsets;
+
+    #[test]
+    fn subsets_come_by_size_and_are_bounded() {
+        let expected = [&[0][..], &[1], &[2], &[0, 1], &[0, 2], &[1, 2]];
+        assert_eq!(subsets(3, 2).unwrap(), expected);
+        assert_eq!(subsets(3, usize::MAX).unwrap().len(), 7);
+        assert!(subsets(3, 0).unwrap().is_empty());
+        assert_eq!(subsets(32, 16), None);
+    }
+}

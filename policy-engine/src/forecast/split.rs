@@ -1,0 +1,74 @@
+//! A network split. Each side sees the other fail, and both still reach the fence devices and the quorum device.
+
+use super::{Error, Event, Forecast, Place, Places, State};
+use crate::cluster::Cluster;
+use crate::model::role::Role;
+use crate::simulate::membership::{has_quorum, members};
+
+/// The outcome when the cluster nodes among `cut_off` lose contact with the others.
+pub(super) fn forecast(
+    start: &Forecast,
+    cluster: &Cluster<'_>,
+    cut_off: &[&str],
+) -> Result<Forecast, Error> {
+    let (few, rest): (Vec<_>, Vec<_>) =
+        members(start.cib()).into_iter().partition(|node| cut_off.contains(&node.as_str()));
+    if few.is_empty() || rest.is_empty() {
+        return start.then_unexplained(&[]);
+    }
+    let side_against = |rivals: Vec<String>| {
+        let events: Vec<Event> = rivals.iter().cloned().map(Event::NodeFails).collect();
+        State { rivals, ..start.state.clone() }.forecast(start.after.clone(), &events, false)
+    };
+    let mut sides = [side_against(few)?, side_against(rest)?];
+    sides.sort_by_key(|side| {
+        (side.fencing_delay.is_none(), side.fencing_delay, !has_quorum(side.cib()))
+    });
+    let [mut winner, loser] = sides;
+    let basis = &mut winner.basis;
+    basis.assumed.insert("both sides of a split reach the fence devices".to_owned());
+    basis.harm = basis.harm.take().or(loser.basis.harm);
+    match (winner.fencing_delay, loser.fencing_delay) {
+        (Some(first), Some(second)) if first.max < second.min => {
+            let lead = second.min - first.max;
+            basis.assumed.insert(format!("a fence device acts within its lead of {lead} s"));
+        }
+        (Some(first), Some(second)) if first == second && first.min == first.max => {
+            basis.harm =
+                Some("both sides fence at the same time, and may power each other off".to_owned());
+        }
+        (Some(_), Some(_)) => {
+            basis.unknown =
+                Some("both sides fence, and their random delays may be equal".to_owned());
+        }
+        _ if !cluster.options.fencing_enabled => {
+            basis.unknown = Some(
+                "without fencing, one side may start what the other has yet to stop".to_owned(),
+            );
+        }
+        _ => {}
+    }
+    for (id, places) in loser.after.running {
+        let known = winner.after.running.entry(id).or_default();
+        let is_left = |place: &Place| {
+            winner.state.rivals.contains(&place.node) && !winner.fenced.contains(&place.node)
+        };
+        known.extend(places.into_iter().filter(is_left));
+    }
+    if let Some(id) = duplicated(cluster, &start.after, &winner.after) {
+        basis.harm.get_or_insert(format!("{id} is active on both sides (split brain)"));
+    }
+    Ok(winner)
+}
+
+/// A resource that has more instances, or more promoted ones, than before.
+fn duplicated<'p>(cluster: &Cluster<'_>, before: &Places, after: &'p Places) -> Option<&'p str> {
+    let promoted =
+        |places: &[Place]| places.iter().filter(|it| it.role == Role::Promoted.name()).count();
+    let (id, _) = after.running.iter().find(|(id, is)| {
+        let was = before.running.get(*id).map_or(&[][..], Vec::as_slice);
+        (is.len() > was.len().max(1) || promoted(is) > promoted(was).max(1))
+            && !cluster.resource_named(id).is_some_and(|r| cluster.resource(r).flags.fence_device)
+    })?;
+    Some(id)
+}

@@ -1,0 +1,119 @@
+//! The questions that a simulation asks about quorum and fencing. Other crates have the code that decides them.
+
+use cib_model::{DateTime, Document};
+use serde::Serialize;
+use std::collections::BTreeSet;
+use std::fmt::Debug;
+use std::panic::RefUnwindSafe;
+use std::sync::Arc;
+
+/// What is known of a cluster beyond its CIB, such as its votes.
+pub trait Infrastructure: Debug + Send + Sync + RefUnwindSafe {
+    /// Quorum and fencing under the configuration of `cib`.
+    fn model(&self, cib: &Document, now: DateTime) -> Arc<dyn Model>;
+}
+
+/// Quorum and fencing under one configuration.
+pub trait Model: Debug + Send + Sync + RefUnwindSafe {
+    /// Whether a partition has quorum.
+    fn quorum(&self, partition: &Partition<'_>) -> Answer;
+    /// Whether a node's watchdog resets it when it loses quorum.
+    fn resets_without_quorum(&self, node: &str) -> bool;
+    /// Whether a node is fenced, and after which configured delay.
+    fn fence(&self, request: &FenceRequest<'_>) -> (Answer, Delay);
+}
+
+/// A new membership of cluster nodes.
+#[derive(Debug, Clone, Copy)]
+pub struct Partition<'p> {
+    /// The previous members.
+    pub before: &'p [String],
+    /// Whether they had quorum.
+    pub had_quorum: bool,
+    /// The new members.
+    pub members: &'p [String],
+    /// The nodes that keep running on the other side of a network split.
+    pub rivals: &'p [String],
+}
+
+/// A request of the DC to fence a node.
+#[derive(Debug, Clone, Copy)]
+pub struct FenceRequest<'r> {
+    /// A cluster node or remote node.
+    pub target: &'r str,
+    /// `reboot` or `off`.
+    pub action: &'r str,
+    /// The members of the DC's partition, which may include the target.
+    pub members: &'r [String],
+    /// Whether they have quorum.
+    pub has_quorum: bool,
+}
+
+/// The range of a delay, in seconds.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Delay {
+    /// Without the random part.
+    pub min: u64,
+    /// With all of the random part.
+    pub max: u64,
+}
+
+/// A decision, and what it assumes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Answer {
+    /// Whether there is quorum, or whether the node is fenced.
+    pub decision: Decision,
+    /// Clauses, such as `the fence devices work`.
+    pub assumed: Vec<String>,
+}
+
+/// Each reason is a clause.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Decision {
+    /// Yes.
+    Yes,
+    /// It depends on something that is not known. The simulation continues as for yes.
+    Unknown(String),
+    /// No.
+    No(String),
+    /// No, and the attempt may take down a healthy node.
+    Harmful(String),
+}
+
+impl Decision {
+    /// Whether the simulation continues as for yes.
+    pub fn is_possible(&self) -> bool {
+        matches!(self, Decision::Yes | Decision::Unknown(_))
+    }
+}
+
+/// What the result of a simulation rests on, besides the scheduler.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct Basis {
+    /// What it assumes.
+    pub assumed: BTreeSet<String>,
+    /// Why a good result is not certain.
+    pub unknown: Option<String>,
+    /// Why the result is bad wherever the resources end up.
+    pub harm: Option<String>,
+    /// Why quorum was lost.
+    pub quorum_lost: Option<String>,
+    /// A sentence on a node that could not be fenced.
+    pub unfenced: Option<String>,
+}
+
+impl Basis {
+    /// Returns the reason if the answer is no.
+    pub(crate) fn record(&mut self, answer: Answer) -> Option<String> {
+        self.assumed.extend(answer.assumed);
+        match answer.decision {
+            Decision::Yes => None,
+            Decision::Unknown(reason) => {
+                self.unknown.get_or_insert(reason);
+                None
+            }
+            Decision::No(reason) => Some(reason),
+            Decision::Harmful(reason) => Some(self.harm.insert(reason).clone()),
+        }
+    }
+}

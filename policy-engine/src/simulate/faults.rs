@@ -1,0 +1,67 @@
+//! Injects the failure of a monitor or of a remote node.
+
+use super::{Event, Run, WorkingError, read};
+use crate::cluster::input::generate;
+use crate::cluster::situation::Situation;
+use crate::cluster::{Cluster, presumed};
+use crate::model::ids::{NodeId, ResourceId};
+use crate::model::role::Role;
+use cib_model::DateTime;
+
+/// Exit codes of OCF agents.
+pub const GENERIC_ERROR: i32 = 1;
+pub const NOT_RUNNING: i32 = 7;
+
+pub fn fail_monitor(
+    run: &mut Run,
+    cluster: &Cluster<'_>,
+    r: ResourceId,
+    node: NodeId,
+    exit_code: i32,
+) -> Result<(), WorkingError> {
+    let (id, node) = (cluster.resource(r).history_name(), &cluster.node(node).name);
+    let result = format!("{id}_monitor_{}@{node}={exit_code}", monitor_interval(cluster, r));
+    run.inject(&[Event::Result(result)])
+}
+
+/// The connection fails, and no node can open it again. Returns false if there is no such remote node.
+pub fn lose_remote_node(run: &mut Run, name: &str, now: DateTime) -> Result<bool, WorkingError> {
+    if presumed::members(run.working.document()).any(|node| presumed::name(node) == Some(name)) {
+        return Ok(false);
+    }
+    let cib = run.working.snapshot();
+    let generated = generate(&cib);
+    let cluster = &read(&cib, &generated, now);
+    let node = cluster.find_node(None, Some(name));
+    let Some(connection) = node.and_then(|node| cluster.node(node).connection) else {
+        return Ok(false);
+    };
+    if cluster.current_role(connection) != Role::Stopped {
+        for host in &cluster.resource(connection).active_on {
+            fail_monitor(run, cluster, connection, *host, GENERIC_ERROR)?;
+        }
+    }
+    let id = &cluster.resource(connection).id;
+    for node in cluster.nodes.iter().filter(|node| node.online && !node.is_pacemaker_remote()) {
+        let state = run.working.node_state(&node.name, Some(&node.id))?;
+        run.working.count_failure(state, id, "start", 0, GENERIC_ERROR, true);
+    }
+    run.working.commit();
+    Ok(true)
+}
+
+/// The interval of the monitor that watches a resource in its role.
+pub fn monitor_interval(cluster: &Cluster<'_>, r: ResourceId) -> u64 {
+    let res = cluster.resource(r);
+    let promoted = res.current_role == Role::Promoted;
+    let operations = &cluster.definitions[res.definition.index()].operations;
+    let watches = |op: &&crate::cluster::resource::OperationDefinition<'_>| {
+        let role = op.element.attribute("role").and_then(Role::parse);
+        op.name == "monitor"
+            && op.interval_ms > 0
+            && op.enabled
+            && role != Some(Role::Stopped)
+            && promoted == (role == Some(Role::Promoted))
+    };
+    operations.iter().find(watches).map_or(0, |op| op.interval_ms)
+}
