@@ -4,6 +4,9 @@
 //! continues with further [`Event`]s. Every operation succeeds unless an event makes it fail, and the clock does not
 //! advance. Agents are not run, so the attributes that they would set are supplied as [`Assumptions`].
 //!
+//! Quorum and fencing are estimated from the number of nodes and the devices' host lists. The crate `cluster-policy`
+//! decides them with the real fencer and quorum calculation.
+//!
 //! ```
 //! use cib_model::{DateTime, Document};
 //! use policy_engine::forecast::{Assumptions, End, Event, settle};

@@ -63,16 +63,17 @@ impl Model for Estimate {
     fn fence(&self, request: &FenceRequest<'_>) -> (Answer, Delay) {
         let FenceRequest { target, members, .. } = *request;
         let others = members.iter().filter(|node| *node != target || members.len() == 1);
-        let can_fence = self.devices.as_ref().is_none_or(|devices| {
-            others
-                .filter_map(|node| devices.get(node))
-                .flatten()
-                .any(|device| may_list(device, target))
-        });
-        let decision = if can_fence {
-            Decision::Yes
-        } else {
-            Decision::No("no other node can fence it".to_owned())
+        let lists_it = |device: &&FenceDevice| may_list(device, target);
+        let decision = match &self.devices {
+            Some(all)
+                if others.filter_map(|node| all.get(node)).flatten().find(lists_it).is_none() =>
+            {
+                Decision::No(match all.values().flatten().find(lists_it) {
+                    Some(device) => format!("no other node may use {}", device.id),
+                    None => "no fence device has it among its hosts".to_owned(),
+                })
+            }
+            _ => Decision::Yes,
         };
         let assumed = vec!["fencing succeeds unless the host lists rule it out".to_owned()];
         (Answer { decision, assumed }, Delay::default())

@@ -3,4 +3,5 @@
 mod apply;
 mod dependencies;
 mod recorded;
+mod verdicts;
 mod verify;

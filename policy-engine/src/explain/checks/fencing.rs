@@ -17,7 +17,8 @@ pub(super) fn check(cluster: &Cluster<'_>, assumptions: &Assumptions) -> Vec<Fin
         return Vec::new();
     }
     let model = estimate::model(assumptions, cluster.document, cluster.now);
-    if !cluster.fence_device_exists && !model.resets_without_quorum(&all[0]) {
+    let has_device = cluster.resources.iter().any(|it| it.flags.fence_device && !it.flags.removed);
+    if !has_device && !cluster.options.have_watchdog && !model.resets_without_quorum(&all[0]) {
         return Vec::new();
     }
     let is_target = |node: &&_| {
@@ -96,11 +97,6 @@ pub(super) fn levels(cluster: &Cluster<'_>, configuration: Element<'_>) -> Vec<F
             };
             finding.suggesting(nearest(device, known.clone()))
         }));
-        let index = level.attribute("index").unwrap_or_default();
-        if !matches!(index.trim().parse(), Ok(1..=9_u8)) {
-            let text = format!("{id} is ignored: its index {index} is not between 1 and 9");
-            out.push(Finding::on(Code::InvalidFencingLevel, id, text));
-        }
         out.extend(devices.filter(is_other).map(|device| {
             let text = format!("{id} always fails: {device} is not a fence device");
             Finding::on(Code::InvalidFencingLevel, id, text)
