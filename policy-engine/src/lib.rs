@@ -6,6 +6,7 @@
 //!
 //! - [`simulate()`] applies events and runs transitions until the cluster is stable. The module of that name also has
 //!   the equivalent of `crm_simulate`.
+//! - [`status`] reports which nodes are up and which resources run.
 //! - [`explain`] gives the reasons for the scheduler's decisions.
 //! - [`survey()`] simulates every failure, and [`expect`] checks assertions under failures.
 //! - [`lint`] finds mistakes in a configuration, and [`forecast`] predicts the effect of a change.
@@ -42,6 +43,7 @@ mod plan;
 pub mod report;
 pub mod simulate;
 mod start_rules;
+pub mod status;
 pub mod survey;
 pub mod transition;
 

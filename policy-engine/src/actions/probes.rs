@@ -148,7 +148,7 @@ fn order_other_containers(
 /// Probes a primitive unless it cannot run on the node, its state there is known, or a constraint
 /// forbids it. Returns the probe that was created.
 fn probe_primitive(graph: &mut Graph<'_, '_>, r: ResourceId, node: NodeId) -> Option<ActionId> {
-    if !graph.cluster.options.startup_probes || excluded(graph, r, node) {
+    if !graph.needs_probe(r, node) {
         return None;
     }
     let top = graph.cluster.top(r);
@@ -178,36 +178,6 @@ fn probe_primitive(graph: &mut Graph<'_, '_>, r: ResourceId, node: NodeId) -> Op
         graph.defer(probe, End::Key(x, reload), Order::ORDER);
     }
     Some(id)
-}
-
-fn excluded(graph: &Graph<'_, '_>, r: ResourceId, node: NodeId) -> bool {
-    let res = graph.resource(r);
-    let n = graph.node(node);
-    if n.is_pacemaker_remote()
-        && (res.flags.fence_device
-            || (graph.cluster.is_guest(node) && launches_guest(graph, r))
-            || res.flags.remote_connection)
-    {
-        return true;
-    }
-    if (res.launcher.is_some() && !res.flags.remote_connection)
-        || res.flags.removed
-        || res.known_on.contains(node)
-    {
-        return true;
-    }
-    let top = graph.cluster.top(r);
-    let entry = graph.table(r).get(node);
-    if (res.flags.exclusive_discovery || graph.resource(top).flags.exclusive_discovery)
-        && entry.is_none_or(|e| e.probe != ProbeMode::Exclusive)
-    {
-        return true;
-    }
-    entry.map_or(n.probe, |e| e.probe) == ProbeMode::Never
-}
-
-pub fn launches_guest(graph: &Graph<'_, '_>, r: ResourceId) -> bool {
-    graph.resource(r).launched.iter().any(|l| graph.resource(*l).flags.remote_connection)
 }
 
 /// Returns true if the guest node is down or will be stopped. Its resources are not probed then;

@@ -25,6 +25,8 @@ pub mod resource;
 pub mod situation;
 pub mod unfencing;
 
+pub use self::criteria::has_fail_counts;
+
 use self::constraint::{Colocation, Location, Ticket};
 use self::demand::Demand;
 use self::excerpt::Filtered;

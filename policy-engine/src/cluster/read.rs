@@ -56,6 +56,12 @@ impl<'d> Cluster<'d> {
         self
     }
 
+    /// Applies the location constraints of [`Cluster::with_constraints`], which decide where resources are probed.
+    pub fn with_discovery(mut self) -> Cluster<'d> {
+        criteria::locations::apply_all(&mut self);
+        self
+    }
+
     /// Prepares a cluster from [`Cluster::read`] for scheduling: adds the configured and implicit constraints, applies
     /// their scores, and detects changed resource definitions.
     pub fn for_planning(mut self) -> Cluster<'d> {

@@ -385,6 +385,10 @@ impl NodeSet {
         self.0.grow_and_insert(node.index());
     }
 
+    pub fn add_all(&mut self, other: &NodeSet) {
+        self.0.union_with(&other.0);
+    }
+
     /// Whether the set contains `node`.
     pub fn contains(&self, node: NodeId) -> bool {
         self.0.contains(node.index())

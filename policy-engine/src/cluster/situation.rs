@@ -9,7 +9,7 @@ use crate::cluster::resource::{Migration, Resource, Variant};
 use crate::cluster::{Cluster, Leaves};
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role;
-use crate::model::table::NodeTable;
+use crate::model::table::{NodeTable, ProbeMode};
 use cib_model::Score;
 
 /// Selects whether node attributes are read from a guest node's current host or its newly assigned host.
@@ -163,6 +163,32 @@ pub trait Situation<'d> {
             _ => node,
         };
         self.node(from).attributes.get(name).map(|v| &**v)
+    }
+
+    /// Whether a primitive is to be probed on a node: it can run there, has no history there, and no setting forbids it.
+    fn needs_probe(&self, id: ResourceId, node: NodeId) -> bool {
+        let (cluster, r, n) = (self.cluster(), self.resource(id), self.node(node));
+        let launches_guest =
+            || r.launched.iter().any(|l| self.resource(*l).flags.remote_connection);
+        if n.is_pacemaker_remote()
+            && (r.flags.fence_device
+                || (cluster.is_guest(node) && launches_guest())
+                || r.flags.remote_connection)
+        {
+            return false;
+        }
+        if !cluster.options.startup_probes
+            || (r.launcher.is_some() && !r.flags.remote_connection)
+            || r.flags.removed
+            || r.known_on.contains(node)
+        {
+            return false;
+        }
+        let mode = self.table(id).get(node).map(|entry| entry.probe);
+        if r.flags.exclusive_discovery || self.resource(cluster.top(id)).flags.exclusive_discovery {
+            return mode == Some(ProbeMode::Exclusive);
+        }
+        mode.unwrap_or(n.probe) != ProbeMode::Never
     }
 
     /// The node that hosts a bundle's container, if `id` is a bundle connection that uses its host's address.

@@ -27,6 +27,7 @@ use crate::cluster::situation::Situation;
 use crate::cluster::{Cluster, Switches};
 use crate::model::notes::Message;
 use crate::model::role::Role;
+use crate::status::Status;
 use cib_model::{DateTime, Document, Score};
 use serde::Serialize;
 
@@ -248,16 +249,34 @@ pub fn monitor_some(
     display: &Display,
     filter: Filter<'_>,
 ) -> Monitored {
+    monitor_and(document, now, display, filter, |_| ()).0
+}
+
+/// The results of [`monitor`] and [`Status::of`], from one reading of the CIB.
+#[doc(hidden)]
+pub fn monitor_with_status(document: &Document, now: DateTime) -> (Monitored, Status) {
+    let status = |cluster: Cluster<'_>| Status::of_cluster(cluster, true);
+    monitor_and(document, now, &Display::monitor(), Filter::default(), status)
+}
+
+fn monitor_and<T>(
+    document: &Document,
+    now: DateTime,
+    display: &Display,
+    filter: Filter<'_>,
+    then: impl FnOnce(Cluster<'_>) -> T,
+) -> (Monitored, T) {
     let generated = crate::cluster::input::generate(document);
     let cluster = Cluster::read(document, &generated, now, Switches::default()).with_constraints();
     let facts = facts(&cluster);
     let selection = Selection::of(&cluster, filter);
     let excerpt = selection.narrow(&cluster);
-    let cluster = cluster.limited_to(excerpt);
+    let mut cluster = cluster.limited_to(excerpt);
     let snapshot = Snapshot::of(&cluster, display.pending);
     let sections = status::selected(&cluster, display, &selection);
     let (details, lines) = (Details::of(&cluster, &selection), lines(&cluster, display));
-    Monitored { facts, sections, snapshot, details, lines, messages: cluster.notes.messages }
+    let messages = std::mem::take(&mut cluster.notes.messages);
+    (Monitored { facts, sections, snapshot, details, lines, messages }, then(cluster))
 }
 
 fn lines(cluster: &Cluster<'_>, display: &Display) -> Vec<PrimitiveLine> {

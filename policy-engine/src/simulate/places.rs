@@ -62,7 +62,7 @@ impl Places {
                 let places = out.running.entry(r.printable_id().to_owned()).or_default();
                 for node in &r.active_on {
                     let n = cluster.node(*node);
-                    if !n.online || n.unclean {
+                    if !cluster.presence(*node).is_sound() {
                         let lost = out.uncertain.entry(r.printable_id().to_owned()).or_default();
                         lost.push(n.name.to_string());
                         continue;
@@ -85,7 +85,7 @@ impl Places {
 
     fn look_at(&mut self, cluster: &Cluster<'_>, node: NodeId, load: &BTreeMap<&str, i64>) {
         let n = cluster.node(node);
-        if n.online && !n.unclean {
+        if cluster.presence(node).is_sound() {
             self.up.push(n.name.to_string());
         }
         for (name, needed) in load {

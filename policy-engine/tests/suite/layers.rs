@@ -2,12 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
-const LAYERS: [&str; 17] = [
+const LAYERS: [&str; 18] = [
     "model",
     "options",
     "cluster",
     "fence_devices",
     "start_rules",
+    "status",
     "placement",
     "actions",
     "ordering",

@@ -9,7 +9,7 @@ use crate::model::table::{Entry, ProbeMode};
 use cib_model::Score;
 
 /// Applies the newest first. The order matters only where a sum reaches ±INFINITY.
-pub(super) fn apply_all(cluster: &mut Cluster<'_>) {
+pub(in crate::cluster) fn apply_all(cluster: &mut Cluster<'_>) {
     for i in (0..cluster.locations.len()).rev() {
         let resource = cluster.locations[i].resource;
         apply(cluster, resource, LocationId::from(i), false);

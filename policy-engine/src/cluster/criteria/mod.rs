@@ -2,7 +2,7 @@
 //! the result.
 
 mod discovery;
-mod locations;
+pub(super) mod locations;
 mod locks;
 pub(super) mod nesting;
 mod stickiness;
@@ -36,7 +36,7 @@ pub(super) fn apply(cluster: &mut Cluster<'_>) {
     }
 }
 
-fn has_fail_counts(cluster: &Cluster<'_>, node: NodeId) -> bool {
+pub fn has_fail_counts(cluster: &Cluster<'_>, node: NodeId) -> bool {
     let prefix = "fail-count-";
     let attributes = &cluster.node(node).attributes;
     let from = (Bound::Included(prefix), Bound::Unbounded);
