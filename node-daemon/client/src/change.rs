@@ -3,6 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use cib_model::Element;
+use policy_engine::status::State;
+
 use crate::{Failure, Node, NodeState, Role, Status};
 
 /// One difference between two [`Status`] values.
@@ -35,25 +38,39 @@ pub enum Change {
 }
 
 impl Status {
-    /// The changes since an earlier status.
+    /// The changes since an earlier status. Without a DC, only those of the configuration and the DC are known.
     pub fn changes_since(&self, earlier: &Status) -> Vec<Change> {
+        self.changes_across(earlier, earlier)
+    }
+
+    /// `earlier` is `previous`, or the last status that had a DC.
+    pub(crate) fn changes_across(&self, previous: &Status, earlier: &Status) -> Vec<Change> {
         let mut changes = Vec::new();
-        if self.version().fields()[..2] != earlier.version().fields()[..2] {
+        if self.version().fields()[..2] != previous.version().fields()[..2] {
             changes.push(Change::Configuration);
         }
-        if self.has_quorum() != earlier.has_quorum() {
+        if self.typed().is_known() && self.has_quorum() != earlier.has_quorum() {
             changes.push(Change::Quorum(self.has_quorum()));
         }
-        if self.dc() != earlier.dc() {
+        if self.dc() != previous.dc() {
             changes.push(Change::Dc(self.dc().map(str::to_owned)));
+        }
+        if !self.typed().is_known() {
+            return changes;
         }
         for (name, before, after) in differing(nodes(earlier), nodes(self)) {
             node_changes(name, before, after, &mut changes);
         }
+        // A node that is not online lists no attributes, but keeps its permanent ones.
+        changes.retain(|change| match change {
+            Change::Attribute { node, name, value: None } => !is_only_hidden(self, node, name),
+            _ => true,
+        });
+        let unlisted = if earlier.typed().is_known() { Role::Stopped } else { Role::Unknown };
         changes.extend(missing_in(self, earlier).map(Change::FailureCleared));
         changes.extend(missing_in(earlier, self).map(Change::Failure));
         for ((resource, node), from, to) in differing(roles(earlier), roles(self)) {
-            let (from, to) = (from.unwrap_or(Role::Stopped), to.unwrap_or(Role::Stopped));
+            let (from, to) = (from.unwrap_or(unlisted), to.unwrap_or(Role::Stopped));
             if from != to {
                 changes.push(Change::Role {
                     resource: resource.into(),
@@ -73,9 +90,24 @@ fn nodes(status: &Status) -> BTreeMap<&str, &Node> {
 
 /// By resource and node, because the numbers of anonymous clone instances are not stable.
 fn roles(status: &Status) -> BTreeMap<(&str, &str), Role> {
+    let typed = status.typed();
+    let unknown = typed.instances().filter(|it| typed.is_known() && it.state == State::Unknown);
+    let unknown = unknown
+        .flat_map(|it| it.unprobed_on.iter().map(|node| ((it.name(), &**node), Role::Unknown)));
     let all = status.resources().iter();
-    all.flat_map(|part| part.nodes.iter().map(move |node| ((&*part.id, &**node), part.role)))
-        .collect()
+    let active =
+        all.flat_map(|part| part.nodes.iter().map(move |node| ((&*part.id, &**node), part.role)));
+    unknown.chain(active).collect()
+}
+
+fn is_only_hidden(status: &Status, node: &str, attribute: &str) -> bool {
+    let Some(node) = status.node(node).filter(|node| !node.is_online()) else { return false };
+    let nodes = status.cib().root().child("configuration").and_then(|all| all.child("nodes"));
+    let entry = nodes.and_then(|all| all.children().find(|it| it.xml_id() == Some(&node.id)));
+    entry
+        .into_iter()
+        .flat_map(Element::descendants)
+        .any(|it| it.attribute("name") == Some(attribute))
 }
 
 fn attributes(node: Option<&Node>) -> BTreeMap<&String, &String> {

@@ -1,16 +1,16 @@
 //! The state of the cluster at one version of the CIB.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
 use cib_model::model::CibVersion;
-use cib_model::{DateTime, Document, Score, schema};
+use cib_model::{DateTime, Document, schema};
 use policy_engine::report::monitor::{self, Monitored};
-use policy_engine::report::snapshot::{NodeStatus, PrimitiveStatus, ResourceStatus};
-use policy_engine::report::status::Display;
+use policy_engine::report::snapshot::{PrimitiveStatus, ResourceStatus};
 use policy_engine::report::tables::{execution_text, result_text};
+use policy_engine::status::{self as typed, Action, Instance, NodeKind, State};
 
 use crate::{Error, ErrorKind, Result};
 
@@ -28,14 +28,10 @@ struct Inner {
 }
 
 struct View {
-    dc: Option<String>,
-    quorate: bool,
-    maintenance: bool,
+    typed: typed::Status,
     nodes: Vec<Node>,
     resources: Vec<Resource>,
     failures: Vec<Failure>,
-    /// By resource and node.
-    fail_counts: BTreeMap<(String, String), u32>,
     /// Each primitive instance, removed ones included, with the ids by which it can be addressed.
     lineage: BTreeMap<String, Vec<String>>,
 }
@@ -73,6 +69,8 @@ pub enum NodeState {
     Offline,
     /// The node must be fenced before its resources can run elsewhere.
     Unclean,
+    /// There is no DC, as while the local node starts.
+    Unknown,
 }
 
 /// A primitive resource, or one instance of a cloned one.
@@ -123,7 +121,7 @@ pub enum Role {
     Migrating,
     /// A stop is in flight.
     Stopping,
-    /// The resource's role cannot be determined from its operation history.
+    /// The resource may be active: its node is lost, a probe is missing, or there is no DC.
     Unknown,
 }
 
@@ -185,6 +183,12 @@ impl Status {
         })
     }
 
+    /// The scheduler's status, of which this is an adapter.
+    #[doc(hidden)]
+    pub fn typed(&self) -> &typed::Status {
+        &self.view().typed
+    }
+
     /// The underlying CIB document, limited to the parts that ACLs let the user read.
     pub fn cib(&self) -> &Document {
         &self.0.cib
@@ -197,17 +201,17 @@ impl Status {
 
     /// The name of the designated controller, if one is elected.
     pub fn dc(&self) -> Option<&str> {
-        self.view().dc.as_deref()
+        self.typed().dc()
     }
 
-    /// Whether this partition has quorum.
+    /// Whether this partition has quorum. False without a DC.
     pub fn has_quorum(&self) -> bool {
-        self.view().quorate
+        self.typed().has_quorum()
     }
 
     /// Whether the cluster option `maintenance-mode` is on.
     pub fn in_maintenance(&self) -> bool {
-        self.view().maintenance
+        self.typed().in_maintenance()
     }
 
     /// All nodes.
@@ -228,11 +232,9 @@ impl Status {
 
     /// The primitives that are this resource or part of it.
     pub fn instances<'s>(&'s self, resource: &str) -> impl Iterator<Item = &'s Resource> {
-        self.resources().iter().filter(move |part| {
-            part.instance == resource
-                || without_number(&part.id) == resource
-                || part.parents.iter().any(|parent| parent == resource)
-        })
+        let parts = self.typed().resource(resource).into_iter().flat_map(|it| it.instances());
+        let ids: BTreeSet<&str> = parts.map(|part| part.id.as_str()).collect();
+        self.resources().iter().filter(move |part| ids.contains(part.instance.as_str()))
     }
 
     /// The nodes on which any part of a resource is active, also while it starts or stops.
@@ -245,22 +247,16 @@ impl Status {
         nodes_of(self.instances(resource).filter(|part| part.role == Role::Promoted))
     }
 
-    /// Whether every primitive of a resource has an instance that has started and not failed.
-    /// False for an unknown resource.
+    /// Whether every primitive of a resource has an instance that has started on an online, clean node and has not
+    /// failed. False if there is no such resource.
     pub fn is_running(&self, resource: &str) -> bool {
-        let mut running = BTreeMap::<&str, bool>::new();
-        for part in self.instances(resource) {
-            let started = matches!(part.role, Role::Started | Role::Unpromoted | Role::Promoted);
-            *running.entry(&part.id).or_default() |= started && !part.failed;
-        }
-        !running.is_empty() && running.into_values().all(|running| running)
+        self.typed().resource(resource).is_some_and(|it| it.state() == State::Running)
     }
 
-    /// Whether no part of a resource is active or starting. False for an unknown resource.
+    /// Whether all parts of a resource are known to be inactive. False if there is no such resource, and while the
+    /// role of a part is [`Role::Unknown`].
     pub fn is_stopped(&self, resource: &str) -> bool {
-        let mut parts = self.instances(resource).peekable();
-        parts.peek().is_some()
-            && parts.all(|part| part.role == Role::Stopped && part.nodes.is_empty())
+        self.typed().resource(resource).is_some_and(|it| it.state() == State::Stopped)
     }
 
     /// The failed operations on online nodes.
@@ -271,7 +267,8 @@ impl Status {
     /// The fail count of a primitive on an online node; 1,000,000 stands for `INFINITY`.
     pub fn fail_count(&self, primitive: &str, node: &str) -> u32 {
         let key = self.node(node).map(|node| (primitive.to_owned(), node.name.clone()));
-        key.and_then(|key| self.view().fail_counts.get(&key).copied()).unwrap_or(0)
+        key.and_then(|key| self.typed().fail_counts().get(&key))
+            .map_or(0, |it| it.value().unsigned_abs())
     }
 
     pub(crate) fn known_node(&self, name: &str) -> Result<&Node> {
@@ -334,51 +331,44 @@ pub fn leaves(status: &ResourceStatus) -> Vec<&PrimitiveStatus> {
 
 impl View {
     fn read(cib: &Document, time: DateTime) -> View {
-        View::of(&monitor::monitor(cib, time, &Display::monitor()))
-    }
-
-    fn of(report: &Monitored) -> View {
+        let (report, typed) = monitor::monitor_with_status(cib, time);
         let lineage: BTreeMap<_, _> =
             report.lines.iter().map(|line| (line.id.clone(), line.within.clone())).collect();
         let primitives = report.snapshot.resources.iter().flat_map(leaves);
-        let mut fail_counts = BTreeMap::new();
-        for history in &report.details.histories {
-            for resource in &history.resources {
-                let count = resource.fail_count.as_deref().and_then(|n| Score::parse(n).ok());
-                let key = (resource.id.clone(), history.node.clone());
-                fail_counts.extend(count.map(|count| (key, count.value().unsigned_abs())));
-            }
-        }
+        let resources = primitives.filter_map(|primitive| {
+            let instance = typed
+                .resource(&primitive.facts.id)?
+                .instances()
+                .find(|it| it.id == primitive.facts.id)?;
+            Some(Resource::of(instance, primitive, &lineage))
+        });
         View {
-            dc: report.facts.dc.as_ref().map(|dc| dc.name.clone()),
-            quorate: report.facts.quorate,
-            maintenance: report.facts.maintenance_mode,
-            nodes: report.snapshot.nodes.iter().map(|node| Node::of(node, report)).collect(),
-            resources: primitives.map(|primitive| Resource::of(primitive, &lineage)).collect(),
+            nodes: typed.nodes().iter().map(|node| Node::of(node, &report)).collect(),
+            resources: resources.collect(),
             failures: report.details.failures.iter().map(Failure::of).collect(),
-            fail_counts,
+            typed,
             lineage,
         }
     }
 }
 
 impl Node {
-    fn of(node: &NodeStatus, report: &Monitored) -> Node {
+    fn of(node: &typed::Node, report: &Monitored) -> Node {
         let own = report.details.node_attributes.iter().filter(|(name, _)| *name == node.name);
         let attributes = own.flat_map(|(_, attributes)| attributes);
         Node {
             name: node.name.clone(),
             id: node.id.clone(),
-            state: match node {
-                NodeStatus { unclean: true, .. } => NodeState::Unclean,
-                NodeStatus { pending: true, .. } => NodeState::Pending,
-                NodeStatus { online: true, .. } => NodeState::Online,
-                _ => NodeState::Offline,
+            state: match node.state {
+                typed::NodeState::Online => NodeState::Online,
+                typed::NodeState::Pending => NodeState::Pending,
+                typed::NodeState::Offline => NodeState::Offline,
+                typed::NodeState::Unclean => NodeState::Unclean,
+                typed::NodeState::Unknown => NodeState::Unknown,
             },
-            // The scheduler also puts a joining node in standby.
-            standby: node.standby && !node.pending,
+            standby: node.standby,
             maintenance: node.maintenance,
-            remote: node.kind == "remote",
+            remote: node.kind != NodeKind::Cluster,
             attributes: attributes.map(|one| (one.name.clone(), one.value.clone())).collect(),
         }
     }
@@ -390,15 +380,19 @@ impl Node {
 }
 
 impl Resource {
-    fn of(primitive: &PrimitiveStatus, lineage: &BTreeMap<String, Vec<String>>) -> Resource {
+    fn of(
+        instance: &Instance,
+        primitive: &PrimitiveStatus,
+        lineage: &BTreeMap<String, Vec<String>>,
+    ) -> Resource {
         let within = lineage.get(&primitive.facts.id).and_then(|within| within.split_last());
         let parents = within.into_iter().flat_map(|(_, parents)| parents);
         Resource {
             id: primitive.shown_id.clone(),
             parents: parents.map(|parent| without_number(parent).to_owned()).collect(),
             agent: primitive.resource_agent.clone(),
-            role: Role::named(primitive.role),
-            nodes: primitive.nodes.iter().map(|(name, ..)| name.clone()).collect(),
+            role: Role::of(instance),
+            nodes: [&instance.nodes[..], &instance.lost_on].concat(),
             failed: primitive.facts.failed,
             blocked: primitive.blocked,
             managed: primitive.facts.managed,
@@ -409,18 +403,18 @@ impl Resource {
 }
 
 impl Role {
-    fn named(name: &str) -> Role {
-        match name {
-            "Stopped" => Role::Stopped,
-            "Starting" => Role::Starting,
-            "Started" => Role::Started,
-            "Unpromoted" => Role::Unpromoted,
-            "Promoting" => Role::Promoting,
-            "Promoted" => Role::Promoted,
-            "Demoting" => Role::Demoting,
-            "Migrating" => Role::Migrating,
-            "Stopping" => Role::Stopping,
-            _ => Role::Unknown,
+    fn of(instance: &Instance) -> Role {
+        match (instance.pending, instance.role) {
+            _ if instance.state == State::Unknown => Role::Unknown,
+            (Some(Action::Start), _) => Role::Starting,
+            (Some(Action::Stop), _) => Role::Stopping,
+            (Some(Action::Promote), _) => Role::Promoting,
+            (Some(Action::Demote), _) => Role::Demoting,
+            (Some(Action::Migrate), _) => Role::Migrating,
+            (None, typed::Role::Stopped) => Role::Stopped,
+            (None, typed::Role::Started) => Role::Started,
+            (None, typed::Role::Unpromoted) => Role::Unpromoted,
+            (None, typed::Role::Promoted) => Role::Promoted,
         }
     }
 }

@@ -55,13 +55,16 @@ pub struct Update {
     pub before: Status,
     /// The new status.
     pub after: Status,
+    /// `before`, or the last status that had a DC.
+    baseline: Status,
 }
 
 impl Update {
     /// The differences between the two cluster states. The list may be empty, for example when the only CIB change is a
-    /// monitor's first success.
+    /// monitor's first success. While the local node starts and has no DC, changes of nodes and resources are held
+    /// back; the first update with a DC has their net difference.
     pub fn changes(&self) -> Vec<Change> {
-        self.after.changes_since(&self.before)
+        self.after.changes_across(&self.before, &self.baseline)
     }
 }
 
@@ -89,7 +92,8 @@ impl Watch {
         let flags = EventfdFlags::CLOEXEC | EventfdFlags::SEMAPHORE;
         let queued = Arc::new(eventfd(0, flags).map_err(|error| ClientError::Io(error.into()))?);
         let (sender, events) = sync_channel(QUEUE);
-        let feeder = Feeder { cluster, sender, queued: Arc::downgrade(&queued), last: None };
+        let feeder =
+            Feeder { cluster, sender, queued: Arc::downgrade(&queued), last: None, baseline: None };
         let thread = thread::Builder::new().name("cluster-watch".into());
         thread.spawn(move || feeder.run()).map_err(ClientError::Io)?;
         Ok(Watch { events, queued })
@@ -137,6 +141,8 @@ struct Feeder {
     sender: SyncSender<Event>,
     queued: Weak<OwnedFd>,
     last: Option<Status>,
+    /// While there is no DC, the last status that had one.
+    baseline: Option<Status>,
 }
 
 impl Feeder {
@@ -174,12 +180,16 @@ impl Feeder {
 
     fn report(&mut self, status: &Status, step: Step) -> Option<()> {
         let after = status.clone();
-        let event = match (self.last.replace(status.clone()), step) {
-            (None, _) => Event::Connected(after),
-            (Some(before), Step::Next) => Event::Changed(Update { before, after }),
-            (Some(before), Step::Reloaded) => Event::Resynced(Update { before, after }),
+        let Some(before) = self.last.replace(status.clone()) else {
+            return self.send(Event::Connected(after));
         };
-        self.send(event)
+        // Only a restart loses the status. Interpreting every version would be costly.
+        let is_reloaded = matches!(step, Step::Reloaded);
+        let is_unknown = (is_reloaded || self.baseline.is_some()) && !after.typed().is_known();
+        let baseline = self.baseline.take().unwrap_or_else(|| before.clone());
+        self.baseline = is_unknown.then(|| baseline.clone());
+        let update = Update { before, after, baseline };
+        self.send(if is_reloaded { Event::Resynced(update) } else { Event::Changed(update) })
     }
 
     fn send(&self, event: Event) -> Option<()> {

@@ -203,3 +203,32 @@ fn a_watch_survives_restarts_of_the_node_and_of_its_cib_manager() {
     reader.until(has_rack("2"));
     cluster.finish();
 }
+
+#[test]
+fn a_starting_node_reports_no_false_stops() {
+    let cluster = Bed::three().on_loopback().settled();
+    let client = client(&cluster, "node3");
+    client.move_to("d", "node1").unwrap();
+    for node in ["node1", "node3"] {
+        client.set_attribute(node, "rack", "1", Lifetime::Permanent).unwrap();
+    }
+    client.wait_idle(TIMEOUT).unwrap();
+    let mut reader = Reader::new(&client);
+    reader.next();
+    assert_eq!(cluster.leave("node3"), Some(0));
+    while !matches!(reader.next(), Event::Disconnected(_)) {}
+    cluster.start("node3");
+    reader.next();
+    reader.until(|status| {
+        assert!(!status.is_stopped("d"), "{status:?}");
+        status.active_on("s").contains(&"node3")
+    });
+    let is_false = |change: &&Change| match change {
+        Change::Role { node, to: Role::Stopped, .. }
+        | Change::Node { node, to: NodeState::Offline | NodeState::Unclean, .. } => node != "node3",
+        Change::Attribute { name, value: None, .. } => name == "rack",
+        _ => false,
+    };
+    assert_eq!(reader.changes.iter().find(is_false), None, "{:?}", reader.changes);
+    cluster.finish();
+}
