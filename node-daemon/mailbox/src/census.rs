@@ -5,26 +5,20 @@ use std::collections::BTreeMap;
 
 use cib_model::configuration::trial::{Census, Instances};
 use cib_model::{DateTime, Document};
-use policy_engine::report::monitor::monitor;
 use policy_engine::report::snapshot::{PrimitiveStatus, ResourceStatus};
-use policy_engine::report::status::Display;
+use policy_engine::status::{NodeState, Role, Status};
 
 /// Counts the running resource instances in a CIB of the current schema. Failed and starting instances do not count.
 pub fn census(cib: &Document, now: DateTime) -> Census {
-    let snapshot = monitor(cib, now, &Display { pending: true, ..Display::monitor() }).snapshot;
+    let status = Status::of_current(cib, now);
     let mut counts: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
-    for primitive in snapshot.resources.iter().flat_map(primitives) {
-        let facts = &primitive.facts;
-        if primitive.removed || facts.disabled || !facts.managed {
+    for instance in status.instances().filter(|it| it.managed && !it.removed) {
+        if matches!(instance.target_role, Some(Role::Stopped | Role::Unpromoted)) {
             continue;
         }
-        let is_well = matches!(primitive.role, "Started" | "Unpromoted" | "Promoted")
-            && (!facts.failed || facts.failure_ignored)
-            && primitive.nodes.iter().any(|(_, _, is_online)| *is_online);
-        let (active, promoted) =
-            counts.entry(facts.id.split(':').next().unwrap_or_default()).or_default();
-        *active += usize::from(is_well);
-        *promoted += usize::from(is_well && primitive.role == "Promoted");
+        let (active, promoted) = counts.entry(&instance.primitive).or_default();
+        *active += usize::from(instance.is_running());
+        *promoted += usize::from(instance.runs_as(Role::Promoted));
     }
     let instances = |(id, (active, promoted)): (&str, _)| Instances {
         resource: id.to_owned(),
@@ -32,10 +26,10 @@ pub fn census(cib: &Document, now: DateTime) -> Census {
         promoted,
     };
     Census {
-        online_nodes: snapshot
-            .nodes
+        online_nodes: status
+            .nodes()
             .iter()
-            .filter(|node| node.online && !node.unclean && !node.standby)
+            .filter(|node| node.state == NodeState::Online && !node.standby)
             .count(),
         resources: counts.into_iter().map(instances).collect(),
     }

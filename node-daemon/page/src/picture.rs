@@ -2,10 +2,10 @@
 
 use crate::secrets::{MASK, mask, mask_value};
 use cib_model::{DateTime, Document, Element};
-use policy_engine::report::monitor::{Failure, Monitored, TicketStatus, monitor};
+use policy_engine::report::monitor::{Failure, Monitored, TicketStatus, monitor_with_status};
 use policy_engine::report::snapshot::{NodeStatus, PrimitiveStatus, ResourceFacts, ResourceStatus};
-use policy_engine::report::status::Display;
 use policy_engine::report::summary::Summary;
+use policy_engine::status::{State, Status};
 use policy_engine::{Level, Options, plan};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -65,7 +65,7 @@ pub struct Row {
     /// `class:provider:type` of a primitive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent: Option<String>,
-    /// Status flags: `failed`, `blocked`, `disabled`, `unmanaged`, `removed`.
+    /// Status flags: `failed`, `blocked`, `disabled`, `unmanaged`, `removed`, `unknown`.
     pub signs: Vec<&'static str>,
     /// The resource's state on each node where it is active, by node name.
     pub on: BTreeMap<String, Cell>,
@@ -157,8 +157,8 @@ impl Picture {
     pub(crate) fn with_annex(cib: &Document, now: DateTime) -> (Picture, Annex) {
         let sanitized = is_masked(cib);
         let options = Options { sanitized, ..Options::default() };
-        let status = monitor(cib, now, &Display::monitor());
-        let annex = Annex::of(&status, sanitized);
+        let status = monitor_with_status(cib, now);
+        let annex = Annex::of(&status.0, sanitized);
         let mut picture = Picture::of_status(cib, status, plan(cib, now, &options).summary);
         if sanitized {
             let notice =
@@ -170,10 +170,10 @@ impl Picture {
 
     /// Like [`Picture::of`], but with a next transition that is already known.
     pub fn before(cib: &Document, now: DateTime, next: Summary) -> Picture {
-        Picture::of_status(cib, monitor(cib, now, &Display::monitor()), next)
+        Picture::of_status(cib, monitor_with_status(cib, now), next)
     }
 
-    fn of_status(cib: &Document, status: Monitored, next: Summary) -> Picture {
+    fn of_status(cib: &Document, (status, typed): (Monitored, Status), next: Summary) -> Picture {
         let Monitored { facts, snapshot, details, messages, .. } = status;
         let notices = [
             (
@@ -199,7 +199,7 @@ impl Picture {
                 .map(|(_, text)| (*text).to_owned())
                 .collect(),
             nodes: snapshot.nodes.iter().map(Column::of).collect(),
-            resources: snapshot.resources.iter().map(Row::of).collect(),
+            resources: snapshot.resources.iter().map(|it| Row::of(it).marked(&typed)).collect(),
             failures: details.failures.into_iter().map(with_masked_reason).collect(),
             tickets: details.tickets,
             constraints: section("constraints")
@@ -286,6 +286,12 @@ impl Row {
                 Row::of_whole(facts, "bundle", replicas.iter().flatten())
             }
         }
+    }
+
+    fn marked(mut self, status: &Status) -> Row {
+        let is_unknown = status.resource(&self.id).is_some_and(|it| it.state() == State::Unknown);
+        self.signs.extend(is_unknown.then_some("unknown"));
+        Row { parts: self.parts.into_iter().map(|part| part.marked(status)).collect(), ..self }
     }
 
     fn of_primitive(primitive: &PrimitiveStatus) -> Row {

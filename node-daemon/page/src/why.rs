@@ -219,14 +219,18 @@ fn summary(placement: &Placement, family: &[&Row]) -> String {
     let Some(row) = family.iter().find(|row| &row.id == id) else {
         return format!("{id} is no longer configured");
     };
+    let (nowhere, active) = match row.signs.contains(&"unknown") {
+        true => ("is not known to be running", "was last seen"),
+        false => ("runs nowhere", "is active"),
+    };
     if row.on.is_empty() {
-        return format!("{id} runs nowhere");
+        return format!("{id} {nowhere}");
     }
     let places = row.on.iter().map(|(node, cell)| match cell.role {
         "Started" => node.clone(),
         role => format!("{node} ({role})"),
     });
-    format!("{id} is active on {}", places.collect::<Vec<_>>().join(", "))
+    format!("{id} {active} on {}", places.collect::<Vec<_>>().join(", "))
 }
 
 /// What is out of the ordinary about a resource, and what to do about it.

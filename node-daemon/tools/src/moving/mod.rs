@@ -161,8 +161,8 @@ fn check_all(machines: &[Machine], stack: &Stack) -> Result<(), String> {
 }
 
 fn look(here: &Machine) -> Result<Picture, String> {
-    let text = here.run("crm_mon -1 --output-as=xml --inactive")?;
-    Picture::read(&text).ok_or_else(|| "the output of crm_mon is not XML".to_owned())
+    let status = cluster_client::Status::from_cib(cib(here)?).map_err(|error| error.to_string())?;
+    Ok(Picture::of(status.typed()))
 }
 
 fn cib(here: &Machine) -> Result<Document, String> {

@@ -1,8 +1,8 @@
-//! What a cluster runs, according to `crm_mon`. The other stack must find the same.
+//! What a cluster runs. The other stack must find the same.
 
 use std::collections::BTreeSet;
 
-use cib_model::Document;
+use policy_engine::status::{InstanceKind, NodeKind, NodeState, State, Status};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,40 +22,28 @@ pub struct Picture {
 }
 
 impl Picture {
-    /// Reads the output of `crm_mon --output-as=xml`.
-    pub fn read(text: &str) -> Option<Picture> {
-        let document = Document::parse(text).ok()?;
-        let mut picture = Picture::default();
-        for element in document.root().descendants() {
-            let text = |name: &str| element.attribute(name).unwrap_or_default().to_owned();
-            let is = |name: &str| element.attribute(name) == Some("true");
-            let below = |name: &str| element.parent().is_some_and(|parent| parent.name() == name);
-            match element.name() {
-                "cluster_options" => picture.in_maintenance = is("maintenance-mode"),
-                "node" if below("nodes") && is("online") => {
-                    let is_remote = text("type") == "remote";
-                    let nodes = if is_remote { &mut picture.remote } else { &mut picture.online };
-                    nodes.insert(text("name"));
-                }
-                "resource" if is("active") && !is("orphaned") => {
-                    // Older versions write `ocf::pacemaker:remote`, `Master` and `Slave`.
-                    let agent = text("resource_agent").replace("::", ":");
-                    let role =
-                        text("role").replace("Master", "Promoted").replace("Slave", "Unpromoted");
-                    picture.failed.extend(is("failed").then(|| text("id")));
-                    for node in element.children_named("node") {
-                        let node = node.attribute("name").unwrap_or_default().to_owned();
-                        if agent.starts_with("stonith:") || agent == "ocf:pacemaker:remote" {
-                            picture.built_in.insert((text("id"), node));
-                        } else {
-                            picture.running.insert((text("id"), role.clone(), node));
-                        }
+    pub fn of(status: &Status) -> Picture {
+        let mut picture = Picture { in_maintenance: status.in_maintenance(), ..Picture::default() };
+        for node in status.nodes().iter().filter(|node| node.state == NodeState::Online) {
+            let is_remote = node.kind != NodeKind::Cluster;
+            let nodes = if is_remote { &mut picture.remote } else { &mut picture.online };
+            nodes.insert(node.name.clone());
+        }
+        let active =
+            status.instances().filter(|it| matches!(it.state, State::Running | State::Failed));
+        for instance in active.filter(|it| !it.removed) {
+            let id = || instance.name().to_owned();
+            picture.failed.extend(instance.failed.then(id));
+            for node in instance.nodes.iter().cloned() {
+                match instance.kind {
+                    InstanceKind::FenceDevice | InstanceKind::Connection => {
+                        picture.built_in.insert((id(), node))
                     }
-                }
-                _ => {}
+                    _ => picture.running.insert((id(), instance.role.to_string(), node)),
+                };
             }
         }
-        Some(picture)
+        picture
     }
 
     pub fn is_online(&self, node: &str) -> bool {
@@ -81,18 +69,29 @@ mod tests {
 
     #[test]
     fn services_are_told_from_fence_devices_and_connections() {
-        let text = |role: &str| {
-            format!(
-                "<pacemaker-result><nodes><node name='a' online='true'/><node name='b' online='false'/>\
-                 <node name='far' type='remote' online='true'/></nodes><resources>\
-                 <resource id='far' resource_agent='ocf::pacemaker:remote' active='true'><node name='a'/></resource>\
-                 <resource id='ipmi' resource_agent='stonith:external/ipmi' active='true'><node name='a'/></resource>\
-                 <clone><resource id='s' role='{role}' active='true' orphaned='false'><node name='a'/>\
-                 </resource><resource id='s' role='Stopped' active='false'/></clone></resources></pacemaker-result>"
-            )
+        let picture = |last: &str| {
+            let history = [("far", "start"), ("ipmi", "start"), ("s", last)].map(|(id, task)| {
+                format!(
+                    "<lrm_resource id='{id}'><lrm_rsc_op id='{id}_last_0' operation='{task}' call-id='1' \
+                     rc-code='0' op-status='0' interval='0'/></lrm_resource>"
+                )
+            });
+            let text = format!(
+                "<cib validate-with='pacemaker-3.0' epoch='1' admin_epoch='0' num_updates='0' dc-uuid='1'>\
+                 <configuration><crm_config/><nodes><node id='1' uname='a'/><node id='2' uname='b'/></nodes>\
+                 <resources><primitive id='far' class='ocf' provider='pacemaker' type='remote'/>\
+                 <primitive id='ipmi' class='stonith' type='external/ipmi'/>\
+                 <master id='ms'><primitive id='s' class='ocf' provider='pacemaker' type='Stateful'/></master>\
+                 </resources><constraints/></configuration><status><node_state id='far' uname='far'/>\
+                 <node_state id='1' uname='a' in_ccm='true' crmd='online' join='member' expected='member'>\
+                 <lrm><lrm_resources>{}</lrm_resources></lrm></node_state></status></cib>",
+                history.concat()
+            );
+            let cib = cib_model::Document::parse(&text).unwrap();
+            Picture::of(cluster_client::Status::from_cib(cib).unwrap().typed())
         };
-        let [before, same, after] =
-            ["Promoted", "Master", "Unpromoted"].map(|role| Picture::read(&text(role)).unwrap());
+        let [before, same, after] = ["promote", "promote", "demote"].map(picture);
+        assert_eq!(before.remote, ["far".to_owned()].into());
         assert_eq!(before.online, ["a".to_owned()].into());
         assert_eq!(before.built_in_ids(), ["far", "ipmi"].into());
         assert_eq!(before.missing_in(&same), [""; 0]);

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use cib_model::{Document, Element};
-use cluster_client::without_number;
 use cluster_health::Membership;
 use policy_engine::forecast::{
     Assumptions, Change, ChangeKind, End, Event, Forecast, Places, settle,
 };
+use policy_engine::status::{Instance, InstanceKind, Status};
 
 use super::record::{Instances, Options};
 use super::view::{Kind, View};
@@ -29,7 +29,7 @@ type Cost = (usize, usize);
 pub struct Planner<'v> {
     view: &'v View,
     options: &'v Options,
-    resources: BTreeMap<&'v str, Element<'v>>,
+    status: Status,
     /// The cluster once it is idle.
     pub settled: Forecast,
 }
@@ -40,7 +40,7 @@ impl<'v> Planner<'v> {
         Ok(Planner {
             view,
             options,
-            resources: resources(&view.cib),
+            status: Status::of(&view.cib, view.now),
             settled: settled.map_err(|error| error.to_string())?,
         })
     }
@@ -132,8 +132,10 @@ impl<'v> Planner<'v> {
         }
         // From the drained cluster, because only the real agents could restore the attributes of a node that has left.
         let stays = super::view::standby(&self.view.cib, node).is_some_and(|it| is_on(&it.value));
-        let back =
-            then(&drained, &[&standby(stays), &swapped_scores(&drained, node)[..]].concat())?;
+        let back = then(
+            &drained,
+            &[&standby(stays), &swapped_scores(&self.status, &drained, node)[..]].concat(),
+        )?;
         let (on_drain, on_return) = (drained.changes, back.changes.clone());
         Ok((Planned { node: node.to_owned(), on_drain, on_return }, back))
     }
@@ -151,29 +153,23 @@ impl<'v> Planner<'v> {
         ids.filter(|id| places.nodes_of(id).contains(&node) && !self.is_device(id)).collect()
     }
 
-    fn resource(&self, id: &str) -> Option<Element<'v>> {
-        self.resources.get(without_number(id)).copied()
+    /// Any instance of a configured resource.
+    fn instance(&self, id: &str) -> Option<&Instance> {
+        self.status.resource(id)?.instances().find(|it| !it.removed)
     }
 
     /// A fence device whose resource is stopped can still fence.
     fn is_device(&self, id: &str) -> bool {
-        let primitive = self.resource(id);
-        let template = primitive.and_then(|it| self.resource(it.attribute("template")?));
-        template.or(primitive).is_some_and(|it| it.attribute("class") == Some("stonith"))
+        self.instance(id).is_some_and(Instance::is_fence_device)
     }
 
     /// The containers and connections of a bundle count as instances of the bundle.
     pub fn instances(&self, places: &Places) -> Instances {
-        let bundles = self.resources.iter().filter(|(_, it)| it.name() == "bundle");
-        let bundles: Vec<&str> = bundles.map(|(id, _)| *id).collect();
         let mut instances = Instances::new();
         for (id, places) in places.running.iter().filter(|(id, _)| !self.is_device(id)) {
-            let key = match self.resource(id) {
-                Some(_) => Some(id.as_str()),
-                None => {
-                    bundles.iter().copied().rfind(|bundle| id.starts_with(&format!("{bundle}-")))
-                }
-            };
+            let key = self.instance(id).map(|it| {
+                it.bundle.as_ref().filter(|_| it.kind != InstanceKind::Ordinary).unwrap_or(id)
+            });
             if let Some(key) = key.filter(|_| !places.is_empty()) {
                 let (running, promoted) = instances.entry(key.to_owned()).or_default();
                 *running += places.len();
@@ -186,11 +182,9 @@ impl<'v> Planner<'v> {
     /// A resource that has lost its last instance, or its last promoted one, although it may not stop.
     pub fn lost(&self, before: &Instances, now: &Places) -> Option<(String, &'static str)> {
         let may_stop = |id: &str| {
-            let own = self.resource(id).into_iter();
-            let mut lineage =
-                own.flat_map(|it| it.ancestors().chain([it])).filter_map(Element::xml_id);
+            let allowed = self.options.allow_stop.iter().filter_map(|id| self.status.resource(id));
             self.options.allow_stop.contains(id)
-                || lineage.any(|id| self.options.allow_stop.contains(id))
+                || allowed.flat_map(|it| it.instances()).any(|it| it.name() == id)
         };
         self.shortfalls(before, now, 1).find(|(id, _)| !may_stop(id))
     }
@@ -203,7 +197,7 @@ impl<'v> Planner<'v> {
         enough: usize,
     ) -> impl Iterator<Item = (String, &'static str)> {
         let now = self.instances(now);
-        let configured = before.iter().filter(|(id, _)| self.resource(id).is_some());
+        let configured = before.iter().filter(|(id, _)| self.instance(id).is_some());
         configured.filter_map(move |(id, (running, promoted))| {
             let now = now.get(id).copied().unwrap_or_default();
             let counts = [(now.0, *running, "running"), (now.1, *promoted, "promoted")];
@@ -214,10 +208,11 @@ impl<'v> Planner<'v> {
 }
 
 /// Agents give the promoted instance the highest score. Without this, the role would seem to return with the node.
-fn swapped_scores(drained: &Forecast, node: &str) -> Vec<Event> {
+fn swapped_scores(status: &Status, drained: &Forecast, node: &str) -> Vec<Event> {
     let promotions = drained.changes.iter().filter(|change| change.kind == ChangeKind::Promote);
     let swaps = promotions.filter_map(|change| {
-        let name = format!("master-{}", without_number(&change.resource));
+        let name =
+            format!("master-{}", status.resource(&change.resource)?.instances().next()?.primitive);
         let score = |node: &str| {
             let mut states = drained.cib().root().child("status")?.children();
             let state = states.find(|state| state.attribute("uname") == Some(node))?;
