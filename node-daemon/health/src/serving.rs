@@ -3,64 +3,100 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_client::{NodeState, Resource, Role, Status, without_number};
+use policy_engine::status::{Instance, InstanceKind, NodeState, Role, State, Status};
 
-const CONTAINER_AGENTS: [&str; 3] =
-    ["ocf:heartbeat:docker", "ocf:heartbeat:podman", "ocf:heartbeat:rkt"];
+/// How long a positive answer is repeated while a probe is missing.
+const PROBE_GRACE: Duration = Duration::from_secs(120);
+/// The same while the node is away in maintenance mode, whose end it would not notice.
+const RESTART_GRACE: Duration = Duration::from_secs(300);
 
 /// Whether `node` is a member of a quorate partition and runs every primitive of `resource`, in the given role if
-/// there is one. An instance that has failed, or is changing its role, does not count.
-pub fn serves(status: &Status, node: &str, resource: &str, promoted: Option<bool>) -> bool {
-    // Members are pending while they join a new DC.
-    let is_member = |state| matches!(state, NodeState::Online | NodeState::Pending);
-    let Some(node) = status.node(node).filter(|node| is_member(node.state)) else { return false };
-    let replicas: Vec<_> = status.resources().iter().filter_map(replica).collect();
-    let mut places = vec![node.name.clone()];
-    let local = replicas.iter().filter(|(_, container)| runs(container, &places, None));
-    places.extend(local.map(|(guest, _)| guest.clone()).collect::<Vec<_>>());
-
-    let mut running = BTreeMap::<&str, bool>::new();
-    for part in status.instances(resource) {
-        let is_container = replica(part).is_some();
-        let bundle = part.parents.first().filter(|outer| {
-            replicas.iter().any(|(_, container)| container.parents.first() == Some(outer))
-        });
-        // A bundle is its primitive, or else its containers. The rest of a replica is plumbing.
-        let counts = bundle.is_none_or(|bundle| {
-            let inner = |part: &Resource| !is_implicit(bundle, part);
-            let has_primitive = status.instances(bundle).any(inner);
-            part.id == resource || if has_primitive { inner(part) } else { is_container }
-        });
-        if counts {
-            let kind = if is_container { "" } else { without_number(&part.id) };
-            *running.entry(kind).or_default() |= runs(part, &places, promoted);
+/// there is one. `None` if that is not known, and the cluster moves nothing until it is.
+pub(crate) fn serves(
+    status: &Status,
+    node: &str,
+    resource: &str,
+    promoted: Option<bool>,
+) -> Option<bool> {
+    let (Some(node), Some(resource)) = (status.node(node), status.resource(resource)) else {
+        return Some(false);
+    };
+    match node.state {
+        _ if status.is_known() && !status.has_quorum() => return Some(false),
+        NodeState::Online | NodeState::Pending => {}
+        NodeState::Offline | NodeState::Unknown if status.in_maintenance() => return None,
+        _ => return Some(false),
+    }
+    let role = promoted.map(|promoted| if promoted { Role::Promoted } else { Role::Unpromoted });
+    let state = |part: &Instance| {
+        let is_here = |name: &String| {
+            let guest = part.bundle.as_ref().and_then(|_| status.node(name));
+            *name == node.name || guest.is_some_and(|it| it.host.as_ref() == Some(&node.name))
+        };
+        match (part.state, &part.nodes[..]) {
+            (State::Running, [only]) if is_here(only) && role.is_none_or(|it| part.runs_as(it)) => {
+                State::Running
+            }
+            (State::Unknown, _) if part.unprobed_on.iter().any(is_here) => State::Unknown,
+            _ => State::Stopped,
+        }
+    };
+    // A bundle is its primitive, or else its containers.
+    let kinds = [InstanceKind::Ordinary, InstanceKind::Container];
+    let main = kinds.into_iter().find(|kind| resource.instances().any(|it| it.kind == *kind));
+    let mut best = BTreeMap::new();
+    for part in resource.instances() {
+        if part.bundle.is_none() || main.is_none_or(|kind| kind == part.kind) {
+            let key = part.bundle.as_ref().unwrap_or(&part.primitive);
+            let best = best.entry(key).or_insert(State::Stopped);
+            *best = state(part).min(*best);
         }
     }
-    status.has_quorum() && !running.is_empty() && running.into_values().all(|runs| runs)
+    let worst = best.into_values().max();
+    (worst != Some(State::Unknown)).then_some(worst == Some(State::Running))
 }
 
-fn runs(part: &Resource, places: &[String], promoted: Option<bool>) -> bool {
-    let has_role = match promoted {
-        None => matches!(part.role, Role::Started | Role::Unpromoted | Role::Promoted),
-        Some(true) => part.role == Role::Promoted,
-        Some(false) => part.role == Role::Unpromoted,
-    };
-    has_role && !part.failed && matches!(&part.nodes[..], [only] if places.contains(only))
+/// Answers health checks. An unknown state repeats a recent positive answer, and never causes one.
+#[derive(Debug, Default)]
+pub struct Answers {
+    node: String,
+    /// The time of the last positive answer that rested on a known state, by resource and role.
+    confirmed: BTreeMap<(String, Option<bool>), Duration>,
 }
 
-/// For the container of a bundle's replica, `BUNDLE-RUNTIME-N`: the name of its guest node, `BUNDLE-N`.
-fn replica(part: &Resource) -> Option<(String, &Resource)> {
-    let agent = CONTAINER_AGENTS.iter().find(|agent| **agent == part.agent)?;
-    let (bundle, runtime) = (part.parents.first()?, agent.rsplit(':').next()?);
-    let number: u32 = part.id.strip_prefix(&format!("{bundle}-{runtime}-"))?.parse().ok()?;
-    Some((format!("{bundle}-{number}"), part))
-}
+impl Answers {
+    /// `node` is the local node, if it is running and quorate. Otherwise `status` is the last one that it reported.
+    pub fn answer(
+        &mut self,
+        now: Duration,
+        status: &Status,
+        node: Option<&str>,
+        resource: &str,
+        promoted: Option<bool>,
+    ) -> bool {
+        if let Some(node) = node {
+            node.clone_into(&mut self.node);
+        }
+        let key = (resource.to_owned(), promoted);
+        let grace = match (serves(status, &self.node, resource, promoted), node) {
+            (Some(true), Some(_)) => {
+                self.confirmed.insert(key, now);
+                return true;
+            }
+            (Some(true) | None, _) if status.in_maintenance() => RESTART_GRACE,
+            (None, Some(_)) => PROBE_GRACE,
+            _ => {
+                self.confirmed.remove(&key);
+                return false;
+            }
+        };
+        self.confirmed.get(&key).is_some_and(|at| now.saturating_sub(*at) <= grace)
+    }
 
-/// Whether the scheduler made this part of a bundle: a container, an address or a connection.
-fn is_implicit(bundle: &str, part: &Resource) -> bool {
-    replica(part).is_some()
-        || part.agent == "ocf:pacemaker:remote"
-        || part.agent == "ocf:heartbeat:IPaddr2" && part.id.starts_with(&format!("{bundle}-ip-"))
+    /// Forgets the answers that a status contradicts, so that a stop between two requests is not missed.
+    pub fn review(&mut self, status: &Status) {
+        self.confirmed.retain(|(id, role), _| serves(status, &self.node, id, *role) != Some(false));
+    }
 }
 
 /// Bounds how long a node relies on the quorum of its last membership while the next one is being formed. Without
@@ -89,7 +125,7 @@ impl QuorumGrace {
 
 #[cfg(test)]
 mod tests {
-    use cib_model::Document;
+    use cib_model::{DateTime, Document};
 
     use super::*;
 
@@ -140,13 +176,16 @@ mod tests {
             <status>{states}</status></cib>"#,
             RESOURCES.replace("{DUMMY}", dummy)
         );
-        Status::from_cib(Document::parse(&text).unwrap()).unwrap()
+        Status::of(&Document::parse(&text).unwrap(), DateTime::from_epoch(100, 0))
     }
 
     fn serving(history: &[Operation], resource: &str, promoted: Option<bool>) -> String {
         let status = status(1, history);
         let nodes = ["anna", "bert", "nobody"].into_iter();
-        nodes.filter(|node| serves(&status, node, resource, promoted)).collect::<Vec<_>>().join(" ")
+        nodes
+            .filter(|node| serves(&status, node, resource, promoted) == Some(true))
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 
     #[test]
@@ -165,7 +204,7 @@ mod tests {
         ] {
             assert_eq!(serving(history, resource, None), nodes, "{resource} after {history:?}");
         }
-        assert!(!serves(&status(0, &[ip, web]), "anna", "shop", None));
+        assert_eq!(serves(&status(0, &[ip, web]), "anna", "shop", None), Some(false));
         assert_eq!(serving(&[ip, web], "shop", Some(true)), "");
     }
 

@@ -1,5 +1,7 @@
 //! Each case changes the facts of a healthy three-node cluster, and names the findings that must result.
 
+mod states;
+
 use cib_model::{DateTime, Document};
 
 use crate::Code::*;
@@ -12,6 +14,8 @@ const DOWN: &str = r#"in_ccm="false" crmd="offline" join="down" expected="down""
 const LOST: &str = r#"in_ccm="false" crmd="offline" join="down" expected="member""#;
 const DUMMY: &str = r#"class="ocf" provider="pacemaker" type="Dummy""#;
 const DEVICE: &str = r#"class="stonith" type="fence_dummy""#;
+/// The exit code of an operation in flight.
+const PENDING: u8 = 193;
 
 /// `power` runs on anna, `web` on bert, and `db` everywhere, promoted on anna.
 struct Case {
@@ -19,6 +23,8 @@ struct Case {
     options: Vec<(&'static str, &'static str)>,
     /// Resource, block, name and value.
     settings: Vec<(&'static str, &'static str, &'static str, &'static str)>,
+    /// Those of `web`.
+    operations: &'static str,
     has_device: bool,
     constraints: String,
     states: [&'static str; 3],
@@ -26,6 +32,8 @@ struct Case {
     attributes: Vec<(&'static str, &'static str, &'static str)>,
     /// Node, resource, operation and exit code, oldest first.
     history: Vec<(&'static str, &'static str, &'static str, u8)>,
+    /// The nodes without any history.
+    unprobed: &'static [&'static str],
     facts: Facts,
 }
 
@@ -68,11 +76,13 @@ impl Case {
             root: r#"have-quorum="1" dc-uuid="1""#,
             options: Vec::new(),
             settings: vec![("dbs", "meta_attributes", "promotable", "true")],
+            operations: "",
             has_device: true,
             constraints: String::new(),
             states: [ONLINE; 3],
             attributes: vec![("anna", "master-db", "10")],
             history,
+            unprobed: &[],
             facts: Facts {
                 membership: Probe::Known(membership),
                 fencing: Probe::Known(Vec::new()),
@@ -137,6 +147,9 @@ impl Case {
     fn state(&self, index: usize) -> String {
         let node = NODES[index];
         let history = |(id, agent): (&str, &str)| {
+            if self.unprobed.contains(&node) {
+                return String::new();
+            }
             let own = self.history.iter().filter(|one| (one.0, one.1) == (node, id));
             let probe = (node, "", "monitor", 7);
             let operations = [&probe].into_iter().chain(own).zip(1..).map(|((_, _, task, rc), call)| {
@@ -147,10 +160,11 @@ impl Case {
                 };
                 let key = format!("{call}:1:{expected}:11111111-1111-1111-1111-111111111111");
                 let reason = if *rc == expected { "" } else { "disk full" };
+                let status = if *rc == PENDING { -1 } else { 0 };
                 format!(
                     r#"<lrm_rsc_op id="{id}_{task}_{interval}" operation_key="{id}_{task}_{interval}" operation="{task}"
-                    interval="{interval}" call-id="{call}" rc-code="{rc}" op-status="0" transition-key="{key}"
-                    transition-magic="0:{rc};{key}" exit-reason="{reason}" last-rc-change="178999999{call}"
+                    interval="{interval}" call-id="{call}" rc-code="{rc}" op-status="{status}" transition-key="{key}"
+                    transition-magic="{status}:{rc};{key}" exit-reason="{reason}" last-rc-change="178999999{call}"
                     op-digest="f2317cad3d54cec5d7d7aa7d0bf35cf8"/>"#
                 )
             });
@@ -170,11 +184,17 @@ impl Case {
         )
     }
 
-    fn assess(mut self) -> Assessment {
-        let primitive =
-            |id, agent| format!(r#"<primitive id="{id}" {agent}>{}</primitive>"#, self.blocks(id));
+    fn cib(&self) -> Document {
+        let primitive = |id, agent| {
+            format!(
+                r#"<primitive id="{id}" {agent}>{}{}</primitive>"#,
+                self.blocks(id),
+                if id == "web" { self.operations } else { "" }
+            )
+        };
         let xml = format!(
-            r#"<cib validate-with="pacemaker-4.0" {}><configuration><crm_config>{}</crm_config>
+            r#"<cib validate-with="pacemaker-4.0" epoch="1" admin_epoch="0" num_updates="0" {}>
+            <configuration><crm_config>{}</crm_config>
             <nodes><node id="1" uname="anna"/><node id="2" uname="bert"/><node id="3" uname="cleo"/></nodes>
             <resources>{}{}<clone id="dbs">{}{}</clone></resources><constraints>{}</constraints>
             </configuration><status>{}</status></cib>"#,
@@ -187,8 +207,12 @@ impl Case {
             self.constraints,
             [0, 1, 2].map(|index| self.state(index)).concat(),
         );
-        if let Probe::Known(cib) = &mut self.facts.cib {
-            *cib = Document::parse(&xml).unwrap();
+        Document::parse(&xml).unwrap()
+    }
+
+    fn assess(mut self) -> Assessment {
+        if self.facts.cib.known().is_some() {
+            self.facts.cib = Probe::Known(self.cib());
         }
         assess(&self.facts)
     }
@@ -280,12 +304,19 @@ fn nodes_votes_and_links() {
         }, &[(Critical, NodeUnclean), (Critical, ResourceStopped), (Warning, QuorumAtRisk)],
             &["no route", "$ stonith_admin --confirm bert", "web was running on the lost node bert", "once bert is fenced. $ \n"]),
         ("being fenced", |c| { c.leave(2, LOST); c.facts.fencing = Probe::Known(vec![fenced("cleo", FenceState::Pending)]) },
-            &[(Critical, NodeUnclean), (Warning, QuorumAtRisk)], &["in progress. $ stonith_admin --history cleo"]),
+            &[(Critical, NodeUnclean), (Warning, QuorumAtRisk)], &["in progress. $ stonith_admin --history cleo --verbose"]),
         ("lost, and fencing has not begun", |c| c.leave(2, LOST),
-            &[(Critical, NodeUnclean), (Warning, QuorumAtRisk)], &["is fenced. $ stonith_admin --history cleo"]),
+            &[(Critical, NodeUnclean), (Warning, QuorumAtRisk)], &["is fenced. $ stonith_admin --history cleo --verbose"]),
         ("lost, and no quorum", |c| { c.root = r#"have-quorum="0" dc-uuid="1""#; c.leave(1, DOWN); c.leave(2, LOST) },
             &[(Critical, NoQuorum), (Critical, NodeUnclean), (Critical, ResourceStopped), (Warning, NodeOffline)],
             &["run `understudy ring expected 1`, then `stonith_admin --confirm NODE` for each", "no quorum. $ corosync-quorumtool -s"]),
+        ("a device has left the lost node", |c| { c.history.push(("cleo", "power", "start", 0)); c.leave(2, LOST) },
+            &[(Critical, NodeUnclean), (Warning, QuorumAtRisk)], &[]),
+        ("fencing fails without quorum", |c| {
+            c.leave(2, LOST);
+            c.ring().quorate = false;
+            c.facts.fencing = Probe::Known(vec![fenced("cleo", FenceState::Pending), fenced("cleo", FenceState::Failed(None))]);
+        }, &[(Critical, NoQuorum), (Critical, NodeUnclean)], &["attempt failed. $ corosync-quorumtool -s"]),
         ("controller lost without fencing", |c| {
             c.options.push(("stonith-enabled", "false"));
             c.states[2] = r#"in_ccm="true" crmd="offline" join="down" expected="member""#;
@@ -333,6 +364,11 @@ fn fencing_and_the_watchdog() {
         ("not all nodes", |c| c.settings.push(("power", "instance_attributes", "pcmk_host_list", "anna bert")),
             &[(Critical, UnfenceableNode)], &["Node cleo cannot be fenced"]),
         ("device stopped", |c| c.stop("power"), &[(Warning, FenceDevice)], &[]),
+        ("the only device has failed", |c| { c.stop("power"); c.history.extend([("anna", "power", "start", 1), ("anna", "power", "stop", 0)]) },
+            &[(Critical, UnfenceableNode), (Critical, UnfenceableNode), (Critical, UnfenceableNode), (Warning, FenceDevice), (Warning, OperationFailed)],
+            &["Node bert cannot be fenced", "the start of power on anna failed: Error occurred (disk full). $ understudy drill"]),
+        ("the device works elsewhere", |c| c.history.extend([("bert", "power", "start", 1), ("bert", "power", "stop", 0)]),
+            &[(Warning, OperationFailed)], &[]),
         ("device disabled", |c| { c.stop("power"); c.meta("power", "target-role", "Stopped") },
             &[(Warning, FenceDevice)], &["cannot fence"]),
         ("failed attempt", |c| c.facts.fencing = Probe::Known(vec![fenced("bert", FenceState::Failed(None))]),
@@ -356,6 +392,10 @@ fn resources_and_settings() {
         ("one failed instance", |c| c.history.push(("bert", "db", "monitor", 1)), &[(Warning, ResourceFailed)], &[]),
         ("recovered", |c| { c.history.push(("cleo", "web", "stop", 0)); c.attributes.push(("cleo", "fail-count-web#monitor_10000", "2")) },
             &[(Warning, OperationFailed)], &["2 on cleo"]),
+        ("fail counts", |c| { c.unprobed = &["cleo"]; c.attributes.extend(NODES.map(|n| (n, "fail-count-db#start_0", "INFINITY"))) },
+            &[(Warning, OperationFailed)], &["INFINITY on anna, INFINITY on bert, INFINITY on cleo"]),
+        ("not probed", |c| c.unprobed = &["bert"], &[(Critical, ResourceStopped)],
+            &["web is not known to be running. It has not been probed on bert yet"]),
         ("about to start", |c| c.stop("web"), &[(Critical, ResourceStopped)], &["is pending. $ crm_resource --wait"]),
         ("failed everywhere", |c| {
             c.stop("web");
@@ -369,7 +409,7 @@ fn resources_and_settings() {
         ("not promoted", |c| { c.history.pop(); c.attributes.clear() }, &[(Critical, ResourceNotPromoted)], &["promotion score"]),
         ("meant to be unpromoted", |c| { c.history.pop(); c.meta("dbs", "target-role", "Unpromoted") }, &[], &[]),
         ("clone banned from a node", |c| { c.ban("never", "dbs", &NODES[2..]); c.history.retain(|one| one.0 != "cleo") },
-            &[], &["runs 2 of 3 instances"]),
+            &[], &["runs 2 of 3 instances", "never-dbs-on-cleo"]),
         ("disabled", |c| { c.stop("db"); c.meta("dbs", "target-role", "Stopped") }, &[],
             &["$ crm_resource -r dbs --meta -p target-role -v Started"]),
         ("unmanaged", |c| c.meta("web", "is-managed", "false"), &[(Warning, ResourceUnmanaged)], &["-p is-managed -v true"]),

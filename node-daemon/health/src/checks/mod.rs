@@ -10,8 +10,8 @@ mod settings;
 use std::cmp::Reverse;
 
 use cib_model::{Document, Element};
-use policy_engine::report::monitor::{Monitored, monitor};
-use policy_engine::report::status::Display;
+use policy_engine::report::monitor::{Monitored, monitor_with_status};
+use policy_engine::status::Status;
 
 use crate::{Assessment, Code, Facts, Finding, Health, Probe, Severity, Summary};
 
@@ -26,21 +26,22 @@ struct Cluster<'f> {
     facts: &'f Facts,
     cib: &'f Document,
     status: Monitored,
+    typed: Status,
 }
 
 /// Assesses the facts. The result is not [`Health::Ok`] if a probe failed, or if nothing was checked.
 pub fn assess(facts: &Facts) -> Assessment {
     let mut findings = host::check(facts);
-    let cluster = facts.cib.known().map(|cib| Cluster {
-        facts,
-        cib,
-        status: monitor(cib, facts.now, &Display::monitor()),
+    let cluster = facts.cib.known().map(|cib| {
+        let (status, typed) = monitor_with_status(cib, facts.now);
+        Cluster { facts, cib, status, typed }
     });
     if let Some(membership) = facts.membership.known() {
         quorum::check(membership, facts.program, &mut findings);
     }
     // The status section is only maintained by a DC.
-    let current = cluster.as_ref().filter(|cluster| cluster.status.facts.dc.is_some());
+    let current =
+        cluster.as_ref().filter(|cluster| cluster.typed.is_known() && cluster.typed.dc().is_some());
     match (current, &cluster) {
         (Some(cluster), _) => {
             quorum::check_recorded(cluster, &mut findings);

@@ -1,6 +1,7 @@
 //! Nodes that cannot run resources.
 
 use policy_engine::report::snapshot::NodeStatus;
+use policy_engine::status::{Node, NodeKind, NodeState};
 
 use super::{Cluster, JOURNAL, counted, fencing, quorum};
 use crate::Severity::{Critical, Warning};
@@ -10,15 +11,20 @@ use crate::{Code, Facts, FenceState, Finding};
 const HEALTH: &str = "//nvpair[starts-with(@name,\"#health\")]";
 
 pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
-    for node in own_nodes(cluster) {
-        out.extend(membership(cluster, node));
-        out.extend(mode(cluster, node));
+    let all = cluster.typed.nodes().iter().zip(&cluster.status.snapshot.nodes);
+    for (node, details) in all.filter(|(node, _)| node.kind != NodeKind::Guest) {
+        out.extend(membership(cluster, node, details.shutdown));
+        out.extend(mode(cluster, details));
     }
 }
 
 /// Without guest nodes, which are assessed through the resources that launch them.
-fn own_nodes<'c>(cluster: &'c Cluster<'_>) -> impl Iterator<Item = &'c NodeStatus> {
-    cluster.status.snapshot.nodes.iter().filter(|node| node.id_as_resource.is_none())
+fn own_nodes<'c>(cluster: &'c Cluster<'_>) -> impl Iterator<Item = &'c Node> {
+    cluster.typed.nodes().iter().filter(|node| node.kind != NodeKind::Guest)
+}
+
+fn is_member(node: &Node) -> bool {
+    matches!(node.state, NodeState::Online | NodeState::Pending)
 }
 
 /// The absent nodes of `corosync.conf` that the CIB does not report as such.
@@ -26,7 +32,7 @@ pub(super) fn check_absent(facts: &Facts, cluster: Option<&Cluster<'_>>, out: &m
     let nodes = facts.membership.known().into_iter().flat_map(|membership| &membership.nodes);
     for node in nodes.filter(|node| node.votes.is_none()) {
         let mut recorded = cluster.into_iter().flat_map(own_nodes);
-        if !recorded.any(|n| n.name.eq_ignore_ascii_case(&node.name) && (n.unclean || !n.online)) {
+        if !recorded.any(|n| n.name.eq_ignore_ascii_case(&node.name) && !is_member(n)) {
             out.push(offline(&node.name, "It is in corosync.conf, but not in this partition."));
         }
     }
@@ -37,7 +43,7 @@ fn offline(name: &str, reason: &str) -> Finding {
         .fix(format!("On {name}"), &["systemctl", "start", "understudy"])
 }
 
-fn membership(cluster: &Cluster<'_>, node: &NodeStatus) -> Option<Finding> {
+fn membership(cluster: &Cluster<'_>, node: &Node, is_leaving: bool) -> Option<Finding> {
     let name = node.name.as_str();
     let mut voters = cluster.facts.membership.known().into_iter().flat_map(|all| &all.nodes);
     let votes = voters.any(|voter| voter.name.eq_ignore_ascii_case(name) && voter.votes.is_some());
@@ -45,14 +51,14 @@ fn membership(cluster: &Cluster<'_>, node: &NodeStatus) -> Option<Finding> {
         Finding::new(Warning, Code::NodePending, name, format!("Node {name} is {state}"), reason)
             .fix(format!("If this lasts, read the log on {name}"), &JOURNAL)
     };
-    Some(match node {
-        NodeStatus { unclean: true, .. } => unclean(cluster, name),
-        NodeStatus { pending: true, .. } => pending("joining", "The DC has not admitted it yet."),
-        NodeStatus { online: true, shutdown: true, .. } => {
+    Some(match node.state {
+        NodeState::Unclean => unclean(cluster, name),
+        NodeState::Pending => pending("joining", "The DC has not admitted it yet."),
+        NodeState::Online if is_leaving => {
             pending("shutting down", "It leaves once its resources have stopped.")
         }
-        NodeStatus { online: true, .. } => return None,
-        NodeStatus { kind: "remote", .. } => {
+        NodeState::Online => return None,
+        _ if node.kind == NodeKind::Remote => {
             offline(name, "Its connection resource is not running.")
                 .fix(format!("On {name}"), &["systemctl", "start", "pacemaker_remote"])
         }
@@ -83,7 +89,9 @@ fn unclean(cluster: &Cluster<'_>, name: &str) -> Finding {
         Some(FenceState::Failed(None)) => Some(" The last attempt failed.".to_owned()),
         _ => None,
     };
-    let needs_quorum = !facts.quorate && facts.no_quorum_policy != "ignore";
+    // The CIB may still have the quorum of an earlier membership.
+    let quorate = facts.quorate && cluster.facts.membership.known().is_none_or(|it| it.quorate);
+    let needs_quorum = !quorate && facts.no_quorum_policy != "ignore";
     let progress = match (pending.is_empty(), needs_quorum) {
         (false, _) => " Fencing is in progress.",
         (true, true) => " This partition has no quorum.",
@@ -94,11 +102,12 @@ fn unclean(cluster: &Cluster<'_>, name: &str) -> Finding {
         failure.as_deref().unwrap_or_default()
     );
     let finding = finding(&reason);
-    if pending.is_empty() && needs_quorum {
+    if needs_quorum {
         return finding.fix("Restore quorum first. Show the votes", &quorum::VOTES);
     }
     if failure.is_none() && !fencing::has_no_means(cluster) {
-        return finding.fix("Follow its fencing", &["stonith_admin", "--history", name]);
+        return finding
+            .fix("Follow its fencing", &["stonith_admin", "--history", name, "--verbose"]);
     }
     let advice = format!(
         "Repair fencing. As a last resort, after you have verified that {name} is powered off"
@@ -155,7 +164,7 @@ pub(super) fn summary(facts: &Facts, cluster: Option<&Cluster<'_>>) -> Option<St
     let name = name.or_else(|| membership?.cluster.as_deref());
     let mut parts: Vec<String> = name.map(str::to_owned).into_iter().collect();
     if let Some(cluster) = cluster {
-        let online = own_nodes(cluster).filter(|node| node.online && !node.unclean).count();
+        let online = own_nodes(cluster).filter(|node| is_member(node)).count();
         parts.push(format!("{online} of {} online", counted(own_nodes(cluster).count(), "node")));
         parts.extend(cluster.status.facts.dc.as_ref().map(|dc| format!("DC {}", dc.name)));
     } else {

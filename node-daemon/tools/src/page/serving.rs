@@ -1,14 +1,15 @@
-//! Collects the facts behind `/health/RESOURCE`. Whatever is unknown or late means that this node serves nothing.
+//! Collects the facts behind `/health/RESOURCE`.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::sync::mpsc::sync_channel;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use cluster_client::Status;
 use cluster_client::controller::{Request, payload};
-use cluster_health::serving::{QuorumGrace, serves};
+use cluster_health::serving::{Answers, QuorumGrace};
 use cluster_messaging::{RingReport, report_socket};
 
 use super::voice;
@@ -20,8 +21,9 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 struct Facts {
-    /// `None` without a connection to the CIB manager.
+    /// The last status that the CIB manager reported.
     status: Option<Status>,
+    is_connected: bool,
     /// When the node was last asked, and its name if it was quorate.
     sample: Option<(Instant, Option<String>)>,
     is_sample_wanted: bool,
@@ -31,6 +33,7 @@ struct Facts {
 struct Shared {
     facts: Mutex<Facts>,
     changed: Condvar,
+    answers: Mutex<Answers>,
 }
 
 impl Shared {
@@ -38,8 +41,15 @@ impl Shared {
         self.facts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The CIB and this node's name, if the node was quorate a moment ago.
-    fn current(&self) -> Option<(Status, String)> {
+    /// Takes the status under the lock of the answers, so that they never see an older one after a newer one.
+    fn with_answers<T>(&self, then: impl FnOnce(&mut Answers, &Status) -> T) -> Option<T> {
+        let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
+        let status = self.lock().status.clone()?;
+        Some(then(&mut answers, &status))
+    }
+
+    /// This node's name, if its status is current and it was quorate a moment ago.
+    fn current_node(&self) -> Option<String> {
         let asked = Instant::now();
         let is_old = |facts: &mut Facts| {
             let is_old = facts.sample.as_ref().is_none_or(|(at, _)| *at + MAX_AGE < asked);
@@ -50,7 +60,7 @@ impl Shared {
         };
         let (facts, waited) = self.changed.wait_timeout_while(self.lock(), TIMEOUT, is_old).ok()?;
         let (_, name) = facts.sample.as_ref().filter(|_| !waited.timed_out())?;
-        facts.status.clone().zip(name.clone())
+        name.clone().filter(|_| facts.is_connected)
     }
 
     fn sample_on_demand(&self, state: &Path) {
@@ -82,11 +92,31 @@ pub(super) fn follow(
 ) -> Result<impl Fn(&str, Option<bool>) -> bool + Send + Sync + 'static, String> {
     let shared = Arc::new(Shared::default());
     let watch = crate::node::cluster(voice().tool).watch().map_err(|error| error.to_string())?;
-    let (watcher, sampler) = (Arc::clone(&shared), Arc::clone(&shared));
-    thread::spawn(move || watch.for_each(|event| watcher.lock().status = event.status().cloned()));
+    let [watcher, reviewer, sampler] = [(); 3].map(|()| Arc::clone(&shared));
+    // Interpreting a large CIB is slow. The reviewer skips versions, so that the watch never falls behind.
+    let (notify, changes) = sync_channel(1);
+    thread::spawn(move || {
+        for event in watch {
+            let mut facts = watcher.lock();
+            facts.is_connected = event.status().is_some();
+            facts.status = event.status().cloned().or(facts.status.take());
+            let _ = notify.try_send(());
+        }
+    });
+    thread::spawn(move || {
+        for () in changes {
+            reviewer.with_answers(|answers, status| answers.review(status.typed()));
+            thread::sleep(MAX_AGE);
+        }
+    });
     thread::spawn(move || sampler.sample_on_demand(&state));
+    let start = Instant::now();
     Ok(move |resource: &str, promoted| {
-        shared.current().is_some_and(|(status, node)| serves(&status, &node, resource, promoted))
+        let node = shared.current_node();
+        let answer = shared.with_answers(|answers, status| {
+            answers.answer(start.elapsed(), status.typed(), node.as_deref(), resource, promoted)
+        });
+        answer.unwrap_or(false)
     })
 }
 

@@ -22,13 +22,17 @@ pub(super) fn failures<'c>(
 }
 
 pub(super) fn describe(failure: &Failure) -> String {
+    format!("Its {} on {} failed: {}.", failure.task, failure.node, cause(failure))
+}
+
+pub(super) fn cause(failure: &Failure) -> String {
     let result = match failure.status {
         0 => result_text(failure.exit_code),
         status => execution_text(status),
     };
     let detail = failure.exit_reason.as_deref().filter(|reason| !reason.is_empty());
     let detail = detail.map(|reason| format!(" ({reason})")).unwrap_or_default();
-    format!("Its {} on {} failed: {result}{detail}.", failure.task, failure.node)
+    format!("{result}{detail}")
 }
 
 /// Failures that count towards `migration-threshold`, of the primitives that have no other finding for them.
@@ -36,13 +40,8 @@ pub(super) fn past_failures(cluster: &Cluster<'_>, covered: &BTreeSet<&str>) -> 
     let details = &cluster.status.details;
     let mut counts: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     counts.extend(details.failures.iter().map(|failure| (resource_of(failure), Vec::new())));
-    for node in &details.histories {
-        for history in &node.resources {
-            if let Some(count) = &history.fail_count {
-                let entry = counts.entry(without_number(&history.id)).or_default();
-                entry.push(format!("{count} on {}", node.node));
-            }
-        }
+    for ((id, node), count) in cluster.typed.fail_counts() {
+        counts.entry(without_number(id)).or_default().push(format!("{count} on {node}"));
     }
     counts.retain(|id, _| !covered.contains(id));
     let findings = counts.into_iter().map(|(id, counts)| {

@@ -1,5 +1,6 @@
 //! Resources that do not run as configured, with the scheduler's deciding reason.
 
+mod devices;
 mod history;
 mod refusals;
 mod state;
@@ -8,14 +9,13 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use cluster_client::edit::location;
-use cluster_client::{leaves, without_number};
 use cluster_incident::refusal::RefusedAction;
-use policy_engine::report::snapshot::{PrimitiveStatus, ResourceFacts};
+use policy_engine::status::{Action, Instance, InstanceKind, NodeState, Resource, Role, State};
 use policy_engine::{Options, Plan, plan};
 
 use self::history::{cleanup, describe, failures, past_failures, resource_of};
-use self::state::{Resource, Shortfall, has_failed, has_target_role, is_disabled, is_running};
-use super::{Cluster, counted, fencing, listed, settings};
+use self::state::{Shortfall, is_up, replicas, shortfall, wanted};
+use super::{Cluster, counted, listed, settings};
 use crate::Severity::{Critical, Note, Warning};
 use crate::{Code, Finding};
 
@@ -28,16 +28,17 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     let checker =
         Checker { cluster, explained: OnceCell::new(), refused: refusals::read(cluster.cib) };
     let mut covered = BTreeSet::new();
-    for resource in cluster.status.snapshot.resources.iter().map(Resource::of) {
-        for (finding, primitive) in checker.faults(&resource) {
-            covered.insert(without_number(&primitive.facts.id));
+    for resource in cluster.typed.resources() {
+        for (finding, primitive) in checker.faults(resource) {
+            covered.insert(primitive.primitive.as_str());
             out.push(finding);
         }
-        let refusal = refusals::finding(&checker.refused, &resource, cluster.facts.program);
-        out.extend(refusal.or_else(|| checker.shortfall(&resource)));
-        out.extend(disabled(cluster, &resource));
-        out.extend(unmanaged(cluster, &resource));
+        let refusal = refusals::finding(&checker.refused, resource, cluster.facts.program);
+        out.extend(refusal.or_else(|| checker.shortfall(resource)));
+        out.extend(disabled(cluster, resource));
+        out.extend(unmanaged(cluster, resource));
     }
+    out.extend(devices::unfenceable(cluster));
     out.extend(past_failures(cluster, &covered));
     out.extend(checker.transition());
 }
@@ -64,30 +65,28 @@ impl Checker<'_> {
     }
 
     /// Primitives that are blocked, active twice, or failed.
-    fn faults<'s>(&self, resource: &Resource<'s>) -> Vec<(Finding, &'s PrimitiveStatus)> {
-        let faults = resource.primitives.iter().filter_map(|primitive| {
-            let id = primitive.shown_id.as_str();
-            let nodes: Vec<&str> = primitive.nodes.iter().map(|(name, ..)| &**name).collect();
+    fn faults<'s>(&self, resource: &'s Resource) -> Vec<(Finding, &'s Instance)> {
+        let faults = resource.instances().filter_map(|primitive| {
+            let (id, nodes) =
+                (primitive.name(), [&primitive.nodes[..], &primitive.lost_on].concat());
             let on =
                 if nodes.is_empty() { String::new() } else { format!(" on {}", listed(&nodes)) };
             let (code, state) = match primitive {
-                PrimitiveStatus { blocked: true, .. } => (Code::ResourceBlocked, "is blocked"),
-                _ if nodes.len() > 1 && !self.is_migrating(primitive) => {
-                    (Code::ResourceMultipleActive, "is active")
-                }
-                _ if has_failed(primitive) => (Code::ResourceFailed, "has failed"),
+                Instance { blocked: true, .. } => (Code::ResourceBlocked, "is blocked"),
+                _ if self.is_active_twice(primitive) => (Code::ResourceMultipleActive, "is active"),
+                _ if primitive.failed => (Code::ResourceFailed, "has failed"),
                 _ => return None,
             };
-            let failure = failures(self.cluster, without_number(id))
-                .max_by_key(|failure| (nodes.contains(&&*failure.node), failure.last_rc_change));
+            let failure = failures(self.cluster, &primitive.primitive)
+                .max_by_key(|failure| (nodes.contains(&failure.node), failure.last_rc_change));
             let reason = match (code, failure) {
                 (Code::ResourceMultipleActive, _) => TWICE.to_owned(),
                 (_, Some(failure)) => describe(failure),
                 (Code::ResourceFailed, None) => INDIRECT.to_owned(),
-                (_, None) => self.reason(&primitive.facts.id).to_owned(),
+                (_, None) => self.reason(&primitive.id).to_owned(),
             };
             let is_minor =
-                code == Code::ResourceFailed && (resource.is_up() || fencing::is_device(primitive));
+                code == Code::ResourceFailed && (is_up(resource) || primitive.is_fence_device());
             let severity = if is_minor { Warning } else { Critical };
             let title = format!("{} {id} {state}{on}", noun(primitive));
             let finding = Finding::new(severity, code, id, title, reason);
@@ -95,82 +94,81 @@ impl Checker<'_> {
                 Code::ResourceBlocked => "Stop it there by hand and fix the cause, then",
                 _ => "Once the cause is fixed",
             };
-            Some((finding.fix(advice, &cleanup(id)), *primitive))
+            Some((finding.fix(advice, &cleanup(id)), primitive))
         });
         faults.collect()
     }
 
-    /// Between the two halves of a live migration, a resource is active on both nodes.
-    fn is_migrating(&self, primitive: &PrimitiveStatus) -> bool {
-        let histories =
-            self.cluster.status.details.histories.iter().flat_map(|node| &node.resources);
-        let mut own = histories.filter(|history| history.id == primitive.shown_id);
-        primitive.role == "Migrating"
-            || own.any(|history| {
-                history.operations.last().is_some_and(|last| last.task == "migrate_to")
-            })
+    /// A live migration leaves a resource on both nodes, also if it fails. A fence device or connection has no data,
+    /// and is recovered before its lost node is fenced.
+    fn is_active_twice(&self, primitive: &Instance) -> bool {
+        let mut own = failures(self.cluster, &primitive.primitive);
+        let is_migrating = primitive.pending == Some(Action::Migrate)
+            || primitive.failed && own.any(|failure| failure.task == "migrate_to");
+        let has_data =
+            !matches!(primitive.kind, InstanceKind::FenceDevice | InstanceKind::Connection);
+        has_data && !is_migrating && primitive.nodes.len() + primitive.lost_on.len() > 1
     }
 
     /// A resource that does not run, or not in the configured number or role. A fault is the better finding.
-    fn shortfall(&self, resource: &Resource<'_>) -> Option<Finding> {
-        let is_fault = |one: &&PrimitiveStatus| one.blocked || has_failed(one);
-        if self.cluster.status.facts.stop_all_resources || resource.primitives.iter().any(is_fault)
-        {
+    fn shortfall(&self, resource: &Resource) -> Option<Finding> {
+        let is_fault = |one: &Instance| one.blocked || one.failed;
+        if self.cluster.status.facts.stop_all_resources || resource.instances().any(is_fault) {
             return None;
         }
-        let Shortfall { severity, code, state, stopped } = resource.shortfall()?;
+        let Shortfall { severity, code, state, stopped } = shortfall(resource)?;
         // A device whose resource is stopped can still fence, but is not monitored.
-        let (severity, code, noun) = match resource.wanted().all(fencing::is_device) {
+        let (severity, code, noun) = match wanted(resource).all(Instance::is_fence_device) {
             true => (severity.min(Warning), Code::FenceDevice, "Fence device"),
             false => (severity, code, "Resource"),
         };
-        let id = resource.facts.id.as_str();
+        let id = resource.id.as_str();
         let finding =
             |reason: &str| Finding::new(severity, code, id, format!("{noun} {id} {state}"), reason);
         if let Some(finding) = stopped.and_then(|primitive| self.waiting(primitive, finding)) {
             return Some(finding);
         }
-        let asked =
-            stopped.filter(|_| resource.instances().len() == 1).map_or(id, |one| &one.facts.id);
+        let asked = stopped
+            .filter(|_| code == Code::ResourceDegraded || replicas(resource).len() == 1)
+            .map_or(id, |one| &one.id);
         Some(self.with_fix(finding(self.reason(asked)), resource))
     }
 
     /// For a primitive that has a node, the deciding reason explains the choice of that node, not the delay.
-    fn waiting(
-        &self,
-        primitive: &PrimitiveStatus,
-        finding: impl Fn(&str) -> Finding,
-    ) -> Option<Finding> {
+    fn waiting(&self, primitive: &Instance, finding: impl Fn(&str) -> Finding) -> Option<Finding> {
         let (plan, facts) = (self.explained(), &self.cluster.status.facts);
         let placements = &plan.record.as_ref()?.placements;
-        let node =
-            placements.iter().find(|one| one.resource == primitive.facts.id)?.assigned.as_ref()?;
+        let node = placements.iter().find(|one| one.resource == primitive.id)?.assigned.as_ref()?;
         let mut changes = plan
             .summary
             .resources
             .iter()
             .filter(|line| !line.blocked && line.destination.is_some());
-        if primitive.role == "Starting" || changes.any(|line| line.resource == primitive.facts.id) {
-            let reason = match primitive.nodes.iter().find(|(.., online)| !online) {
-                Some((lost, ..)) => format!("It starts on {node} once {lost} is fenced."),
-                None => format!("Its start on {node} is pending."),
+        if primitive.state == State::Starting || changes.any(|line| line.resource == primitive.id) {
+            let reason = match (primitive.lost_on.first(), primitive.state) {
+                (Some(lost), _) => format!("It starts on {node} once {lost} is fenced."),
+                (None, State::Unknown) => {
+                    format!("It has not been probed on {} yet.", listed(&primitive.unprobed_on))
+                }
+                (None, _) => format!("Its start on {node} is pending."),
             };
             return Some(self.with_wait(finding(&reason), "Wait for it"));
         }
         let needs_quorum =
-            !facts.quorate && facts.no_quorum_policy != "ignore" && primitive.facts.managed;
+            !facts.quorate && facts.no_quorum_policy != "ignore" && primitive.managed;
         needs_quorum.then(|| finding("It cannot start because the partition has no quorum."))
     }
 
     /// `crm_resource --wait` may never return while an action is refused or a node is unclean. Their findings have
     /// the remedy.
     fn with_wait(&self, finding: Finding, advice: &str) -> Finding {
-        let is_clean = self.cluster.status.snapshot.nodes.iter().all(|node| !node.unclean);
+        let is_clean =
+            self.cluster.typed.nodes().iter().all(|node| node.state != NodeState::Unclean);
         if is_clean && self.refused.is_empty() { finding.fix(advice, &WAIT) } else { finding }
     }
 
     /// Chooses the command by the ids that the deciding reason names.
-    fn with_fix(&self, finding: Finding, resource: &Resource<'_>) -> Finding {
+    fn with_fix(&self, finding: Finding, resource: &Resource) -> Finding {
         let cluster = self.cluster;
         let is_in_id = |c: char| c.is_alphanumeric() || "-_.".contains(c);
         let words = finding.reason.split(|c| !is_in_id(c)).map(|word| word.trim_end_matches('.'));
@@ -179,15 +177,14 @@ impl Checker<'_> {
         if let Some(constraint) = constraints.iter().find(|one| named.contains(one.id)) {
             return settings::clear(finding, constraint);
         }
-        let own =
-            |id: &str| resource.primitives.iter().any(|one| without_number(&one.facts.id) == id);
+        let own = |id: &str| resource.instances().any(|one| one.primitive.as_str() == id);
         let mut failed = cluster.status.details.failures.iter().map(resource_of);
         if let Some(id) = failed.find(|id| named.contains(*id) || own(id))
             && finding.reason.contains("fail")
         {
             return finding.fix("Once the cause is fixed", &cleanup(id));
         }
-        let explain = [cluster.facts.program, "simulate", "-L", "--explain", &resource.facts.id];
+        let explain = [cluster.facts.program, "simulate", "-L", "--explain", &resource.id];
         finding.fix("Show the scores and constraints", &explain)
     }
 
@@ -210,8 +207,8 @@ impl Checker<'_> {
     }
 }
 
-fn noun(primitive: &PrimitiveStatus) -> &'static str {
-    if fencing::is_device(primitive) { "Fence device" } else { "Resource" }
+fn noun(primitive: &Instance) -> &'static str {
+    if primitive.is_fence_device() { "Fence device" } else { "Resource" }
 }
 
 fn set_meta<'w>(id: &'w str, name: &'w str, value: &'w str) -> [&'w str; 8] {
@@ -219,14 +216,14 @@ fn set_meta<'w>(id: &'w str, name: &'w str, value: &'w str) -> [&'w str; 8] {
 }
 
 /// The id to which a meta-attribute of a primitive is due: the whole resource's if that has it too.
-fn holder<'s>(whole: &'s ResourceFacts, has_it: bool, primitive: &'s PrimitiveStatus) -> &'s str {
-    if has_it { &whole.id } else { without_number(&primitive.facts.id) }
+fn holder<'s>(whole: &'s Resource, has_it: bool, primitive: &'s Instance) -> &'s str {
+    if has_it { &whole.id } else { primitive.primitive.as_str() }
 }
 
-fn disabled(cluster: &Cluster<'_>, resource: &Resource<'_>) -> Option<Finding> {
-    let primitive = resource.primitives.iter().find(|one| is_disabled(one) && !one.removed)?;
-    let id = holder(resource.facts, has_target_role(resource.facts, &["Stopped"]), primitive);
-    let (severity, code, consequence) = match fencing::is_device(primitive) {
+fn disabled(cluster: &Cluster<'_>, resource: &Resource) -> Option<Finding> {
+    let primitive = resource.instances().find(|one| one.is_disabled() && !one.removed)?;
+    let id = holder(resource, resource.target_role == Some(Role::Stopped), primitive);
+    let (severity, code, consequence) = match primitive.is_fence_device() {
         true if cluster.status.facts.fencing_enabled => {
             (Warning, Code::FenceDevice, ", so it cannot fence")
         }
@@ -244,17 +241,16 @@ fn disabled(cluster: &Cluster<'_>, resource: &Resource<'_>) -> Option<Finding> {
 }
 
 /// Maintenance of the cluster or of a node has a finding of its own.
-fn unmanaged(cluster: &Cluster<'_>, resource: &Resource<'_>) -> Option<Finding> {
-    let nodes = &cluster.status.snapshot.nodes;
+fn unmanaged(cluster: &Cluster<'_>, resource: &Resource) -> Option<Finding> {
     let in_maintenance =
-        |name: &String| nodes.iter().any(|node| node.name == *name && node.maintenance);
-    let primitive = resource.primitives.iter().find(|one| {
+        |name: &String| cluster.typed.node(name).is_some_and(|node| node.maintenance);
+    let primitive = resource.instances().find(|one| {
         let is_explained =
-            one.blocked || one.removed || one.nodes.iter().any(|(node, ..)| in_maintenance(node));
-        !one.facts.managed && !is_explained && !cluster.status.facts.maintenance_mode
+            one.blocked || one.removed || one.nodes.iter().chain(&one.lost_on).any(in_maintenance);
+        !one.managed && !is_explained && !cluster.status.facts.maintenance_mode
     })?;
-    let id = holder(resource.facts, !resource.facts.managed, primitive);
-    let (state, reason, fix) = match primitive.facts.maintenance {
+    let id = holder(resource, !resource.managed, primitive);
+    let (state, reason, fix) = match primitive.maintenance {
         true => (
             "in maintenance",
             "It is neither monitored nor recovered.",
@@ -272,9 +268,9 @@ fn unmanaged(cluster: &Cluster<'_>, resource: &Resource<'_>) -> Option<Finding> 
 }
 
 pub(super) fn summary(cluster: &Cluster<'_>) -> String {
-    let all = cluster.status.snapshot.resources.iter().flat_map(leaves).filter(|one| !one.removed);
-    let (disabled, wanted): (Vec<_>, Vec<_>) = all.partition(|one| is_disabled(one));
-    let running = wanted.iter().filter(|one| is_running(one)).count();
+    let all = cluster.typed.instances().filter(|one| !one.removed);
+    let (disabled, wanted): (Vec<_>, Vec<_>) = all.partition(|one| one.is_disabled());
+    let running = wanted.iter().filter(|one| one.is_running()).count();
     let text = format!("{running} of {} running", counted(wanted.len(), "instance"));
     match disabled.len() {
         0 => text,

@@ -2,9 +2,9 @@
 
 use cib_model::Document;
 use cluster_incident::refusal::{ELEMENT, RefusedAction};
-use policy_engine::report::snapshot::PrimitiveStatus;
+use policy_engine::status::{Action, Instance, Resource};
 
-use super::state::{Resource, Shortfall};
+use super::state::{Shortfall, shortfall, wanted};
 use crate::Severity::Warning;
 use crate::{Code, Finding};
 
@@ -17,28 +17,27 @@ pub(super) fn read(cib: &Document) -> Vec<RefusedAction> {
 }
 
 /// A refusal is listed until the action has completed, but is over once the action is in flight.
-fn blocks(refused: &RefusedAction, resource: &Resource<'_>) -> bool {
-    let is_named =
-        |one: &&PrimitiveStatus| [&one.shown_id, &one.facts.id].contains(&&refused.resource);
-    let is_in_flight = |one: &PrimitiveStatus| {
-        matches!(one.role, "Starting" | "Promoting" | "Migrating")
-            && one.nodes.iter().any(|(node, ..)| *node == refused.node)
+fn blocks(refused: &RefusedAction, resource: &Resource) -> bool {
+    let is_named = |one: &&Instance| [one.name(), &one.id].contains(&&*refused.resource);
+    let is_in_flight = |one: &Instance| {
+        matches!(one.pending, Some(Action::Start | Action::Promote | Action::Migrate))
+            && one.nodes.contains(&refused.node)
     };
-    let mut own = resource.wanted().filter(is_named).peekable();
+    let mut own = wanted(resource).filter(is_named).peekable();
     own.peek().is_some() && !own.any(is_in_flight)
 }
 
 pub(super) fn finding(
     all: &[RefusedAction],
-    resource: &Resource<'_>,
+    resource: &Resource,
     program: &str,
 ) -> Option<Finding> {
     let refused = all.iter().find(|refused| blocks(refused, resource))?;
-    let (severity, code, state) = match resource.shortfall() {
+    let (severity, code, state) = match shortfall(resource) {
         Some(Shortfall { severity, code, state, .. }) => (severity.max(Warning), code, state),
         None => (Warning, Code::Transition, "has a refused action".to_owned()),
     };
-    let (id, (advice, command)) = (&resource.facts.id, refused.remedy(program));
+    let (id, (advice, command)) = (&resource.id, refused.remedy(program));
     let (title, reason) = (format!("Resource {id} {state}"), format!("The {refused}."));
     Some(Finding::new(severity, code, id, title, reason).fix(advice, &command))
 }
