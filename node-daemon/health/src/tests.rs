@@ -370,7 +370,7 @@ fn fencing_and_the_watchdog() {
         ("the device works elsewhere", |c| c.history.extend([("bert", "power", "start", 1), ("bert", "power", "stop", 0)]),
             &[(Warning, OperationFailed)], &[]),
         ("device disabled", |c| { c.stop("power"); c.meta("power", "target-role", "Stopped") },
-            &[(Warning, FenceDevice)], &["cannot fence"]),
+            &[(Critical, UnfenceableNode), (Critical, UnfenceableNode), (Critical, UnfenceableNode), (Warning, FenceDevice)], &["cannot fence"]),
         ("failed attempt", |c| c.facts.fencing = Probe::Known(vec![fenced("bert", FenceState::Failed(None))]),
             &[(Warning, FencingFailed)], &[]),
         ("failed, then succeeded", |c| c.facts.fencing =

@@ -73,7 +73,8 @@ mod tests {
             let history = [("far", "start"), ("ipmi", "start"), ("s", last)].map(|(id, task)| {
                 format!(
                     "<lrm_resource id='{id}'><lrm_rsc_op id='{id}_last_0' operation='{task}' call-id='1' \
-                     rc-code='0' op-status='0' interval='0'/></lrm_resource>"
+                     rc-code='0' op-status='0' interval='0' \
+                     transition-key='1:1:0:00000000-0000-0000-0000-000000000000'/></lrm_resource>"
                 )
             });
             let text = format!(
