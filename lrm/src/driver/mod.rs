@@ -406,6 +406,14 @@ impl Driver {
     /// Performs the outputs of the executor and of the watcher, which can cause each other.
     fn drain(&mut self) {
         loop {
+            while let Some((run, mut line)) = self.executor.poll_check_command() {
+                line.environment.splice(0..0, self.config.environment.iter().cloned());
+                let now = self.began.elapsed();
+                if let Err(error) = self.processes.spawn(now, run, Standard::Ocf, &line, None, None)
+                {
+                    self.tell_core(Input::Ended { run, end: RunEnd::NotStarted(error) });
+                }
+            }
             while let Some(output) = self.executor.poll_output() {
                 self.perform(output);
             }

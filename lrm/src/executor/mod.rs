@@ -9,6 +9,7 @@
 //! [`ExecuteError::QueueFull`] is returned.
 
 mod cancel;
+mod checks;
 mod conclude;
 mod detached;
 mod fence;
@@ -36,6 +37,7 @@ pub use output::{
 #[doc(hidden)]
 pub use slow::SlowRun;
 
+use self::checks::Check;
 use self::conclude::Ending;
 use self::detached::Detached;
 use self::monitors::Health;
@@ -153,6 +155,7 @@ pub struct Recurring {
 enum Runner {
     Operation(usize),
     Detached(usize),
+    Check,
 }
 
 /// The executor state machine, which queues and times resource operations without I/O; see the [module
@@ -166,6 +169,8 @@ pub struct Executor {
     draining: BTreeMap<ResourceId, usize>,
     operations: Slab<Operation>,
     detached: Slab<Detached>,
+    checks: BTreeMap<RunId, Check>,
+    check_results: VecDeque<(RunId, Result<String, String>)>,
     runs: BTreeMap<RunId, Runner>,
     timers: Timers,
     outputs: VecDeque<Output>,
@@ -188,6 +193,8 @@ impl Executor {
             draining: BTreeMap::new(),
             operations: Slab::new(),
             detached: Slab::new(),
+            checks: BTreeMap::new(),
+            check_results: VecDeque::new(),
             runs: BTreeMap::new(),
             timers: Timers::default(),
             outputs: VecDeque::new(),
@@ -348,6 +355,7 @@ impl Executor {
                     self.examine(now, registration);
                 }
                 Some(Runner::Detached(key)) => self.detached_ended(key, end),
+                Some(Runner::Check) => self.check_ended(now, run, Some(end)),
                 None => {
                     log::debug!("ignoring the late result of abandoned agent run {}", run.number())
                 }
@@ -362,6 +370,7 @@ impl Executor {
             match owner {
                 Owner::Operation(op) => self.operation_due(now, op),
                 Owner::Detached(key) => self.detached_due(now, key),
+                Owner::Check(run) => self.check_due(now, run),
             }
         }
     }
@@ -432,7 +441,7 @@ impl Executor {
         match self.runs.get(&run).copied() {
             Some(Runner::Operation(op)) => self.operation_started(op, means),
             Some(Runner::Detached(key)) => self.detached[key].running.means = means,
-            None => {}
+            Some(Runner::Check) | None => {}
         }
     }
 }

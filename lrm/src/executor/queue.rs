@@ -17,7 +17,9 @@ const SERVICE_MARGIN: Duration = Duration::from_secs(5);
 impl Executor {
     /// Starts whatever the resource may run now.
     pub(super) fn examine(&mut self, now: Now, registration: usize) {
-        while let Some(op) = self.next_ready(now, registration) {
+        while let Some(op) = self.next_ready(now, registration)
+            && !self.preempt_checks(now, op)
+        {
             self.start(now, op);
         }
     }

@@ -10,6 +10,7 @@ pub(super) enum Owner {
     Operation(usize),
     /// A run without a resource.
     Detached(usize),
+    Check(super::RunId),
 }
 
 #[derive(Debug, Default)]

@@ -55,6 +55,8 @@
 mod address;
 #[doc(hidden)]
 pub mod census;
+#[doc(hidden)]
+pub mod check;
 mod frame;
 mod gate;
 mod message;

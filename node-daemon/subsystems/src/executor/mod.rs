@@ -2,6 +2,7 @@
 //! them, and reports results as CIB history entries. It does the same on Pacemaker Remote nodes, over connections that
 //! are resources themselves.
 
+mod checks;
 mod connections;
 mod conversation;
 mod gate;
@@ -39,6 +40,7 @@ use lrm::metadata::{AgentMetadata, Reload};
 use lrm::operation::{Action, ClientId, Interval, Resource, ResourceId};
 use lrm::outcome::{ExecStatus, OcfExit, Outcome};
 
+use self::checks::Checks;
 use self::connections::{Connections, is_connection};
 use self::gate::{Asked, Gate};
 use self::memory::Memory;
@@ -64,6 +66,7 @@ pub struct ExecutorRoom<E> {
     fences: BTreeMap<u64, RunId>,
     next_fence: u64,
     programs: Programs,
+    checks: Checks,
     visitors: Visitors,
     stopping: bool,
 }
@@ -82,6 +85,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
             fences: BTreeMap::new(),
             next_fence: 1,
             programs: Programs::new(Now::default()),
+            checks: Checks::default(),
             visitors: Visitors::default(),
             stopping: false,
         }
@@ -91,6 +95,14 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
     #[must_use]
     pub fn with_links(mut self, links: Box<dyn Links + Send>) -> ExecutorRoom<E> {
         self.connections = Connections::new(links);
+        self
+    }
+
+    /// Lets drills run their checks with this binary.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_checks(mut self, program: std::path::PathBuf) -> ExecutorRoom<E> {
+        self.checks.program = Some(program);
         self
     }
 
@@ -470,6 +482,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
 
     /// Takes what the local executor has to tell.
     fn drain(&mut self, now: Now, out: &mut Outputs) {
+        self.checks.answer(now, &mut self.local, out);
         loop {
             if let Some(event) = self.local.poll_event() {
                 if self.programs.tell(&event) {
@@ -548,7 +561,9 @@ impl<E: LocalExecutor> Subsystem for ExecutorRoom<E> {
                         self.connections.tell_program(now, &node, message);
                     }
                 }
-                self.programs.hear(now, &mut self.local, word);
+                if !self.checks.handle(now, &mut self.local, &word, out) {
+                    self.programs.hear(now, &mut self.local, word);
+                }
             }
             Body::ExecutorRequest(request) if room == Room::Controller => {
                 self.asked(now, ExecutorPlace::Here, request, out)
