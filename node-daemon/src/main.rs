@@ -130,6 +130,9 @@ fn main() -> ExitCode {
         _ if args.get(1).is_some_and(|word| word == cluster_messaging::calls::SUBCOMMAND) => {
             cluster_tools::calls::main()
         }
+        _ if args.get(1).is_some_and(|word| word == cluster_mailbox::check::SUBCOMMAND) => {
+            drill::check()
+        }
         _ if is_node && args[1] == "subsystem" => {
             supervisor::run_subsystem(&SubsystemCli::parse_from(&args[1..]).arguments)
         }

@@ -46,7 +46,7 @@ pub struct Host {
     pub quorum_ms: Option<u64>,
 }
 
-/// The votes of a partition.
+/// The votes of a partition. Only older releases read more than `device`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Votes {
     /// The votes of each member.

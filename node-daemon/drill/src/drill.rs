@@ -1,23 +1,27 @@
 //! One drill: its scenarios, the questions that follow from them, and the report.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
 
 use cib_model::model::CibVersion;
 use cib_model::{DateTime, Document, Element};
+use cluster_infrastructure::{Environment, Votes};
+use policy_engine::lint::{Code, NoAgents, lint};
 use policy_engine::report::monitor::monitor;
 use policy_engine::report::status::Display;
-use policy_engine::simulate::{Bounds, simulate};
 use policy_engine::survey::{Depth, Survey, Surveyor};
 use policy_engine::transition::{ClusterTask, FenceTask};
 
 use crate::answer::{DeviceAnswer, Host, NoAnswer, ResourceAnswer, Validation};
 use crate::duration::{Cost, Model, Schedule, Times, is_fencing};
-use crate::fence::Fences;
-use crate::hosts::{self, answered, quorum_without};
+use crate::fence::{self, Fences};
+use crate::hosts::{self, answered};
 use crate::question::{DeviceQuestion, ResourceQuestion, Role};
 use crate::report::{Check, Failure, Finding, Report, Takeover, Verdict, merged, worst};
 use crate::resource::Judge;
 use crate::scenario::{Baseline, Primitives, Scenario, primitives};
+use crate::settings;
 
 /// The answer of each member of the ring about itself.
 pub type Hosts = BTreeMap<String, Result<Host, NoAnswer>>;
@@ -41,8 +45,10 @@ pub struct Start<'s> {
     pub now: DateTime,
     /// The node on which the drill runs.
     pub node: &'s str,
-    /// Primitives that are neither checked nor reported.
+    /// Primitives that are not checked.
     pub skipped: &'s [String],
+    /// The votes of the running cluster.
+    pub votes: Option<&'s Votes>,
 }
 
 /// The simulated failure of each node.
@@ -55,6 +61,10 @@ pub struct Drill {
     skipped: Vec<String>,
     /// The primitives whose parameters depend on rules.
     varying: BTreeSet<String>,
+    /// The pairs of resource and node for which an agent may be run.
+    discoverable: BTreeSet<(String, String)>,
+    /// Of `validate-all`, where one is configured.
+    timeouts: BTreeMap<String, Duration>,
     scenarios: Vec<Scenario>,
     /// What follows from the CIB alone.
     findings: Vec<Finding>,
@@ -70,37 +80,33 @@ impl Drill {
     /// # Errors
     /// If a skipped resource does not exist.
     pub fn new(start: &Start<'_>, hosts: Hosts) -> Result<Drill, String> {
-        let Start { cib, now, node, skipped } = *start;
+        let Start { cib, now, node, skipped, votes } = *start;
         let seen = monitor(cib, now, &Display::monitor());
         let (nodes, primitives) = (&seen.snapshot.nodes, primitives(&seen.snapshot.resources));
         if let Some(unknown) = skipped.iter().find(|id| !primitives.contains_key(*id)) {
             return Err(format!("--skip {unknown}: no primitive has this id"));
         }
-        let surveyor =
-            Surveyor::prepare(cib, now, &Survey { nodes: Depth::Single, ..Survey::default() });
-        let baseline = Baseline {
-            stable: simulate(cib, &[], now, &Bounds::default()),
-            now,
-            primitives: &primitives,
-        };
+        let environment = Environment::of(votes.cloned());
+        let assumptions = environment.clone().assumptions();
+        let survey = Survey { nodes: Depth::Single, ..Survey::default() };
+        let surveyor = Surveyor::prepare_with(cib, now, &survey, &assumptions);
+        let baseline = Baseline::new(cib, now, &primitives, &environment);
+        let remotes = || nodes.iter().filter(|node| node.kind == "remote");
         let mut scenarios = Vec::new();
         for mut failure in surveyor.scenarios().iter().cloned() {
+            // The simulation finds that out itself, and gives the reason.
+            failure.quorum_lost = false;
             let name = failure.to_string();
-            // The CIB shows neither weighted votes nor a quorum device.
-            failure.quorum_lost =
-                quorum_without(&hosts, &name).map_or(failure.quorum_lost, |it| it.is_err());
-            scenarios.push(baseline.simulate(&name, false, &failure.events()));
-        }
-        let remotes = || nodes.iter().filter(|node| node.kind == "remote");
-        for remote in remotes().filter(|node| node.online && node.id_as_resource.is_none()) {
-            scenarios.push(baseline.simulate(
-                &remote.name,
-                true,
-                &baseline.remote_events(&remote.name, nodes),
-            ));
+            let is_remote = remotes().any(|node| node.name == name);
+            scenarios.push(baseline.simulate(&name, is_remote, &failure.events()));
         }
 
         let mut findings = hosts::judge(&hosts, remotes().next().is_some());
+        let races = lint(cib, now, &assumptions, &NoAgents)
+            .into_iter()
+            .filter(|it| it.code == Code::FenceRace);
+        findings.extend(races.map(|it| Finding::new(Verdict::AtRisk, Check::Fencing, it.message)));
+        findings.extend(skipped.iter().map(|id| skip(id)));
         for idle in surveyor.idle().iter().filter(|idle| !skipped.contains(&idle.resource)) {
             let state = if idle.unpromoted { "promoted" } else { "running" };
             let text = format!("{} is not {state} even now: {}", idle.resource, idle.reason);
@@ -110,11 +116,12 @@ impl Drill {
             let text = "the node is unclean: its resources wait until it is fenced";
             findings.push(Finding::new(Verdict::AtRisk, Check::Fencing, text).on(&node.name));
         }
-        let targets: Vec<&str> = scenarios.iter().map(|scenario| scenario.node.as_str()).collect();
         let off = Some(ClusterTask::Fence(FenceTask::Off));
         let off = scenarios.iter().flat_map(Scenario::actions).any(|it| it.cluster_task() == off);
-        let fences =
-            seen.facts.fencing_enabled.then(|| Fences::read(cib, now, &hosts, &targets, off));
+        let fences = seen.facts.fencing_enabled.then(|| {
+            Fences::read(Arc::clone(&baseline.stable.cib), now, environment, &scenarios, off)
+        });
+        let timeout = |id: &String| Some((id.clone(), settings::timeout(cib, id, "validate-all")?));
         let heading = Report {
             time: now.epoch(),
             node: node.to_owned(),
@@ -124,9 +131,11 @@ impl Drill {
             findings: Vec::new(),
         };
         let (times, action_limit, skipped) =
-            (Times::read(cib, &hosts), action_limit(cib), skipped.to_vec());
+            (Times::read(cib, &hosts), settings::action_limit(cib), skipped.to_vec());
         Ok(Drill {
             heading,
+            discoverable: settings::discoverable(&baseline.stable.cib, now),
+            timeouts: primitives.keys().filter_map(timeout).collect(),
             now,
             hosts,
             primitives,
@@ -171,10 +180,22 @@ impl Drill {
         for ((node, id), (role, parameters)) in roles {
             let primitive = &self.primitives[id];
             let has_agent = !primitive.is_fence_device() && !primitive.is_connection();
-            if has_agent && self.can_ask(node) && !self.skipped.contains(id) {
+            let is_allowed = primitive.nodes.contains(node)
+                || self.discoverable.contains(&(id.clone(), node.clone()));
+            if has_agent && is_allowed && self.can_ask(node) && !self.skipped.contains(id) {
+                let of_start = parameters.get("CRM_meta_timeout").and_then(|it| it.parse().ok());
+                let timeout =
+                    self.timeouts.get(id).copied().or(of_start.map(Duration::from_millis));
                 let (id, agent, parameters) =
                     (id.clone(), primitive.agent.clone(), parameters.clone());
-                out.entry(node).or_default().push(ResourceQuestion { id, agent, parameters, role });
+                out.entry(node).or_default().push(ResourceQuestion {
+                    id,
+                    agent,
+                    parameters,
+                    role,
+                    timeout,
+                    may_validate: true,
+                });
             }
         }
         out
@@ -207,7 +228,7 @@ impl Drill {
         self.fences
             .iter()
             .flat_map(Fences::questions)
-            .filter(|(node, _)| self.can_ask(node))
+            .filter(|(node, device)| self.can_ask(node) && !self.skipped.contains(&device.id))
             .collect()
     }
 
@@ -220,8 +241,9 @@ impl Drill {
         let later = primitives(&monitor(later, self.now, &Display::monitor()).snapshot.resources);
         let Drill { primitives, hosts, times, .. } = self;
         let judge = Judge { primitives, later: &later, hosts, answers, times };
+        let fences = self.fences.as_ref().map(|fences| fences.with(hosts, answers));
         let failures: Vec<Failure> =
-            self.scenarios.iter().map(|it| self.failure(it, &judge)).collect();
+            self.scenarios.iter().map(|it| self.failure(it, &judge, fences.as_ref())).collect();
         let of_resources =
             primitives.iter().flat_map(|(id, primitive)| judge.everywhere(id, primitive));
         let findings = merged(self.findings.iter().cloned().chain(of_resources).collect());
@@ -230,9 +252,14 @@ impl Drill {
         Report { verdict, failures, findings, ..self.heading.clone() }
     }
 
-    fn failure(&self, scenario: &Scenario, judge: &Judge<'_>) -> Failure {
-        let (mut findings, fencing) = match &self.fences {
-            Some(fences) => fences.judge(&scenario.node, &self.hosts, judge.answers),
+    fn failure(
+        &self,
+        scenario: &Scenario,
+        judge: &Judge<'_>,
+        fences: Option<&fence::Judge<'_>>,
+    ) -> Failure {
+        let (mut findings, fencing) = match fences {
+            Some(fences) => fences.judge(scenario),
             None => {
                 let text = "fencing is disabled: a node that only seems dead would keep running its resources";
                 (vec![Finding::new(Verdict::AtRisk, Check::Fencing, text)], Vec::new())
@@ -260,8 +287,9 @@ impl Drill {
         let lost = scenario.lost.iter().map(|(resource, reason)| {
             (resource, None, vec![Finding::new(Verdict::WouldFail, Check::Placement, reason)])
         });
-        let reported = moved.chain(lost).filter(|(resource, ..)| !self.skipped.contains(resource));
-        let takeovers = reported.map(|(resource, target, findings)| {
+        let takeovers = moved.chain(lost).map(|(resource, target, findings)| {
+            let findings =
+                if self.skipped.contains(resource) { vec![skip(resource)] } else { findings };
             let verdict = worst(&findings).max(common);
             let duration =
                 target.and_then(|target| schedule(verdict)?.of_resource(resource, target));
@@ -290,13 +318,15 @@ impl Drill {
         if scenario.is_remote {
             let text = "the time to detect the failure of a remote node is not predicted";
             out.push(Finding::new(Verdict::Unknown, Check::Node, text));
-        } else if let Some(Err(text)) = quorum_without(&self.hosts, &scenario.node) {
+        } else if let Some(reason) = &scenario.basis.quorum_lost {
             // With no-quorum-policy=ignore the cluster carries on.
             let recovers = scenario.lost.is_empty()
                 && (self.fences.is_none() || scenario.actions().any(is_fencing));
             let verdict = if recovers { Verdict::AtRisk } else { Verdict::WouldFail };
-            out.push(Finding::new(verdict, Check::Quorum, text));
+            out.push(Finding::new(verdict, Check::Quorum, format!("quorum is lost: {reason}")));
         }
+        let unknown = scenario.basis.unknown.iter();
+        out.extend(unknown.map(|reason| Finding::new(Verdict::Unknown, Check::Quorum, reason)));
         out.extend(
             scenario.unstable.map(|text| Finding::new(Verdict::WouldFail, Check::Placement, text)),
         );
@@ -336,8 +366,6 @@ fn varying(cib: &Document) -> BTreeSet<String> {
     primitives.filter_map(|it| it.xml_id().map(str::to_owned)).collect()
 }
 
-fn action_limit(cib: &Document) -> Option<usize> {
-    let mut pairs = cib.root().child("configuration")?.child("crm_config")?.descendants();
-    let pair = pairs.find(|pair| pair.attribute("name") == Some("node-action-limit"))?;
-    pair.attribute("value")?.parse().ok().filter(|limit| *limit > 0)
+fn skip(id: &str) -> Finding {
+    Finding::new(Verdict::Unknown, Check::Validation, format!("not checked: --skip {id}"))
 }

@@ -1,310 +1,206 @@
-//! Judges whether a node can be fenced, and how long that takes.
+//! Passes what the nodes observed of their fence devices to the forecast, and predicts how long fencing takes.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use cib_model::{DateTime, Document};
+use cluster_infrastructure::{Attempt, Environment, Fencers, Reach as Tested};
 use fencing::agent::Action;
-use fencing::device::{Device, HostCheck};
-use fencing::name::{DeviceId, NodeName};
-use fencing::topology::{NodeAttributes, Topology};
+use fencing::device::Device;
+use fencing::name::NodeName;
+use policy_engine::forecast::infrastructure::{Decision, FenceRequest};
 
 use crate::answer::{Fencing, Reach};
 use crate::duration::Cost;
 use crate::hosts::{answered, unanswered};
 use crate::question::DeviceQuestion;
 use crate::report::{Check, Finding, Verdict};
-use crate::{Answers, Hosts};
+use crate::scenario::Scenario;
+use crate::{Answers, Hosts, settings};
 
 /// The fencing configuration of the cluster.
 pub(crate) struct Fences {
-    /// The devices that each member may use.
-    devices: BTreeMap<String, Vec<Device>>,
-    topology: Topology,
-    attributes: NodeAttributes,
-    watchdog: Option<Duration>,
+    cib: Arc<Document>,
+    now: DateTime,
+    environment: Environment,
     action: Action,
-    /// The nodes that may have to be fenced.
-    targets: Vec<NodeName>,
-}
-
-/// Whether a device, or a level of devices, fences a target.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum State {
-    Works,
-    Unknown,
-    Fails,
-    /// No survivor has a device that knows the target.
-    Absent,
-}
-
-struct Trial<'f> {
-    state: State,
-    /// Failures have the verdict [`Verdict::CannotFence`] until another way is found.
-    findings: Vec<Finding>,
-    /// Each device that would be used, and the time of its status query.
-    used: Vec<(&'f Device, u64)>,
+    /// The cluster nodes that are online.
+    members: Vec<String>,
+    /// Each member, a device that it may use, and a target of that device.
+    uses: Vec<(String, Device, String)>,
 }
 
 impl Fences {
     pub fn read(
-        cib: &Document,
+        cib: Arc<Document>,
         now: DateTime,
-        hosts: &Hosts,
-        targets: &[&str],
+        environment: Environment,
+        scenarios: &[Scenario],
         off: bool,
     ) -> Fences {
-        let mut fences = Fences {
-            devices: BTreeMap::new(),
-            topology: Topology::default(),
-            attributes: NodeAttributes::new(),
-            watchdog: None,
-            action: if off { Action::Off } else { Action::Reboot },
-            targets: targets.iter().filter_map(|name| NodeName::new(name).ok()).collect(),
-        };
-        // A member that runs only messaging has no fencer.
-        for (node, host) in hosts.iter().filter(|(node, _)| targets.contains(&node.as_str())) {
-            let own =
-                host.as_ref().ok().and_then(|host| host.watchdog_ms).map(Duration::from_millis);
-            let read = cluster_fence_config::read(cib, node, own, now).configuration;
-            fences.topology.replace(&read.levels);
-            fences.attributes = read.attributes;
-            fences.watchdog = fences.watchdog.max(read.watchdog_timeout);
-            let devices = read.devices.into_iter().map(|definition| Device::new(definition).0);
-            fences.devices.insert(node.clone(), devices.collect());
+        let members =
+            Vec::from_iter(scenarios.iter().filter(|it| !it.is_remote).map(|it| it.node.clone()));
+        let (fencers, mut uses) = (Fencers::read(&cib, now, &environment), Vec::new());
+        for Scenario { node: target, .. } in scenarios {
+            let all = NodeName::new(target).into_iter().flat_map(|it| fencers.candidates(&it));
+            uses.extend(all.map(|(node, it)| (node.to_owned(), it.clone(), target.clone())));
         }
-        fences
+        uses.retain(|(node, ..)| members.contains(node));
+        let action = if off { Action::Off } else { Action::Reboot };
+        Fences { cib, now, environment, action, members, uses }
     }
 
     pub fn questions(&self) -> impl Iterator<Item = (&str, DeviceQuestion)> {
-        let all = self.devices.iter().flat_map(|(node, all)| all.iter().map(move |it| (node, it)));
-        all.filter(|(_, device)| !device.definition.agent.is_watchdog()).filter_map(
-            |(node, device)| {
-                let targets =
-                    self.targets.iter().filter(|it| it.as_str() != node && may_know(device, it));
-                let parameters = device.definition.parameters.iter();
-                let question = DeviceQuestion {
-                    id: device.id().to_string(),
-                    agent: device.definition.agent.to_string(),
-                    parameters: parameters
-                        .map(|(n, v)| (n.to_owned(), v.expose().to_owned()))
-                        .collect(),
-                    targets: targets.map(ToString::to_string).collect(),
-                    action: self.action.as_str().to_owned(),
+        let mut questions = BTreeMap::new();
+        for (node, device, target) in &self.uses {
+            let parameters = device.definition.parameters.iter();
+            let question = questions.entry((node, device.id())).or_insert_with(|| DeviceQuestion {
+                id: device.id().to_string(),
+                agent: device.definition.agent.to_string(),
+                parameters: parameters
+                    .map(|(n, v)| (n.to_owned(), v.expose().to_owned()))
+                    .collect(),
+                targets: Vec::new(),
+                action: self.action.as_str().to_owned(),
+                timeout: settings::timeout(&self.cib, device.id().as_str(), "monitor")
+                    .max(Some(self.timeout(device))),
+            });
+            question.targets.push(target.clone());
+        }
+        questions.into_iter().map(|((node, _), question)| (node.as_str(), question))
+    }
+
+    fn timeout(&self, device: &Device) -> Duration {
+        let own = device.options.timeout(self.action);
+        own.map_or_else(|| settings::fencing_timeout(&self.cib), |it| it.duration())
+    }
+
+    pub fn with<'f>(&'f self, hosts: &'f Hosts, answers: &'f Answers) -> Judge<'f> {
+        let (mut environment, mut query_ms) = (self.environment.clone(), BTreeMap::new());
+        for (node, device, target) in &self.uses {
+            let id = device.id().as_str();
+            let tested =
+                match (hosts.get(node), answers.devices.get(&(node.clone(), id.to_owned()))) {
+                    (Some(Err(cause)), _) | (_, Some(Err(cause))) => {
+                        Tested::Unknown(unanswered(node, cause, Check::Fencing).text)
+                    }
+                    (_, None) => Tested::Unknown(format!("{id} was not checked")),
+                    (_, Some(Ok(answer))) => match answer.get(target) {
+                        None => Tested::Absent,
+                        Some(Reach::Untested(reason)) => Tested::Unknown(format!("{id}: {reason}")),
+                        Some(Reach::Failed(reason)) => Tested::Fails(format!("{id}: {reason}")),
+                        Some(Reach::Ready(took)) => {
+                            query_ms.insert((id, target.as_str()), *took);
+                            let last = self.measured(hosts, device, target);
+                            let needed =
+                                Duration::from_millis(last.map_or(*took, |it| it.duration_ms));
+                            match device.options.timeout(self.action) {
+                                Some(limit) if limit.duration() < needed => Tested::Fails(format!(
+                                    "{id} takes longer than its timeout of {} s",
+                                    limit.0
+                                )),
+                                _ => Tested::Works,
+                            }
+                        }
+                    },
                 };
-                (!question.targets.is_empty()).then_some((node.as_str(), question))
-            },
-        )
-    }
-
-    /// The findings about fencing `target`, and the steps that it takes.
-    pub fn judge(
-        &self,
-        target: &str,
-        hosts: &Hosts,
-        answers: &Answers,
-    ) -> (Vec<Finding>, Vec<Cost>) {
-        let Ok(target) = NodeName::new(target) else {
-            return (vec![cannot("the name of the node is not valid for fencing")], Vec::new());
-        };
-        let judge = Judge { fences: self, target, hosts, answers };
-        let mut trials = judge.trials();
-        let best = trials.iter().map(|trial| trial.state).min().unwrap_or(State::Absent);
-        let mut findings: Vec<Finding> =
-            trials.iter_mut().flat_map(|trial| std::mem::take(&mut trial.findings)).collect();
-        if best == State::Absent && findings.is_empty() {
-            findings.push(cannot("no other node has a fence device for it"));
+            environment.devices.insert((node.clone(), id.to_owned(), target.clone()), tested);
         }
-        if best <= State::Unknown {
-            findings.iter_mut().for_each(|it| it.verdict = it.verdict.min(Verdict::AtRisk));
-        }
-        let chosen = trials.iter().find(|trial| trial.state == best);
-        (findings, chosen.map(|trial| judge.costs(trial)).unwrap_or_default())
-    }
-}
-
-fn cannot(text: impl Into<String>) -> Finding {
-    Finding::new(Verdict::CannotFence, Check::Fencing, text)
-}
-
-/// Without a static list, only the device itself knows its targets.
-fn may_know(device: &Device, target: &NodeName) -> bool {
-    match device.host_check() {
-        HostCheck::StaticList => device.is_static_target(target),
-        HostCheck::Invalid(_) => false,
-        _ => true,
-    }
-}
-
-/// The plug that the configuration gives a target.
-fn plug<'d>(device: &'d Device, target: &NodeName) -> Option<&'d str> {
-    let fixed =
-        device.definition.parameters.get("plug").filter(|it| !it.eq_ignore_ascii_case("dynamic"));
-    fixed.or_else(|| device.options.host_map.port(target))
-}
-
-struct Judge<'f> {
-    fences: &'f Fences,
-    target: NodeName,
-    hosts: &'f Hosts,
-    answers: &'f Answers,
-}
-
-impl<'f> Judge<'f> {
-    /// The alternatives in the order in which the fencer tries them: levels, or else single devices.
-    fn trials(&self) -> Vec<Trial<'f>> {
-        let Fences { devices, topology, attributes, .. } = self.fences;
-        if let Some(levels) = topology.levels(&self.target, attributes) {
-            return levels.iter().map(|(index, devices)| self.level(*index, devices)).collect();
-        }
-        let mut ids: Vec<&DeviceId> = devices.values().flatten().map(Device::id).collect();
-        ids.sort_unstable();
-        ids.dedup();
-        ids.retain(|id| !id.is_watchdog());
-        let mut trials: Vec<Trial<'f>> = ids.into_iter().map(|id| self.device(id)).collect();
-        if trials.iter().all(|trial| trial.state == State::Absent) {
-            trials.push(self.watchdog());
-        }
-        trials
-    }
-
-    fn level(&self, index: u8, devices: &[DeviceId]) -> Trial<'f> {
-        let mut level = Trial { state: State::Works, findings: Vec::new(), used: Vec::new() };
-        for id in devices {
-            let trial = if id.is_watchdog() { self.watchdog() } else { self.device(id) };
-            if trial.state == State::Absent {
-                let text = format!("level {index} needs {id}, which no other node can use for it");
-                level.findings.push(cannot(text));
-            }
-            level.state = level.state.max(trial.state);
-            level.findings.extend(trial.findings);
-            level.used.extend(trial.used);
-        }
-        level
-    }
-
-    fn device(&self, id: &DeviceId) -> Trial<'f> {
-        let mut trial = Trial { state: State::Absent, findings: Vec::new(), used: Vec::new() };
-        for (node, devices) in
-            self.fences.devices.iter().filter(|(it, _)| *it != self.target.as_str())
-        {
-            let Some(device) =
-                devices.iter().find(|it| it.id() == id && may_know(it, &self.target))
-            else {
-                continue;
-            };
-            let Some((state, finding, took)) = self.reach(node, device) else { continue };
-            trial.findings.extend(finding);
-            if state < trial.state {
-                (trial.state, trial.used) = (state, vec![(device, took)]);
-            }
-        }
-        trial
-    }
-
-    fn reach(&self, node: &str, device: &Device) -> Option<(State, Option<Finding>, u64)> {
-        let id = device.id();
-        if let Some(mistake) = self.wrong_plug(device) {
-            return Some((State::Fails, Some(cannot(format!("{id} {mistake}"))), 0));
-        }
-        let key = (node.to_owned(), id.to_string());
-        let answer = match (self.hosts.get(node)?, self.answers.devices.get(&key)) {
-            (Err(cause), _) | (_, Some(Err(cause))) => {
-                return Some((State::Unknown, Some(unanswered(node, cause, Check::Fencing)), 0));
-            }
-            (_, answer) => answer?.as_ref().ok()?,
-        };
-        let failed = |text: String| (State::Fails, Some(cannot(text).on(node)), 0);
-        Some(match answer.get(self.target.as_str())? {
-            Reach::Ready(took) => {
-                let needed = self.measured(device).map_or(*took, |last| last.duration_ms);
-                match device.options.timeout(self.fences.action).map(|it| it.duration()) {
-                    Some(limit) if limit < Duration::from_millis(needed) => failed(format!(
-                        "{id} takes longer than its timeout of {} s",
-                        limit.as_secs()
-                    )),
-                    _ => (State::Works, None, *took),
-                }
-            }
-            Reach::Untested(reason) => {
-                let finding =
-                    Finding::new(Verdict::Unknown, Check::Fencing, format!("{id}: {reason}"));
-                (State::Unknown, Some(finding.on(node)), 0)
-            }
-            Reach::Failed(reason) => failed(format!("{id}: {reason}")),
-        })
-    }
-
-    /// A wrong plug answers like the right one, but fencing it would leave the target running.
-    fn wrong_plug(&self, device: &Device) -> Option<String> {
-        let own = plug(device, &self.target).filter(|own| *own != self.target.as_str())?;
-        self.fences.targets.iter().filter(|other| **other != self.target).find_map(|other| {
-            if own == other.as_str() {
-                return Some(format!("would switch off {other} instead"));
-            }
-            let is_shared = device.is_static_target(other) && plug(device, other) == Some(own);
-            is_shared.then(|| format!("has the same plug for {other}"))
-        })
-    }
-
-    fn watchdog(&self) -> Trial<'f> {
-        let trial = |state, finding: Option<Finding>| Trial {
-            state,
-            findings: finding.into_iter().collect(),
-            used: Vec::new(),
-        };
-        let mut lists = self.fences.devices.values().flatten().filter(|it| it.id().is_watchdog());
-        if self.fences.watchdog.is_none() || lists.any(|it| !may_know(it, &self.target)) {
-            return trial(State::Absent, None);
-        }
-        let node = self.target.as_str();
-        match self.hosts.get(node) {
-            Some(Ok(host)) if host.watchdog_ms.is_none() => trial(
-                State::Fails,
-                Some(cannot("fencing relies on its watchdog, but nothing feeds one")),
-            ),
-            Some(Ok(host)) if host.votes.as_ref().is_some_and(|votes| votes.is_shared) => {
-                trial(State::Fails, Some(cannot("a watchdog alone cannot fence with two_node")))
-            }
-            Some(Ok(_)) => trial(State::Works, None),
-            Some(Err(cause)) => {
-                trial(State::Unknown, Some(unanswered(node, cause, Check::Fencing)))
-            }
-            None => {
-                let text = "the watchdog of a remote node cannot be checked";
-                trial(State::Unknown, Some(Finding::new(Verdict::Unknown, Check::Fencing, text)))
-            }
-        }
+        let fencers = Fencers::read(&self.cib, self.now, &environment);
+        Judge { fences: self, hosts, environment, fencers, query_ms }
     }
 
     /// The last fencing that is most like this one: of the same target, by the same device, or by the same agent.
-    fn measured(&self, device: &Device) -> Option<&'f Fencing> {
+    fn measured<'h>(&self, hosts: &'h Hosts, device: &Device, target: &str) -> Option<&'h Fencing> {
         let has_same_agent = |last: &&Fencing| {
-            let mut all = self.fences.devices.values().flatten();
-            all.any(|it| {
+            self.uses.iter().any(|(_, it, _)| {
                 it.id().as_str() == last.device && it.definition.agent == device.definition.agent
             })
         };
-        let all = answered(self.hosts).flat_map(|(_, host)| &host.fencings);
+        let all = answered(hosts).flat_map(|(_, host)| &host.fencings);
         all.filter(has_same_agent).max_by_key(|last| {
-            (last.device == device.id().as_str(), last.target == self.target.as_str(), last.wall_ms)
+            (last.device == device.id().as_str(), last.target == target, last.wall_ms)
+        })
+    }
+}
+
+pub(crate) struct Judge<'f> {
+    fences: &'f Fences,
+    hosts: &'f Hosts,
+    environment: Environment,
+    fencers: Fencers,
+    /// The time of a status query, by device and target.
+    query_ms: BTreeMap<(&'f str, &'f str), u64>,
+}
+
+impl Judge<'_> {
+    /// The findings about fencing the failed node, and the steps that it takes.
+    pub fn judge(&self, scenario: &Scenario) -> (Vec<Finding>, Vec<Cost>) {
+        let (target, action) = (scenario.node.as_str(), self.fences.action.as_str());
+        let members =
+            &Vec::from_iter(self.fences.members.iter().filter(|it| *it != target).cloned());
+        let has_quorum = scenario.basis.quorum_lost.is_none();
+        let attempt = self.fencers.fence(&FenceRequest { target, action, members, has_quorum });
+        let decision = &attempt.answer.decision;
+        let failure = if decision.is_possible() { Verdict::AtRisk } else { Verdict::CannotFence };
+        let tests = self.environment.devices.iter().filter(|((.., it), _)| it == target);
+        let mut findings = Vec::from_iter(tests.filter_map(|((node, ..), tested)| match tested {
+            Tested::Fails(reason) => Some(finding(failure, reason).on(node)),
+            Tested::Unknown(reason) => Some(finding(Verdict::Unknown, reason).on(node)),
+            Tested::Works | Tested::Absent => None,
+        }));
+        let decided = match decision {
+            Decision::Yes => None,
+            Decision::Unknown(reason) => Some(finding(Verdict::Unknown, reason)),
+            Decision::No(reason) | Decision::Harmful(reason) => Some(finding(failure, reason)),
+        };
+        findings.extend(decided.filter(|new| findings.iter().all(|it| it.text != new.text)));
+        if decision.is_possible() && attempt.used.iter().all(|it| it.definition.agent.is_watchdog())
+        {
+            findings.extend(self.unfed_watchdog(target));
+        }
+        (findings, self.costs(target, &attempt))
+    }
+
+    /// The fencer only assumes that the target has a watchdog.
+    fn unfed_watchdog(&self, node: &str) -> Option<Finding> {
+        Some(match self.hosts.get(node) {
+            Some(Ok(host)) if host.watchdog_ms.is_some() => return None,
+            Some(Ok(_)) => finding(
+                Verdict::CannotFence,
+                "fencing relies on its watchdog, but nothing feeds one",
+            ),
+            Some(Err(cause)) => unanswered(node, cause, Check::Fencing),
+            None => finding(Verdict::Unknown, "the watchdog of a remote node cannot be checked"),
         })
     }
 
-    fn costs(&self, trial: &Trial<'f>) -> Vec<Cost> {
-        let Some((last, _)) = trial.used.last() else {
-            let wait = self.fences.watchdog.unwrap_or_default().as_millis();
+    fn costs(&self, target: &str, attempt: &Attempt<'_>) -> Vec<Cost> {
+        let Some(last) = attempt.used.iter().rfind(|it| !it.definition.agent.is_watchdog()) else {
+            let own = answered(self.hosts).filter_map(|(_, host)| host.watchdog_ms).max();
+            let Fences { cib, now, .. } = self.fences;
+            let common =
+                cluster_fence_config::without_devices(cib, own.map(Duration::from_millis), *now);
+            let wait = common.watchdog_timeout.unwrap_or_default().as_millis();
             return vec![Cost::measured("watchdog", u64::try_from(wait).unwrap_or(u64::MAX))];
         };
-        let delays = trial.used.iter().map(|(device, _)| {
-            let delay = device.options.delay(Some(&self.target)).effective();
+        // The attempt's delay includes the agent's own, which a measured time has already.
+        let delays = attempt.used.iter().map(|device| {
+            let delay = device.options.delay(NodeName::new(target).ok().as_ref()).effective();
             // The random part is half of its range on average.
             (u64::from(delay.base.0) + u64::from(delay.max.0)) * 500
         });
-        let fencing = match self.measured(last) {
+        let queries =
+            attempt.used.iter().filter_map(|it| self.query_ms.get(&(it.id().as_str(), target)));
+        let fencing = match self.fences.measured(self.hosts, last, target) {
             Some(last) => Cost::measured("fencing", last.duration_ms),
-            None => Cost::guessed("fencing", trial.used.iter().map(|(_, took)| took).sum()),
+            None => Cost::guessed("fencing", queries.sum()),
         };
         vec![Cost::measured("fencing delay", delays.sum()), fencing]
     }
+}
+
+fn finding(verdict: Verdict, text: &str) -> Finding {
+    Finding::new(verdict, Check::Fencing, text)
 }

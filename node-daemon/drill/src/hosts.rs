@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::Hosts;
-use crate::answer::{Host, NoAnswer, Votes};
+use crate::answer::{Host, NoAnswer};
 use crate::report::{Check, Finding, Verdict};
 
 pub(crate) fn answered(hosts: &Hosts) -> impl Iterator<Item = (&str, &Host)> + Clone {
@@ -16,21 +16,6 @@ pub(crate) fn unanswered(node: &str, cause: &NoAnswer, check: Check) -> Finding 
         NoAnswer::Failed(reason) => format!("not checked: {reason}"),
     };
     Finding::new(Verdict::Unknown, check, text).on(node)
-}
-
-/// Whether the others keep quorum without `failed`, and if not, why; `None` if no node has reported its votes.
-pub(crate) fn quorum_without(hosts: &Hosts, failed: &str) -> Option<Result<(), String>> {
-    let views = answered(hosts).filter_map(|(node, host)| Some((node, host.votes.as_ref()?)));
-    // A quorum device must vote for the survivors; its vote for the failed node is lost.
-    let (_, votes) = views.min_by_key(|(node, votes)| (*node == failed, votes.device))?;
-    let Votes { members, needed, expected, device, outvoted, .. } = votes;
-    let others = members.iter().filter(|(node, _)| *node != failed).map(|(_, votes)| *votes);
-    let left = others.fold(device.unwrap_or(0), u32::saturating_add);
-    if left >= *needed || left > 0 && left == expected / 2 && outvoted.contains(failed) {
-        return Some(Ok(()));
-    }
-    let cause = if *device == Some(0) { "; the quorum device does not vote" } else { "" };
-    Some(Err(format!("quorum is lost: {left} of the {needed} votes needed would remain{cause}")))
 }
 
 pub(crate) fn judge(hosts: &Hosts, has_remote_nodes: bool) -> Vec<Finding> {

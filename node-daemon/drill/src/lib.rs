@@ -24,6 +24,7 @@ pub mod question;
 mod report;
 mod resource;
 mod scenario;
+mod settings;
 mod stored;
 #[cfg(test)]
 mod tests;

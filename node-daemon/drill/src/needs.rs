@@ -60,6 +60,8 @@ pub(crate) struct Comparison<'c> {
     pub provided: &'c Provided,
     /// The instances of a clone have configurations and data of their own.
     pub is_clone: bool,
+    /// The parameter that names a path which the resource itself creates.
+    pub created: Option<&'c str>,
 }
 
 impl Comparison<'_> {
@@ -87,6 +89,7 @@ impl Comparison<'_> {
             .filter(|_| is_hidden);
         }
         match &need.found {
+            Found::Missing if self.created == Some(&need.name) => return None,
             Found::Missing if matches!(need.origin, Origin::Required | Origin::Program) => {
                 return fault(Verdict::WouldFail, "does not exist");
             }

@@ -2,6 +2,7 @@
 //! not `Debug`, because parameters may be passwords.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +17,12 @@ pub struct ResourceQuestion {
     pub parameters: BTreeMap<String, String>,
     /// What the node is to the resource.
     pub role: Role,
+    /// The configured timeout of `validate-all`, or else of the start.
+    #[serde(default)]
+    pub timeout: Option<Duration>,
+    /// Whether the asker has honoured `resource-discovery`, which older releases do not.
+    #[serde(default)]
+    pub may_validate: bool,
 }
 
 /// What a node is to a resource. A node that has several roles is asked in the last.
@@ -30,7 +37,7 @@ pub enum Role {
     Control,
     /// It would promote a running instance, or start an instance of a clone: `validate-all` is run.
     Peer,
-    /// It would start the resource: `validate-all` and a probe are run.
+    /// It would start the resource: `validate-all` is run.
     Standby,
 }
 
@@ -47,4 +54,7 @@ pub struct DeviceQuestion {
     pub targets: Vec<String>,
     /// The action with which the cluster fences: `reboot` or `off`. It is never run.
     pub action: String,
+    /// For a query that has no `pcmk_*_timeout`.
+    #[serde(default)]
+    pub timeout: Option<Duration>,
 }

@@ -18,8 +18,8 @@ const WITHOUT_DEVICES: [&str; 8] =
 /// Agents that look for their devices by other names than paths.
 const DEVICE_USERS: [&str; 7] = ["LVM", "LVM-activate", "ZFS", "Raid1", "mdraid", "crypt", "drbd"];
 
-/// The OCF exit code.
-const NOT_INSTALLED: i32 = 5;
+/// How the shell library of OCF agents reports a missing program.
+const NO_COMMAND: &str = "couldn't find command";
 
 pub(crate) struct Judge<'j> {
     pub primitives: &'j Primitives,
@@ -128,6 +128,11 @@ impl Judge<'_> {
                 return vec![Finding::new(Verdict::WouldFail, Check::Prerequisite, text).on(node)];
             }
             (Some(Ok(host)), Some(Ok(answer))) => (host, answer),
+            (Some(Ok(_)), None) if !primitive.is_connection() => {
+                return unknown(
+                    "not checked: the cluster does not probe it there (resource-discovery)",
+                );
+            }
             (Some(Ok(_)), None) => {
                 return unknown("not checked: a test would break the remote node's connection");
             }
@@ -141,9 +146,16 @@ impl Judge<'_> {
             source,
             provided: &provided,
             is_clone: primitive.family.is_some(),
+            created: (kind(primitive) == "symlink").then_some("link"),
         };
         let mut out: Vec<Finding> = comparison.findings().collect();
         out.extend(secrets(answer, source));
+        if !primitive.nodes.is_empty()
+            && source.is_none_or(|(_, it)| it.fingerprint.is_none() && it.validation.is_some())
+        {
+            let text = "not compared with the node on which it runs";
+            out.push(Finding::new(Verdict::Unknown, Check::Prerequisite, text));
+        }
         let results = [&answer.validation, &answer.configuration_test].into_iter().flatten();
         out.extend(results.filter_map(|result| {
             self.quirk(id, answer, result)
@@ -164,12 +176,12 @@ impl Judge<'_> {
         out.into_iter().map(|finding| finding.on(node)).collect()
     }
 
-    /// A failure that also occurs where the resource runs predicts nothing, unless it blames an installation or a file,
+    /// A failure that also occurs where the resource runs predicts nothing, unless it blames a program or a file,
     /// which may have changed everywhere since the start.
     fn quirk(&self, id: &str, answer: &ResourceAnswer, result: &Validation) -> Option<Finding> {
-        let Validation::Failed { exit, reason, .. } = result else { return None };
+        let Validation::Failed { reason, .. } = result else { return None };
         let is_blamed = |need: &Need| need.value.starts_with('/') && reason.contains(&need.value);
-        if *exit == NOT_INSTALLED || answer.needs.iter().any(is_blamed) {
+        if reason.contains(NO_COMMAND) || answer.needs.iter().any(is_blamed) {
             return None;
         }
         let node = self.primitives.get(id)?.nodes.iter().find(|node| {
@@ -262,6 +274,10 @@ fn validation(result: &Validation, comparison: &Comparison<'_>, kind: &str) -> O
     Some(match provider {
         Some(provider) => {
             let text = format!("cannot be validated before {provider} runs here ({reason})");
+            Finding::new(Verdict::Unknown, Check::Validation, text)
+        }
+        None if DEVICE_USERS.contains(&kind) && !reason.contains(NO_COMMAND) => {
+            let text = format!("cannot be validated without access to devices ({reason})");
             Finding::new(Verdict::Unknown, Check::Validation, text)
         }
         None => Finding::new(Verdict::WouldFail, Check::Validation, reason),

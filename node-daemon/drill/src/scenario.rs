@@ -4,8 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cib_model::{DateTime, Document};
-use policy_engine::report::snapshot::{NodeStatus, PrimitiveStatus, ResourceStatus};
-use policy_engine::simulate::{Bounds, Ending, Event, Places, Simulation, simulate};
+use policy_engine::forecast::Assumptions;
+use policy_engine::forecast::infrastructure::{
+    Answer, Basis, Decision, Delay, FenceRequest, Infrastructure, Model, Partition,
+};
+use policy_engine::report::snapshot::{PrimitiveStatus, ResourceStatus};
+use policy_engine::simulate::{Bounds, Ending, Event, Places, Simulation, simulate_with};
 use policy_engine::transition::{ActionKind, GraphAction, Synapse, Transition};
 use policy_engine::{Options, plan};
 
@@ -89,6 +93,7 @@ pub(crate) struct Scenario {
     pub lost: Vec<(String, String)>,
     /// Why the cluster does not become stable.
     pub unstable: Option<&'static str>,
+    pub basis: Basis,
 }
 
 impl Scenario {
@@ -98,27 +103,56 @@ impl Scenario {
     }
 }
 
+/// Lets all fencing succeed, so that the takeovers behind an unfenceable node are checked too.
+#[derive(Debug, Clone)]
+struct PerfectFencing(Arc<dyn Model>);
+
+impl Infrastructure for PerfectFencing {
+    fn model(&self, _: &Document, _: DateTime) -> Arc<dyn Model> {
+        Arc::new(self.clone())
+    }
+}
+
+impl Model for PerfectFencing {
+    fn quorum(&self, partition: &Partition<'_>) -> Answer {
+        self.0.quorum(partition)
+    }
+
+    fn resets_without_quorum(&self, node: &str) -> bool {
+        self.0.resets_without_quorum(node)
+    }
+
+    fn fence(&self, _: &FenceRequest<'_>) -> (Answer, Delay) {
+        (Answer { decision: Decision::Yes, assumed: Vec::new() }, Delay::default())
+    }
+}
+
 /// The stable state from which every scenario starts.
 pub(crate) struct Baseline<'p> {
     pub stable: Simulation,
-    pub now: DateTime,
-    pub primitives: &'p Primitives,
+    now: DateTime,
+    primitives: &'p Primitives,
+    assumptions: Assumptions,
 }
 
-impl Baseline<'_> {
-    /// The failure of a remote node: its connection breaks, and no node can open it again.
-    pub fn remote_events(&self, remote: &str, nodes: &[NodeStatus]) -> Vec<Event> {
-        let hosts = self.stable.after.nodes_of(remote).into_iter();
-        let breaks = hosts.map(|host| Event::Result(format!("{remote}_monitor_0@{host}=1")));
-        let members = nodes.iter().filter(|node| node.online && node.kind == "member");
-        breaks.chain(members.map(|node| start_fails(remote, &node.name))).collect()
+impl<'p> Baseline<'p> {
+    pub fn new(
+        cib: &Document,
+        now: DateTime,
+        primitives: &'p Primitives,
+        infrastructure: &dyn Infrastructure,
+    ) -> Baseline<'p> {
+        let perfect = Arc::new(PerfectFencing(infrastructure.model(cib, now)));
+        let assumptions = Assumptions::default().infrastructure(perfect);
+        let (stable, _) = simulate_with(cib.clone(), &[], now, &Bounds::default(), &assumptions);
+        Baseline { stable, now, primitives, assumptions }
     }
 
     pub fn simulate(&self, node: &str, is_remote: bool, events: &[Event]) -> Scenario {
-        let (transitions, end) = self.run(&self.stable.cib, events);
+        let (transitions, end, basis) = self.run(&self.stable.cib, events);
         let mut moves = self.moves(&transitions, &end.after);
         if let Some(banned) = self.with_bans(&moves) {
-            let (transitions, end) = self.run(&banned, events);
+            let (transitions, end, _) = self.run(&banned, events);
             for other in self.moves(&transitions, &end.after) {
                 let is_before = |it: &&mut Move| {
                     it.resource == other.resource && it.target != other.target && !it.is_promotion
@@ -135,7 +169,7 @@ impl Baseline<'_> {
             _ => Some("the cluster does not become stable"),
         };
         let lost = self.lost(node, &end);
-        Scenario { node: node.to_owned(), is_remote, transitions, moves, lost, unstable }
+        Scenario { node: node.to_owned(), is_remote, transitions, moves, lost, unstable, basis }
     }
 
     /// Bans each resource from its target, as a failed start would. Simulating the failures takes a transition for each.
@@ -163,22 +197,23 @@ impl Baseline<'_> {
     }
 
     /// A simulation does not keep its transitions, so each is scheduled again from the state before it.
-    fn run(&self, start: &Document, events: &[Event]) -> (Vec<Transition>, Simulation) {
-        let end = simulate(start, events, self.now, &Bounds::default());
-        let is_lasting = |event: &&Event| matches!(event, Event::Fails(_));
-        let lasting: Vec<Event> = events.iter().filter(is_lasting).cloned().collect();
+    fn run(&self, start: &Document, events: &[Event]) -> (Vec<Transition>, Simulation, Basis) {
+        let simulate = |cib: &Document, events, bounds| {
+            simulate_with(cib.clone(), events, self.now, &bounds, &self.assumptions)
+        };
+        let (end, basis) = simulate(start, events, Bounds::default());
         let step = |cib: &Document, events, transitions| {
-            simulate(cib, events, self.now, &Bounds { transitions, ..Bounds::default() }).cib
+            simulate(cib, events, Bounds { transitions, ..Bounds::default() }).0.cib
         };
         let mut state: Option<Arc<Document>> = None;
         let transitions = end.rounds.iter().map(|_| {
             let cib = match &state {
                 None => step(start, events, 0),
-                Some(previous) => step(previous, &lasting, 1),
+                Some(previous) => step(previous, &[], 1),
             };
             plan(state.insert(cib), self.now, &Options::default()).transition
         });
-        (transitions.collect(), end)
+        (transitions.collect(), end, basis)
     }
 
     /// The starts and promotions that lead to the final placement. A restart in place is none.
@@ -245,10 +280,6 @@ impl Baseline<'_> {
         });
         explained.collect()
     }
-}
-
-fn start_fails(resource: &str, node: &str) -> Event {
-    Event::Fails(format!("{resource}_start_0@{node}=1"))
 }
 
 fn role(places: &Places, resource: &str, node: &str) -> Option<&'static str> {

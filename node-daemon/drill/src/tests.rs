@@ -60,12 +60,6 @@ fn hosts() -> Hosts {
     let host = Host {
         settings: [("the release".to_owned(), "1".to_owned())].into(),
         configuration: Some([("totem.token".to_owned(), "a".to_owned())].into()),
-        votes: Some(Votes {
-            members: NODES.map(|node| (node.to_owned(), 1)).into(),
-            needed: 2,
-            expected: 3,
-            ..Votes::default()
-        }),
         token_ms: 1000,
         action_limit: 4,
         fencings: vec![Fencing {
@@ -85,7 +79,11 @@ fn hosts() -> Hosts {
 }
 
 fn drill(cib: &Document, hosts: Hosts) -> Drill {
-    Drill::new(&Start { cib, now: now(), node: "anna", skipped: &[] }, hosts).unwrap()
+    Drill::new(&start(cib), hosts).unwrap()
+}
+
+fn start(cib: &Document) -> Start<'_> {
+    Start { cib, now: now(), node: "anna", skipped: &[], votes: None }
 }
 
 fn report(edits: Edits<'_>, hosts: Hosts, plant: impl FnOnce(&mut Answers)) -> Report {
@@ -211,10 +209,11 @@ fn faults_in_the_cib_are_found() {
         ("<!--constraint-->", ban("bert") + &ban("cleo"), Verdict::WouldFail, "it would not be recovered"),
         (r#"name="master-db" value="#, r#"name="other" value="#.into(), Verdict::AtRisk, "db is not promoted even now"),
         ("<!--option-->", option("fencing-enabled", "false"), Verdict::AtRisk, "fencing is disabled"),
-        (";cleo:3", String::new(), Verdict::CannotFence, "no other node has a fence device"),
-        ("cleo:3", "cleo:2".into(), Verdict::CannotFence, "power has the same plug for bert"),
+        (";cleo:3", String::new(), Verdict::CannotFence, "no enabled fence device"),
+        ("cleo:3", "cleo:2".into(), Verdict::CannotFence, "bert, which has the same plug"),
         ("cleo:3", "cleo:anna".into(), Verdict::CannotFence, "would switch off anna instead"),
         ("<!--power-->", option("pcmk_reboot_timeout", "5s"), Verdict::CannotFence, "longer than its timeout"),
+        ("fence_x", "fence_kdump".into(), Verdict::CannotFence, "only a kernel crash"),
         ("<!--levels-->", level("power"), Verdict::Ok, ""),
         ("<!--levels-->", level("power,gone"), Verdict::CannotFence, "level 1 needs gone"),
         (r#"type="nginx"/>"#, slow.into(), Verdict::WouldFail, "its last start took 1500 ms"),
@@ -256,17 +255,87 @@ fn a_device_must_work_from_one_survivor_and_should_from_all() {
 }
 
 #[test]
-fn nodes_must_keep_quorum_and_agree() {
-    fn votes(hosts: &mut Hosts, change: fn(&mut Votes)) {
-        NODES.iter().for_each(|node| change(host(hosts, node).votes.as_mut().unwrap()));
+fn quorum_follows_the_votes_of_the_running_cluster() {
+    let (cib, device) = (cib(&[]), [("quorum.device.model", "net"), ("quorum.device.votes", "1")]);
+    let tie_breaker = [("quorum.auto_tie_breaker", "1")];
+    for (keys, of_cleo, casts, verdict, text) in [
+        (&[][..], 2, false, Verdict::WouldFail, "2 of the 3 votes"),
+        (&tie_breaker, 2, false, Verdict::Ok, ""),
+        (&device, 1, true, Verdict::Ok, ""),
+        (&device, 1, false, Verdict::WouldFail, "device does not vote"),
+    ] {
+        let votes = votes(keys, &[1, 1, of_cleo]).with_state(4, casts);
+        let drill = Drill::new(&Start { votes: Some(&votes), ..start(&cib) }, hosts()).unwrap();
+        expect(&judge(&drill, &cib, |_| {}), verdict, text);
     }
+}
+
+fn votes(keys: &[(&str, &str)], weights: &[u32]) -> cluster_infrastructure::Votes {
+    let voters = weights.iter().zip(1..).map(|(votes, id)| cluster_infrastructure::Voter {
+        id: quorum::NodeId::new(id).unwrap(),
+        name: None,
+        votes: *votes,
+    });
+    cluster_infrastructure::Votes::new("the test", keys.iter().copied(), voters.collect()).unwrap()
+}
+
+#[test]
+fn two_nodes_without_a_delay_are_at_risk() {
+    let report = report(&[(r#"<node id="3" uname="cleo"/>"#, "")], hosts(), |_| {});
+    expect(&report, Verdict::AtRisk, "may power each other off");
+}
+
+#[test]
+fn what_is_skipped_is_unknown() {
+    let cib = cib(&[]);
+    for id in ["web", "power"] {
+        let drill = Drill::new(&Start { skipped: &[id.into()], ..start(&cib) }, hosts()).unwrap();
+        let report = judge(&drill, &cib, |answers| {
+            assert!(answers.resources.keys().chain(answers.devices.keys()).all(|(_, it)| it != id));
+        });
+        expect(&report, Verdict::Unknown, "--skip");
+        assert_eq!(report.failures[0].verdict, Verdict::Unknown);
+    }
+}
+
+#[test]
+fn no_node_is_asked_against_resource_discovery() {
+    for (score, mode, verdict, text) in [
+        (10, "never", Verdict::Unknown, "resource-discovery"),
+        (20, "exclusive", Verdict::WouldFail, "not be recovered"),
+    ] {
+        let old = format!(r#"score="{score}""#);
+        let report =
+            report(&[(&old, &format!("{old} resource-discovery='{mode}'"))], hosts(), |answers| {
+                assert!(!answers.resources.contains_key(&("bert".into(), "web".into())));
+            });
+        expect(&report, verdict, text);
+    }
+}
+
+#[test]
+fn questions_have_the_configured_timeouts() {
+    let op = |name, timeout| {
+        format!(
+            "<operations><op id='{name}' name='{name}' interval='0' timeout='{timeout}'/></operations>"
+        )
+    };
+    let edits = [
+        (r#"IPaddr2">"#, &*format!(r#"IPaddr2">{}"#, op("start", "70s"))),
+        (r#"Filesystem">"#, &format!(r#"Filesystem">{}"#, op("validate-all", "80s"))),
+        ("<!--power-->", "<nvpair id='x' name='pcmk_reboot_timeout' value='90s'/>"),
+    ];
+    let drill = drill(&cib(&edits), hosts());
+    let of = |id| drill.resource_questions()["bert"].iter().find(|it| it.id == id).unwrap().timeout;
+    let timeouts = [of("ip"), of("fs"), drill.device_questions()[0].1.timeout];
+    assert_eq!(timeouts.map(|it| it.unwrap().as_secs()), [70, 80, 90]);
+}
+
+#[test]
+fn nodes_must_agree() {
     type Plant = fn(&mut Hosts);
     #[rustfmt::skip]
-    let cases: [(Plant, _, _); 8] = [
-        (|it| votes(it, |v| (v.needed, v.expected) = (3, 4)), Verdict::WouldFail, "2 of the 3 votes"),
-        (|it| votes(it, |v| (v.needed, v.expected, v.outvoted) = (3, 4, NODES.map(Into::into).into())), Verdict::Ok, ""),
-        (|it| votes(it, |v| (v.needed, v.device) = (3, Some(2))), Verdict::Ok, ""),
-        (|it| votes(it, |v| (v.needed, v.device) = (3, Some(0))), Verdict::WouldFail, "device does not vote"),
+    let cases: [(Plant, _, _); 4] = [
         (|it| host(it, "bert").configuration = Some(BTreeMap::new()), Verdict::AtRisk, "bert: corosync.conf (totem.token) differs"),
         (|it| drop(host(it, "cleo").settings.insert("the release".into(), "2".into())), Verdict::AtRisk, "cleo: the release differs"),
         (|it| host(it, "cleo").remote_key = Some("a".into()), Verdict::Ok, ""),
@@ -302,18 +371,20 @@ fn a_validation_that_also_fails_where_the_resource_runs_predicts_nothing() {
     let failed = |exit, reason: &str| {
         Some(Validation::Failed { exit, reason: reason.into(), output: reason.into() })
     };
-    for (exit, control, verdict) in [
-        (2, "bad URL", Verdict::Unknown),
-        (2, "other", Verdict::WouldFail),
-        (5, "bad URL", Verdict::WouldFail),
+    let missing = "couldn't find command: nginx";
+    for (exit, reason, control, verdict) in [
+        (2, "bad URL", "bad URL", Verdict::Unknown),
+        (2, "bad URL", "other", Verdict::WouldFail),
+        (5, "no daemon", "no daemon", Verdict::Unknown),
+        (5, missing, missing, Verdict::WouldFail),
     ] {
         let plant = |answers: &mut Answers| {
-            web(answers, "bert").validation = failed(exit, "bad URL");
+            web(answers, "bert").validation = failed(exit, reason);
             let control =
                 ResourceAnswer { validation: failed(exit, control), ..ResourceAnswer::default() };
             answers.controls.insert(("anna".into(), "web".into()), Ok(control));
         };
-        expect(&usual(plant), verdict, "bad URL");
+        expect(&usual(plant), verdict, reason);
     }
 }
 
@@ -356,6 +427,18 @@ fn the_standby_must_have_what_the_active_node_uses() {
         };
         expect(&usual(plant), verdict, text);
     }
+}
+
+#[test]
+fn a_link_need_not_exist_before_its_resource_starts() {
+    let report = report(&[("nginx", "symlink")], hosts(), |answers| {
+        for (node, found) in [("anna", Found::Device), ("bert", Found::Missing)] {
+            let (name, value, origin) = ("link".into(), "/opt/x".into(), Origin::Configured);
+            let need = Need { name, value, origin, found, real: None, unwritable: None };
+            web(answers, node).needs.push(need);
+        }
+    });
+    expect(&report, Verdict::Ok, "");
 }
 
 #[test]

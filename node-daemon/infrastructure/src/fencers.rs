@@ -1,5 +1,7 @@
 //! The fencing configuration of all nodes, and whether it fences a target.
 
+mod inventory;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 use std::time::Duration;

@@ -149,7 +149,9 @@ pub fn run(
                 me,
                 clock,
                 outbox,
-                ExecutorRoom::new(name, local).with_links(Box::new(links)),
+                ExecutorRoom::new(name, local)
+                    .with_links(Box::new(links))
+                    .with_checks("/proc/self/exe".into()),
             )
         }
         Room::Fencer => {

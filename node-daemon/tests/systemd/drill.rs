@@ -67,6 +67,9 @@ const FAULTS: &str = "\
 
     n3 | rm $f | /usr/sbin/nginx | web -> n2 +AT RISK +n3.*binary
     n1 | systemctl start job | systemctl stop job | AT RISK +n1: job is running outside
+    n2 | sed -i '1a [ $1 != validate-all ] || { grep ^0: /proc/self/cgroup; exit 1; }' $f \
+       | /usr/lib/ocf/resource.d/heartbeat/anything | worker -> n2 +WOULD FAIL.*/understudy.service
+    n2 | systemctl disable understudy | systemctl enable understudy | AT RISK +n2: understudy.service is disabled
     n3 | rm $f | /usr/sbin/fence_board | AT RISK +power: .*No such file.*from n3
 
     n2 | systemd-run -u other python3 -m http.server 80; curl -I --retry 7 --retry-connrefused n2 \
@@ -140,7 +143,8 @@ fn a_healthy_cluster_is_untouched_and_each_fault_is_found() {
     let state =
         || (n1.run("cibadmin -Q -o status"), nodes.each_ref().map(|node| node.run(processes)));
     let before = state();
-    n1.run("understudy drill");
+    let report = n1.run("understudy drill");
+    assert!(!report.contains("not checked") && !report.contains("IPaddr2"), "{report}");
     assert_eq!(state(), before);
 
     FAULTS.split("\n\n").for_each(|faults| assert_found(&lab, faults));

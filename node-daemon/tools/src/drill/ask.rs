@@ -21,6 +21,7 @@ const BATCH: usize = 8;
 const BATCH_BYTES: usize = 96 << 10;
 /// The time for a call, apart from its agents.
 const OVERHEAD: Duration = Duration::from_secs(30);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(20);
 const LONGEST_CALL: Duration = Duration::from_secs(600);
 const BUSY_PAUSE: Duration = Duration::from_millis(500);
 const BUSY_ATTEMPTS: usize = 20;
@@ -38,13 +39,17 @@ pub(super) fn reason(cause: &NoAnswer) -> String {
 }
 
 impl Asker<'_> {
-    pub fn new(state: &Path, timeout: Duration) -> Asker<'_> {
-        Asker { state, terms: Terms { salt: format!("{:032x}", fastrand::u128(..)), timeout } }
+    pub fn new(state: &Path, timeout: Option<Duration>) -> Asker<'_> {
+        let terms = Terms {
+            salt: format!("{:032x}", fastrand::u128(..)),
+            timeout: timeout.unwrap_or(DEFAULT_TIMEOUT),
+            prefers_configured: timeout.is_none(),
+        };
+        Asker { state, terms }
     }
 
-    /// `runs` is how many agents the call may run.
-    fn ask<C: Call>(&self, node: &str, call: &C, runs: usize) -> Result<C::Answer, NoAnswer> {
-        let agents = self.terms.timeout.saturating_mul(u32::try_from(runs).unwrap_or(u32::MAX));
+    /// `agents` is how long the call's agents may take.
+    fn ask<C: Call>(&self, node: &str, call: &C, agents: Duration) -> Result<C::Answer, NoAnswer> {
         let timeout = OVERHEAD.saturating_add(agents).min(LONGEST_CALL);
         let mut attempts = 1..BUSY_ATTEMPTS;
         loop {
@@ -59,7 +64,9 @@ impl Asker<'_> {
 
     pub fn hosts(&self, members: &[&str]) -> Hosts {
         let call = InspectHost { terms: self.terms.clone() };
-        in_parallel(members, |node| vec![((*node).to_owned(), self.ask(node, &call, 0))])
+        in_parallel(members, |node| {
+            vec![((*node).to_owned(), self.ask(node, &call, Duration::ZERO))]
+        })
     }
 
     /// Each node inspects one resource at a time, and each device is queried by one node at a time: many allow only
@@ -82,9 +89,8 @@ impl Asker<'_> {
         }
         let devices = in_parallel(by_device, |(id, questions)| {
             let answers = questions.into_iter().map(|(node, question)| {
-                let runs = InspectDevice::runs(&question);
                 let call = InspectDevice { terms: self.terms.clone(), question };
-                ((node.to_owned(), id.clone()), self.ask(node, &call, runs))
+                ((node.to_owned(), id.clone()), self.ask(node, &call, LONGEST_CALL))
             });
             answers.collect()
         });
@@ -93,7 +99,7 @@ impl Asker<'_> {
 
     fn resources(&self, node: &str, questions: Vec<ResourceQuestion>) -> Vec<ResourceEntry> {
         let call = InspectResources { terms: self.terms.clone(), questions };
-        let mut answers = self.ask(node, &call, call.runs());
+        let mut answers = self.ask(node, &call, call.timeout());
         let entries = call.questions.into_iter().map(|question| {
             let missing = || NoAnswer::Failed("the answer is incomplete".to_owned());
             let answers = answers.as_mut().map_err(|cause| cause.clone());
@@ -113,7 +119,7 @@ impl Asker<'_> {
         let json = serde_json::to_string(report).map_err(|error| error.to_string())?;
         let pieces = store::pieces(&json, is_private);
         Ok(in_parallel(members, |node| {
-            match pieces.iter().try_for_each(|piece| self.ask(node, piece, 0)) {
+            match pieces.iter().try_for_each(|piece| self.ask(node, piece, Duration::ZERO)) {
                 Ok(()) | Err(NoAnswer::OlderRelease) => Vec::new(),
                 Err(cause) => vec![((*node).to_owned(), reason(&cause))],
             }
@@ -169,6 +175,8 @@ mod tests {
             agent: "ocf:p:T".into(),
             parameters: [("text".to_owned(), "x".repeat(bytes))].into(),
             role: Role::Standby,
+            timeout: None,
+            may_validate: true,
         };
         let sizes = [[1; 10].as_slice(), &[60_000, 60_000, 1]].concat();
         let batches = batches(sizes.into_iter().map(question).collect());

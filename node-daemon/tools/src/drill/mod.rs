@@ -19,6 +19,7 @@ use cluster_drill::{Drill, Report, Start, Verdict};
 use cluster_messaging::report_socket;
 
 use self::ask::Asker;
+pub use self::inspect::check;
 pub(crate) use self::store::last_result;
 use crate::source;
 
@@ -31,12 +32,12 @@ pub struct Arguments {
     /// Print the result of the last drill instead of running one
     #[arg(long, conflicts_with_all = ["skip", "timeout"])]
     last: bool,
-    /// Neither check nor report this primitive; may be repeated
+    /// Do not check this primitive, and report it as unknown; may be repeated
     #[arg(long, value_name = "RESOURCE")]
     skip: Vec<String>,
-    /// Seconds that one run of an agent may take
-    #[arg(long, value_name = "SECONDS", default_value = "20", value_parser = clap::value_parser!(u64).range(1..=120))]
-    timeout: u64,
+    /// Seconds that one run of an agent may take, instead of the configured timeouts
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=120))]
+    timeout: Option<u64>,
     /// State directory of the node
     #[arg(long, value_name = "DIR", default_value_os_t = settings::default_state().to_owned())]
     state: PathBuf,
@@ -93,13 +94,16 @@ fn drill(arguments: &Arguments) -> Result<Report, String> {
     }
 
     let (cib, now) = (live_cib()?, source::now());
-    let asker = Asker::new(&arguments.state, Duration::from_secs(arguments.timeout));
+    let asker = Asker::new(&arguments.state, arguments.timeout.map(Duration::from_secs));
     let hosts = asker.hosts(&members);
     if let Some(Err(cause)) = hosts.get(local) {
         return Err(format!("this node failed to answer: {}", ask::reason(cause)));
     }
-    let drill =
-        Drill::new(&Start { cib: &cib, now, node: local, skipped: &arguments.skip }, hosts)?;
+    let votes = crate::votes::of_report(&ring);
+    let drill = Drill::new(
+        &Start { cib: &cib, now, node: local, skipped: &arguments.skip, votes: votes.as_ref() },
+        hosts,
+    )?;
     let report = drill.judge(&asker.answers(&drill), &live_cib()?);
     for (node, cause) in asker.store(&members, &report, acl::is_enabled(&cib, now))? {
         eprintln!("{} drill: failed to store the result on {node}: {cause}", program::name());

@@ -1,6 +1,6 @@
 //! The result as a table.
 
-use cluster_drill::{Check, Estimate, Failure, Finding, Report, Takeover, Verdict};
+use cluster_drill::{Check, Estimate, Failure, Finding, Part, Report, Takeover, Verdict};
 
 const GAP: &str = "   ";
 
@@ -98,12 +98,16 @@ fn about(duration: &Estimate) -> String {
 fn parts(duration: &Estimate) -> String {
     let parts =
         || duration.parts.iter().map(|part| (part, part.name.replace("promote", "promotion")));
-    let known = parts().filter(|(part, _)| part.measured || part.seconds > 0.0);
-    let sum: Vec<String> =
-        known.map(|(part, name)| format!("{name} {}", seconds(part.seconds))).collect();
+    let is_known = |part: &Part| part.measured || seconds(part.seconds) != "0";
+    let known = parts().filter(|(part, _)| is_known(part)).map(|(part, name)| {
+        let bound = if part.measured { "" } else { "at least " };
+        format!("{name} {bound}{}", seconds(part.seconds))
+    });
+    let sum: Vec<String> = known.collect();
     let guessed: Vec<String> =
-        parts().filter(|(part, _)| !part.measured).map(|(_, name)| name).collect();
+        parts().filter(|(part, _)| !is_known(part)).map(|(_, name)| name).collect();
     match guessed.is_empty() {
+        true if parts().any(|(part, _)| !part.measured) => sum.join(" + "),
         true => format!("{}, as last measured", sum.join(" + ")),
         false => format!("{}; never measured: {}", sum.join(" + "), guessed.join(", ")),
     }
@@ -114,6 +118,14 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_part_has_a_time_or_is_never_measured() {
+        let part = |name: &str, seconds| Part { name: name.into(), seconds, measured: false };
+        let duration =
+            Estimate { seconds: 0.4, parts: vec![part("fencing", 0.4), part("start", 0.01)] };
+        assert_eq!(parts(&duration), "fencing at least 0.4; never measured: start");
+    }
 
     #[test]
     fn each_row_names_the_failure() {

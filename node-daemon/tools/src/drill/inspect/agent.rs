@@ -1,19 +1,16 @@
 //! Inspects a resource through its OCF agent or init script.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
-use std::ffi::OsString;
+use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::{fs, io};
 
-use agent_process::{Command, secrets};
+use agent_process::secrets;
 use cib_model::configuration::is_secret_name;
 use cluster_configuration::settings::secrets_of;
 use cluster_drill::answer::{Origin, ResourceAnswer, Validation};
 use cluster_drill::question::{ResourceQuestion, Role};
-use cluster_ipc::endpoint::DIRECTORY_VARIABLE;
 use fencing::outcome::bounded;
 use lrm::agent::{AgentSpec, Standard};
 use lrm::driver::AgentPaths;
@@ -22,8 +19,9 @@ use lrm::invocation::CommandLine;
 use lrm::metadata::AgentMetadata;
 use lrm::operation::{Action, Interval, OpKey, Parameters, ResourceId};
 
-use super::needs::Needs;
+use super::needs::{Needs, own_addresses};
 use super::program::{self, Censor, Ran};
+use super::sandbox::{NotRun, Sandboxed};
 use super::{Terms, read, read_text, server, sockets, unit};
 use crate::calls::Here;
 
@@ -33,13 +31,20 @@ const BAD_ARGUMENTS: i32 = 2;
 const UNIMPLEMENTED: i32 = 3;
 const NOT_RUNNING: i32 = 7;
 /// The packages of these agents' services have units with other names.
-const UNITS: [(&str, &str); 3] = [("apache", "apache2"), ("apache", "httpd"), ("mysql", "mariadb")];
+const UNITS: [(&str, &str); 7] = [
+    ("apache", "apache2"),
+    ("apache", "httpd"),
+    ("mysql", "mariadb"),
+    ("galera", "mariadb"),
+    ("redis", "redis-server"),
+    ("nfsserver", "nfs-server"),
+    ("rabbitmq-cluster", "rabbitmq-server"),
+];
 
-pub(super) struct Inspector<'i> {
+struct Inspector<'i> {
     here: &'i Here,
     terms: &'i Terms,
     paths: AgentPaths,
-    metadata: BTreeMap<String, Option<Arc<AgentMetadata>>>,
 }
 
 /// An installed agent, and the resource for which it runs.
@@ -50,25 +55,22 @@ struct Agent<'a> {
     question: &'a ResourceQuestion,
 }
 
-impl<'i> Inspector<'i> {
-    pub fn new(here: &'i Here, terms: &'i Terms) -> Inspector<'i> {
-        Inspector {
-            here,
-            terms,
-            paths: AgentPaths::below(here.ocf_root.clone()),
-            metadata: BTreeMap::new(),
-        }
-    }
+pub(super) fn inspect(here: &Here, terms: &Terms, question: &ResourceQuestion) -> ResourceAnswer {
+    let inspector = Inspector { here, terms, paths: AgentPaths::below(here.ocf_root.clone()) };
+    let answer = inspector.try_inspect(question);
+    answer.unwrap_or_else(|fault| ResourceAnswer {
+        unusable: Some(fault),
+        ..ResourceAnswer::default()
+    })
+}
 
-    pub fn inspect(&mut self, question: &ResourceQuestion) -> ResourceAnswer {
-        let answer = self.try_inspect(question);
-        answer.unwrap_or_else(|fault| ResourceAnswer {
-            unusable: Some(fault),
-            ..ResourceAnswer::default()
-        })
-    }
+pub(super) fn unknown(reason: &str) -> ResourceAnswer {
+    let validation = Some(Validation::Inconclusive(format!("not checked: {reason}")));
+    ResourceAnswer { validation, ..ResourceAnswer::default() }
+}
 
-    fn try_inspect(&mut self, question: &ResourceQuestion) -> Result<ResourceAnswer, String> {
+impl Inspector<'_> {
+    fn try_inspect(&self, question: &ResourceQuestion) -> Result<ResourceAnswer, String> {
         let name = &question.agent;
         let spec: AgentSpec = name.parse().map_err(|error| format!("{name}: {error}"))?;
         let (standard, path) = match (spec.standard(), self.paths.find(&spec)) {
@@ -89,22 +91,21 @@ impl<'i> Inspector<'i> {
             ..ResourceAnswer::default()
         };
         let agent = Agent { spec: Arc::new(spec), standard, path: &path, question };
-        let inspected = match agent.standard {
-            Standard::Ocf if question.role == Role::Bystander => Ok(()),
-            Standard::Ocf => self.ocf(&agent, &mut answer),
+        match agent.standard {
+            Standard::Ocf if question.role == Role::Bystander => {}
+            Standard::Ocf => match self.ocf(&agent, &mut answer) {
+                Ok(()) => {}
+                Err(NotRun::Program(fault)) => return Err(fault),
+                Err(NotRun::Sandbox(reason)) => answer.validation = unknown(&reason).validation,
+            },
             _ => self.init_script(&agent, &text, &mut answer),
-        };
-        inspected.map_err(|error| match error.kind() {
-            io::ErrorKind::NotFound => {
-                format!("the interpreter of {} does not exist", path.display())
-            }
-            _ => format!("failed to run {}: {error}", path.display()),
-        })?;
+        }
         Ok(answer)
     }
 
-    fn ocf(&mut self, agent: &Agent<'_>, answer: &mut ResourceAnswer) -> io::Result<()> {
-        let (question, metadata) = (agent.question, self.metadata(agent)?);
+    fn ocf(&self, agent: &Agent<'_>, answer: &mut ResourceAnswer) -> Result<(), NotRun> {
+        let ran = self.run(agent, &Task::Metadata { agent: Arc::clone(&agent.spec) })?;
+        let (question, metadata) = (agent.question, AgentMetadata::from_xml(&ran.stdout).ok());
         let declared = || metadata.iter().flat_map(|metadata| &metadata.parameters);
         let parameters = self.reveal(question, answer);
         let is_secret = |name: &str| {
@@ -134,8 +135,7 @@ impl<'i> Inspector<'i> {
             answer.listeners =
                 sockets::of_agent(&question.id, agent.spec.kind(), &configured, &answer.needs);
         } else if answer.secrets.values().all(Result::is_ok) {
-            // OCF 1.1 leaves the checks of the local host to level 10.
-            let ran = self.act(agent, "validate-all", &parameters, ("OCF_CHECK_LEVEL", "10"))?;
+            let ran = self.validate(agent, &parameters)?;
             let is_unlisted = metadata
                 .as_ref()
                 .is_some_and(|it| it.actions.iter().all(|it| it.name != "validate-all"));
@@ -153,11 +153,9 @@ impl<'i> Inspector<'i> {
                 answer.configuration_test =
                     server::test_of_agent(self.terms, agent.spec.kind(), &parameters, &censor);
             }
-            if question.role == Role::Standby {
-                answer.is_running =
-                    self.act(agent, "monitor", &parameters, ("CRM_meta_interval", "0"))?.exit
-                        == Some(0);
-            }
+            answer.is_running = question.role == Role::Standby
+                && agent.spec.kind().starts_with("IPaddr")
+                && own_addresses().any(|own| parameters.get("ip") == Some(&own));
         }
         Ok(())
     }
@@ -183,16 +181,6 @@ impl<'i> Inspector<'i> {
         parameters
     }
 
-    fn metadata(&mut self, agent: &Agent<'_>) -> io::Result<Option<Arc<AgentMetadata>>> {
-        if let Entry::Occupied(known) = self.metadata.entry(agent.question.agent.clone()) {
-            return Ok(known.get().clone());
-        }
-        let ran = self.run(agent, &Task::Metadata { agent: Arc::clone(&agent.spec) })?;
-        let metadata = AgentMetadata::from_xml(&ran.stdout).ok().map(Arc::new);
-        self.metadata.insert(agent.question.agent.clone(), metadata.clone());
-        Ok(metadata)
-    }
-
     /// What else would start the service of an OCF agent at boot. A unit that runs is another instance.
     fn starter(&self, agent: &Agent<'_>) -> Option<String> {
         let kind = agent.spec.kind();
@@ -205,12 +193,7 @@ impl<'i> Inspector<'i> {
         others.chain([kind]).find_map(|name| unit::dormant(self.terms, name))
     }
 
-    fn init_script(
-        &self,
-        agent: &Agent<'_>,
-        text: &str,
-        answer: &mut ResourceAnswer,
-    ) -> io::Result<()> {
+    fn init_script(&self, agent: &Agent<'_>, text: &str, answer: &mut ResourceAnswer) {
         let is_start_link = |link: &fs::DirEntry| {
             let name = link.file_name().to_string_lossy().into_owned();
             name.starts_with('S') && name.get(3..) == Some(agent.spec.kind())
@@ -220,7 +203,7 @@ impl<'i> Inspector<'i> {
         answer.started_at_boot =
             links.find(is_start_link).map(|link| link.path().display().to_string());
         if agent.question.role == Role::Bystander {
-            return Ok(());
+            return;
         }
         let mut needs = Needs::new(self.here, self.terms);
         let assignments = text.lines().filter_map(|line| line.split_once('='));
@@ -235,56 +218,38 @@ impl<'i> Inspector<'i> {
         if agent.question.role == Role::Active {
             answer.listeners =
                 sockets::of_agent(&agent.question.id, agent.spec.kind(), &[], &answer.needs);
-        } else if agent.question.role == Role::Standby {
-            answer.is_running =
-                self.act(agent, "monitor", &BTreeMap::new(), ("CRM_meta_interval", "0"))?.exit
-                    == Some(0);
         }
-        Ok(())
     }
 
-    fn act(
+    fn validate(
         &self,
         agent: &Agent<'_>,
-        action: &str,
         parameters: &BTreeMap<String, String>,
-        more: (&str, &str),
-    ) -> io::Result<Ran> {
+    ) -> Result<Ran, NotRun> {
+        fn invalid(error: impl ToString) -> NotRun {
+            NotRun::Program(error.to_string())
+        }
+        // OCF 1.1 leaves the checks of the local host to level 10.
+        let level = ("OCF_CHECK_LEVEL", "10");
         let pairs = parameters.iter().map(|(name, value)| (&**name, &**value));
-        let pairs =
-            pairs.filter(|(name, _)| !["CRM_meta_name", "OCF_CHECK_LEVEL", more.0].contains(name));
-        let parameters =
-            Arc::new(Parameters::from_pairs(pairs.chain([more])).map_err(io::Error::other)?);
+        let pairs = pairs.filter(|(name, _)| !["CRM_meta_name", level.0].contains(name));
+        let parameters = Arc::new(Parameters::from_pairs(pairs.chain([level])).map_err(invalid)?);
         let key = OpKey {
-            resource: ResourceId::new(&agent.question.id).map_err(io::Error::other)?,
-            action: Action::new(action).map_err(io::Error::other)?,
+            resource: ResourceId::new(&agent.question.id).map_err(invalid)?,
+            action: Action::new("validate-all").map_err(invalid)?,
             interval: Interval::ONCE,
         };
         self.run(agent, &Task::Resource { key, agent: Arc::clone(&agent.spec), parameters })
     }
 
-    fn run(&self, agent: &Agent<'_>, task: &Task) -> io::Result<Ran> {
-        let line = CommandLine::of_task(task, &agent.standard, agent.path, &self.here.ocf_root);
-        let environment = [self.environment(), line.environment].concat();
-        let command = Command {
-            arguments: &line.arguments,
-            environment: &environment,
-            shell: true,
-            ..Command::new(agent.path)
-        };
-        program::run(&command, self.terms.timeout)
-    }
-
-    /// Agents log to their standard error, so that the cluster's log shows no failure that did not happen.
-    fn environment(&self) -> Vec<(String, Option<OsString>)> {
-        let logs = ["LOGFACILITY", "LOGFILE", "DEBUGLOG", "logfacility", "logfile"].into_iter();
-        let mut variables: Vec<_> =
-            logs.flat_map(|name| ["HA", "PCMK"].map(|it| (format!("{it}_{name}"), None))).collect();
-        // As the executor does for a node that shares its host with others.
-        if std::env::var_os(DIRECTORY_VARIABLE).is_some() {
-            variables.push(("HA_RSCTMP".to_owned(), Some(self.here.state.join("agents").into())));
+    fn run(&self, agent: &Agent<'_>, task: &Task) -> Result<Ran, NotRun> {
+        let CommandLine { path, arguments, mut environment, .. } =
+            CommandLine::of_task(task, &agent.standard, agent.path, &self.here.ocf_root);
+        // Without these, agents log to their standard error.
+        for name in ["LOGFACILITY", "LOGFILE", "DEBUGLOG", "logfacility", "logfile"] {
+            environment.extend(["HA", "PCMK"].map(|prefix| (format!("{prefix}_{name}"), None)));
         }
-        variables
+        Sandboxed { path, arguments, environment, timeout: self.terms.timeout }.run()
     }
 }
 
@@ -296,7 +261,12 @@ pub(super) fn validation(subject: &str, ran: &Ran, censor: &Censor) -> Validatio
         Some(exit) => {
             let output = censor.apply(&format!("{}\n{}", ran.stdout, ran.stderr));
             let reason = format!("{subject}: {}", program::reason(&output, exit));
-            Validation::Failed { exit, reason, output: bounded(output, MAX_OUTPUT) }
+            match &ran.lacked {
+                Some(lacked) => Validation::Inconclusive(format!(
+                    "cannot be validated without {lacked} ({reason})"
+                )),
+                None => Validation::Failed { exit, reason, output: bounded(output, MAX_OUTPUT) },
+            }
         }
     }
 }

@@ -7,6 +7,7 @@ use cluster_configuration::settings::secrets_of;
 use cluster_drill::answer::{DeviceAnswer, Reach};
 use cluster_drill::question::DeviceQuestion;
 use fencing::agent::{Action, Metadata, build_parameters};
+use fencing::clock::Seconds;
 use fencing::device::{AgentKnowledge, Device, DeviceDefinition, HostCheck};
 use fencing::executor::AgentReport;
 use fencing::name::{AgentName, DeviceId, NodeName};
@@ -20,7 +21,7 @@ use super::program::{self, Censor};
 use crate::calls::Here;
 
 /// As the fencer's default. The first attempt may collide with the device's monitor.
-pub(super) const ATTEMPTS: usize = 2;
+const ATTEMPTS: usize = 2;
 const PAUSE: Duration = Duration::from_secs(1);
 /// The only commands that are run, whatever `pcmk_*_action` names.
 const READ_ONLY: [&str; 5] = ["monitor", "status", "list", "metadata", "validate-all"];
@@ -32,6 +33,7 @@ const OFF: i32 = 2;
 struct Session<'s> {
     here: &'s Here,
     terms: &'s Terms,
+    question: &'s DeviceQuestion,
     device: Device,
     /// With secrets, and without commands.
     parameters: Parameters,
@@ -43,11 +45,11 @@ pub(super) fn inspect(here: &Here, terms: &Terms, question: &DeviceQuestion) -> 
     let opened = Session::open(here, terms, question).and_then(|mut session| {
         session.check_command(&question.action)?;
         session.list();
-        let is_monitored = session.monitor()?;
-        Ok((session, is_monitored))
+        session.monitor()?;
+        Ok(session)
     });
     let reach = |target: &NodeName| match &opened {
-        Ok((session, monitored)) => session.reach(target, *monitored),
+        Ok(session) => session.reach(target),
         Err(fault) => Some(Reach::Failed(fault.clone())),
     };
     targets.filter_map(|target| Some((target.to_string(), reach(&target)?))).collect()
@@ -57,7 +59,7 @@ impl<'s> Session<'s> {
     fn open(
         here: &'s Here,
         terms: &'s Terms,
-        question: &DeviceQuestion,
+        question: &'s DeviceQuestion,
     ) -> Result<Session<'s>, String> {
         let id = DeviceId::new(&question.id).map_err(|error| error.to_string())?;
         let agent = AgentName::new(&question.agent).map_err(|error| error.to_string())?;
@@ -79,9 +81,9 @@ impl<'s> Session<'s> {
             parameters: configured,
             provides_unfencing: false,
         });
-        let mut session = Session { here, terms, device, parameters, censor };
+        let mut session = Session { here, terms, question, device, parameters, censor };
         if session.device.knowledge == AgentKnowledge::Asked {
-            let report = session.run(&Parameters::new().with("action", "metadata"));
+            let report = session.run(&Parameters::new().with("action", "metadata"), None);
             let text = session.checked(report)?;
             let metadata = Metadata::parse(&text)
                 .map_err(|error| format!("its metadata is invalid: {error}"))?;
@@ -118,24 +120,23 @@ impl<'s> Session<'s> {
         }
     }
 
-    /// Returns how long the monitor took, if the agent has one.
-    fn monitor(&self) -> Result<Option<u64>, String> {
-        let ran = self.query(Action::Monitor, None);
-        ran.map(|(report, took)| self.checked(report).map(|_| took)).transpose()
+    fn monitor(&self) -> Result<(), String> {
+        self.query(Action::Monitor, None)
+            .map_or(Ok(()), |(report, _)| self.checked(report).map(drop))
     }
 
-    fn reach(&self, target: &NodeName, monitored: Option<u64>) -> Option<Reach> {
+    fn reach(&self, target: &NodeName) -> Option<Reach> {
         if self.device.host_check() == HostCheck::DynamicList
             && self.device.targets.is_some()
             && !self.device.knows_target(target)
         {
             return None;
         }
-        let Some((report, took)) = self.query(Action::Status, Some(target)) else {
-            return Some(monitored.map_or_else(
-                || Reach::Untested("the agent has no action that only reads".into()),
-                Reach::Ready,
-            ));
+        let has_status = self.device.options.agent_action(Action::Status) == "status";
+        let Some((report, took)) =
+            has_status.then(|| self.query(Action::Status, Some(target))).flatten()
+        else {
+            return Some(Reach::Untested("it has no `status` action to test with".into()));
         };
         if (report.outcome.status, report.outcome.exit) == (ExecutionStatus::Done, OFF) {
             // The state of this agent for tests is a file that has nothing to do with the node.
@@ -157,7 +158,7 @@ impl<'s> Session<'s> {
         let mut attempts = 1..ATTEMPTS;
         loop {
             let started = Instant::now();
-            let report = self.run(&parameters);
+            let report = self.run(&parameters, device.options.timeout(action));
             let is_refused = report.outcome.status == ExecutionStatus::Done
                 && ![0, OFF].contains(&report.outcome.exit);
             if !is_refused || attempts.next().is_none() {
@@ -167,12 +168,14 @@ impl<'s> Session<'s> {
         }
     }
 
-    fn run(&self, parameters: &Parameters) -> AgentReport {
+    fn run(&self, parameters: &Parameters, own_timeout: Option<Seconds>) -> AgentReport {
+        super::job::exit_if_cancelled();
+        let configured = own_timeout.map(|it| it.duration()).or(self.question.timeout);
         ask_agent(
             &self.here.fence_agents,
             &self.device.definition.agent,
             parameters,
-            self.terms.timeout,
+            self.terms.timeout_for(configured),
         )
     }
 

@@ -18,8 +18,9 @@ use cluster_messaging::{RingReport, report_socket};
 use cpg::configuration::{ConfigurationMap, Crypto};
 use quorum::votes::NodeState;
 
-use super::{Terms, needs, read, sockets};
+use super::{Terms, needs, read, sockets, unit};
 use crate::calls::Here;
+use crate::install::UNIT;
 use crate::status::processes;
 
 /// Keys of `corosync.conf` that may differ between nodes.
@@ -54,6 +55,11 @@ pub(super) fn inspect(here: &Here, terms: &Terms) -> Result<Host, String> {
     }
     host.votes = votes(&ring, node.as_ref().ok());
     daemons(here, &mut host);
+    if unit::runs_but_is_disabled(terms, UNIT) {
+        host.faults.push(format!(
+            "{UNIT} is disabled at boot, so the node would not rejoin after fencing"
+        ));
+    }
     for directory in [&here.state, Path::new("/run"), Path::new("/var/log"), Path::new("/tmp")] {
         let fault = needs::unwritable(directory);
         host.faults.extend(

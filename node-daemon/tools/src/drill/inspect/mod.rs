@@ -3,8 +3,10 @@
 mod agent;
 mod device;
 mod host;
+mod job;
 mod needs;
 mod program;
+mod sandbox;
 mod server;
 mod sockets;
 mod unit;
@@ -15,10 +17,13 @@ use std::io::Read;
 use std::path::Path;
 use std::time::Duration;
 
-use cluster_drill::answer::{DeviceAnswer, Host, ResourceAnswer};
-use cluster_drill::question::{DeviceQuestion, ResourceQuestion};
+use cluster_drill::answer::{DeviceAnswer, Host, Reach, ResourceAnswer};
+use cluster_drill::question::{DeviceQuestion, ResourceQuestion, Role};
+use cluster_messaging::calls::MAX_TIMEOUT;
 use serde::{Deserialize, Serialize};
 
+use self::job::Job;
+pub use self::job::check;
 use crate::calls::{Call, Here};
 
 /// How much of a file is read.
@@ -31,9 +36,17 @@ pub(super) struct Terms {
     pub salt: String,
     /// For one run of an agent.
     pub timeout: Duration,
+    /// Whether a configured timeout takes its place.
+    #[serde(default)]
+    pub prefers_configured: bool,
 }
 
 impl Terms {
+    fn timeout_for(&self, configured: Option<Duration>) -> Duration {
+        let configured = configured.filter(|it| self.prefers_configured && !it.is_zero());
+        configured.unwrap_or(self.timeout).min(MAX_TIMEOUT)
+    }
+
     fn fingerprint(&self, content: impl AsRef<[u8]>) -> String {
         let salted = [self.salt.as_bytes(), content.as_ref()].concat();
         cib_text::digest::md5_hex(salted)[..10].to_owned()
@@ -72,19 +85,37 @@ pub(crate) struct InspectResources {
 }
 
 impl InspectResources {
-    /// The most programs that the answer runs.
-    pub(super) fn runs(&self) -> usize {
-        4 * self.questions.len()
+    /// The longest that the answer takes.
+    pub(super) fn timeout(&self) -> Duration {
+        self.questions.iter().map(|it| job::QUEUE_TIMEOUT + self.timeout_of(it)).sum()
+    }
+
+    fn timeout_of(&self, question: &ResourceQuestion) -> Duration {
+        3 * (self.terms.timeout_for(question.timeout) + sandbox::SETUP)
+    }
+
+    fn inspect(&self, here: &Here, question: &ResourceQuestion) -> ResourceAnswer {
+        let terms =
+            Terms { timeout: self.terms.timeout_for(question.timeout), ..self.terms.clone() };
+        let queue = match question.role {
+            Role::Bystander => return agent::inspect(here, &terms, question),
+            // The executor's own `meta-data` does not wait for other actions either.
+            Role::Active => "",
+            _ if question.may_validate => &question.id,
+            _ => return agent::unknown("the drill was started on an older release"),
+        };
+        let job = Job::Resource(here.clone(), terms, question.clone());
+        job::in_executor(queue, &job, self.timeout_of(question))
+            .unwrap_or_else(|it| agent::unknown(&it))
     }
 }
 
 impl Call for InspectResources {
-    const NAME: &'static str = "drill-resources";
+    const NAME: &'static str = "drill-resources-2";
     type Answer = BTreeMap<String, ResourceAnswer>;
 
     fn answer(self, here: &Here) -> Result<Self::Answer, String> {
-        let mut inspector = agent::Inspector::new(here, &self.terms);
-        Ok(self.questions.iter().map(|it| (it.id.clone(), inspector.inspect(it))).collect())
+        Ok(self.questions.iter().map(|it| (it.id.clone(), self.inspect(here, it))).collect())
     }
 }
 
@@ -94,18 +125,15 @@ pub(crate) struct InspectDevice {
     pub(super) question: DeviceQuestion,
 }
 
-impl InspectDevice {
-    /// The most runs of the agent that the answer takes.
-    pub(super) fn runs(question: &DeviceQuestion) -> usize {
-        device::ATTEMPTS * (3 + question.targets.len())
-    }
-}
-
 impl Call for InspectDevice {
-    const NAME: &'static str = "drill-device";
+    const NAME: &'static str = "drill-device-2";
     type Answer = DeviceAnswer;
 
     fn answer(self, here: &Here) -> Result<DeviceAnswer, String> {
-        Ok(device::inspect(here, &self.terms, &self.question))
+        let InspectDevice { terms, question } = self;
+        let job = Job::Device(here.clone(), terms, question.clone());
+        Ok(job::in_executor(&question.id, &job, MAX_TIMEOUT).unwrap_or_else(|reason| {
+            question.targets.into_iter().map(|it| (it, Reach::Untested(reason.clone()))).collect()
+        }))
     }
 }

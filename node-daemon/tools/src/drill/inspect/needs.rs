@@ -201,15 +201,18 @@ pub(super) fn unwritable(path: &Path) -> Option<&'static str> {
     }
 }
 
-fn own_names(here: &Here) -> Vec<String> {
-    let addresses = getifaddrs().into_iter().flatten().filter_map(|interface| {
+pub(super) fn own_addresses() -> impl Iterator<Item = String> {
+    getifaddrs().into_iter().flatten().filter_map(|interface| {
         let address = interface
             .address
             .filter(|_| !interface.flags.contains(InterfaceFlags::IFF_LOOPBACK))?;
         let v4 = address.as_sockaddr_in().map(|it| it.ip().to_string());
         v4.or_else(|| address.as_sockaddr_in6().map(|it| it.ip().to_string()))
-    });
-    [here.node.clone(), crate::node::host_name()].into_iter().chain(addresses).collect()
+    })
+}
+
+fn own_names(here: &Here) -> Vec<String> {
+    [here.node.clone(), crate::node::host_name()].into_iter().chain(own_addresses()).collect()
 }
 
 /// A configuration without comments, layout, and the names and addresses that must differ between nodes.
@@ -236,7 +239,8 @@ mod tests {
             ocf_root: path(),
             fence_agents: path(),
         };
-        let terms = Terms { salt: String::new(), timeout: Duration::ZERO };
+        let terms =
+            Terms { salt: String::new(), timeout: Duration::ZERO, prefers_configured: false };
         for (name, value, expected) in [
             ("options", "-c /no/a --dir=/no/b,/no/a http://host/c", &["/no/a", "/no/b"][..]),
             ("options", "--password=/no/secret", &[]),

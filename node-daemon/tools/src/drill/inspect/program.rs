@@ -9,32 +9,38 @@ use cluster_page::secrets::mask_with;
 use fencing::outcome::bounded;
 use fencing::secret::{Parameters, Redactor, is_sensitive};
 use lrm::mio::{Events, Poll, Token};
+use serde::{Deserialize, Serialize};
 
 /// Enough for any agent's metadata.
 const MAX_OUTPUT: usize = 1 << 20;
 const MAX_REASON: usize = 400;
 const EXIT_REASON: &str = "ocf-exit-reason:";
 
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct Ran {
     /// None if it timed out or was killed.
     pub exit: Option<i32>,
     pub stdout: String,
     pub stderr: String,
+    /// What the program may have missed in its sandbox.
+    pub lacked: Option<String>,
 }
 
 /// Whatever the program leaves running in its process group is killed.
 pub(super) fn run(command: &Command<'_>, timeout: Duration) -> io::Result<Ran> {
+    super::job::exit_if_cancelled();
     let mut process = Launcher::new()?.launch(command, MAX_OUTPUT)?;
     let mut scratch = vec![0; 16 << 10];
     let end = wait(&mut process, &mut scratch, Instant::now() + timeout);
     let Ok(Some(end)) = end else {
         process.end();
-        return end.map(|_| Ran { exit: None, stdout: String::new(), stderr: String::new() });
+        return end.map(|_| Ran::default());
     };
     let (stdout, stderr) = process.into_output(&mut scratch);
     let [stdout, stderr] =
         [stdout, stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-    Ok(Ran { exit: if let End::Exited(code) = end { Some(code) } else { None }, stdout, stderr })
+    let exit = if let End::Exited(code) = end { Some(code) } else { None };
+    Ok(Ran { exit, stdout, stderr, lacked: None })
 }
 
 fn wait(process: &mut Process, scratch: &mut [u8], deadline: Instant) -> io::Result<Option<End>> {

@@ -1,8 +1,10 @@
 //! Inspects a systemd unit.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use agent_process::Command;
+use cluster_configuration::preflight::Environment;
 use cluster_drill::answer::{Origin, ResourceAnswer, Validation};
 use cluster_drill::question::Role;
 use lrm::systemd::UnitName;
@@ -13,7 +15,7 @@ use super::{Terms, read_text, server, sockets};
 use crate::calls::Here;
 
 const PROPERTIES: &str = "Id,LoadState,ActiveState,UnitFileState,RefuseManualStart,FragmentPath,DropInPaths,\
-    ControlGroup,Requires,Requisite,BindsTo,ExecStartPre,ExecStart,EnvironmentFiles,User,Group,DynamicUser,\
+    ControlGroup,Requires,Requisite,BindsTo,ExecStartPre,ExecStart,Environment,EnvironmentFiles,User,Group,DynamicUser,\
     WorkingDirectory,RootDirectory,RootImage,What,Where";
 
 /// The output of `systemctl show` for one unit.
@@ -75,6 +77,17 @@ impl Unit {
         matches!(self.get("ActiveState"), "active" | "reloading")
     }
 
+    /// `None` if it cannot be determined.
+    fn environment(&self) -> Option<BTreeMap<String, String>> {
+        let files = self.all("EnvironmentFiles").map(|it| {
+            Some(it.rsplit_once(" (ignore_errors=")?.0).filter(|it| !it.contains(['*', '?', '[']))
+        });
+        let files = Environment::of_files(&files.collect::<Option<Vec<_>>>()?);
+        let own = shlex::split(self.get("Environment"))?;
+        let pairs = own.iter().filter_map(|it| it.split_once('=')).chain(files.iter());
+        Some(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+    }
+
     /// Its files, without comments and without the drop-in that the executor adds while it runs.
     fn text(&self) -> String {
         let drop_ins = self
@@ -101,6 +114,11 @@ pub(super) fn dormant(terms: &Terms, kind: &str) -> Option<String> {
         .then_some(())?;
     let unit = Unit::show(terms, &[name.as_str()])?.pop()?;
     (unit.is_enabled() && !unit.is_active()).then(|| name.as_str().to_owned())
+}
+
+pub(super) fn runs_but_is_disabled(terms: &Terms, name: &str) -> bool {
+    let units = Unit::show(terms, &[name]).unwrap_or_default();
+    units.iter().any(|unit| unit.is_active() && unit.get("UnitFileState") == "disabled")
 }
 
 pub(super) fn inspect(
@@ -196,18 +214,41 @@ fn add_needs(unit: &Unit, text: &str, needs: &mut Needs<'_>) {
     ["What", "Where"].iter().for_each(|name| needs.path(name, unit.get(name), Origin::Configured));
 }
 
-/// A test may create log files, which would belong to root, so it is left out for a unit with another user.
 fn test_configuration(terms: &Terms, unit: &Unit) -> Option<Validation> {
-    let is_plain = ["User", "RootDirectory", "RootImage"]
-        .iter()
-        .all(|name| ["", "root"].contains(&unit.get(name)));
-    let command = unit.commands("ExecStart").next().filter(|_| is_plain)?;
-    server::test(terms, command.path, command.arguments, &Censor::default())
+    let Exec { path, arguments, .. } = unit.commands("ExecStart").next()?;
+    let is_plain = ["RootDirectory", "RootImage"].iter().all(|name| unit.get(name).is_empty());
+    let Some(variables) = unit.environment().filter(|_| is_plain) else {
+        return server::untested(path, arguments);
+    };
+    let censor = Censor::new(variables.iter().map(|(name, value)| (&**name, &**value)), |_| false);
+    server::test(terms, path, &expand(arguments, &variables), &variables, &censor)
+}
+
+/// As systemd does: `$NAME` as a whole word, and `${NAME}` anywhere.
+fn expand(arguments: &str, variables: &BTreeMap<String, String>) -> String {
+    let is_name = |name: &&str| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+    let words = arguments.split(' ').map(|word| match word.strip_prefix('$').filter(is_name) {
+        Some(name) => variables.get(name).cloned().unwrap_or_default(),
+        None => variables.iter().fold(word.to_owned(), |word, (name, value)| {
+            word.replace(&format!("${{{name}}}"), value)
+        }),
+    });
+    words.collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn variables_come_from_the_unit_and_then_from_its_files() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "CONFIG='/b'\n").unwrap();
+        let files = format!("EnvironmentFiles={} (ignore_errors=yes)", file.path().display());
+        let unit = Unit(format!("Environment=CONFIG=/a \"MORE=-S /s\"\n{files}"));
+        let expanded = expand("-f $CONFIG $MORE ${CONFIG}.d ${X} $X", &unit.environment().unwrap());
+        assert_eq!(expanded, "-f /b -S /s /b.d ${X} ");
+    }
 
     #[test]
     fn commands_are_read_from_the_output_of_systemctl() {

@@ -1,0 +1,116 @@
+//! Passes each inspection that runs an agent to the executor, which starts this binary for it.
+
+use std::io::{self, Write};
+use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use agent_process::Command;
+use cluster_drill::question::{DeviceQuestion, ResourceQuestion};
+use cluster_ipc::client::Client;
+use cluster_ipc::{Endpoint, Place};
+use cluster_mailbox::check;
+use rustix::process::{Pid, Signal, kill_process_group};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use signal_hook::iterator::Signals;
+
+use super::sandbox::Sandboxed;
+use super::{Terms, agent, device, program, read_text};
+use crate::calls::Here;
+
+/// How long a job waits for the cluster's own actions.
+pub(super) const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
+const PAUSE: Duration = Duration::from_millis(50);
+
+static IS_CANCELLED: AtomicBool = AtomicBool::new(false);
+
+/// Messaging and the executor may be of different releases, so it may only gain fields that have defaults.
+#[derive(Serialize, Deserialize)]
+pub(super) enum Job {
+    Resource(Here, Terms, ResourceQuestion),
+    Device(Here, Terms, DeviceQuestion),
+    Sandbox(Sandboxed),
+}
+
+/// Runs a job between the actions of `resource`, unless that is empty.
+pub(super) fn in_executor<A: DeserializeOwned>(
+    resource: &str,
+    job: &Job,
+    timeout: Duration,
+) -> Result<A, String> {
+    let failed = |error| format!("the executor does not answer: {error}");
+    let request =
+        check::request(resource, &serde_json::to_string(job).map_err(|it| it.to_string())?);
+    let mut executor =
+        Client::connect(&Place::from_environment(), Endpoint::Executor).map_err(failed)?;
+    let began = Instant::now();
+    while began.elapsed() < QUEUE_TIMEOUT {
+        let response = executor.ask(&request, timeout).map_err(failed)?;
+        if let Some(reason) = response.strip_prefix(check::FAILED) {
+            return Err(reason.to_owned());
+        } else if response != check::BUSY {
+            return serde_json::from_str(&response)
+                .map_err(|_| "the executor runs another release".to_owned());
+        }
+        thread::sleep(PAUSE);
+    }
+    Err("the node is busy with an action of the cluster".to_owned())
+}
+
+pub(super) fn in_child<A: DeserializeOwned>(job: &Job, timeout: Duration) -> io::Result<A> {
+    let (arguments, input) = (&[check::SUBCOMMAND.to_owned()], &serde_json::to_vec(job)?);
+    let ran = program::run(
+        &Command { arguments, input, ..Command::new("/proc/self/exe".as_ref()) },
+        timeout,
+    )?;
+    serde_json::from_str(&ran.stdout).map_err(|_| io::Error::other("its process gave no result"))
+}
+
+/// The hidden subcommand: reads a job from standard input, and prints its answer.
+pub fn check() -> ExitCode {
+    let serve = || -> io::Result<()> {
+        let answer = match serde_json::from_reader(io::stdin().lock())? {
+            Job::Sandbox(program) => serde_json::to_vec(&program.serve()),
+            Job::Resource(here, terms, question) => {
+                kill_children_on_sigterm()?;
+                serde_json::to_vec(&agent::inspect(&here, &terms, &question))
+            }
+            Job::Device(here, terms, question) => {
+                kill_children_on_sigterm()?;
+                serde_json::to_vec(&device::inspect(&here, &terms, &question))
+            }
+        };
+        exit_if_cancelled();
+        io::stdout().write_all(&answer?)
+    };
+    // The error may quote a secret, and the executor would log it.
+    serve().map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
+}
+
+/// The job then exits only after its agent, so that the action which waits for it does not overlap with the agent.
+fn kill_children_on_sigterm() -> io::Result<()> {
+    let mut signals = Signals::new([libc::SIGTERM])?;
+    let kill = move || {
+        signals.forever().next();
+        IS_CANCELLED.store(true, Ordering::SeqCst);
+        loop {
+            for task in fs::read_dir("/proc/self/task").into_iter().flatten().flatten() {
+                let children = read_text(task.path().join("children"));
+                for child in children.split(' ').filter_map(|it| Pid::from_raw(it.parse().ok()?)) {
+                    // It may have exited.
+                    let _ = kill_process_group(child, Signal::KILL);
+                }
+            }
+            thread::sleep(PAUSE);
+        }
+    };
+    thread::Builder::new().spawn(kill).map(drop)
+}
+
+pub(super) fn exit_if_cancelled() {
+    if IS_CANCELLED.load(Ordering::SeqCst) {
+        std::process::exit(1);
+    }
+}

@@ -1,0 +1,89 @@
+//! A throw-away view of the host's files.
+
+use std::collections::BTreeMap;
+use std::ffi::c_ulong;
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, chown};
+use std::path::Path;
+
+use libc::{MS_BIND, MS_NODEV, MS_NOEXEC, MS_PRIVATE, MS_RDONLY, MS_REC, MS_REMOUNT};
+
+use super::sys::{mount, pivot_root};
+
+/// Holds all changes. It exists on every host, and covers nothing that the view needs.
+const STAGE: &str = "/proc/fs";
+const ROOT: &str = "/proc/fs/root";
+/// Other file systems may block on a server or a lock manager, so they are never touched.
+const LOCAL: [&str; 14] = [
+    "btrfs", "devtmpfs", "erofs", "ext2", "ext3", "ext4", "f2fs", "overlay", "ramfs", "squashfs",
+    "tmpfs", "vfat", "xfs", "zfs",
+];
+/// All other devices can be seen, but not opened.
+pub const DEVICES: [&str; 5] =
+    ["/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"];
+
+/// Replaces the root of a new mount namespace. Returns the mount points that are missing or have become read-only.
+pub fn enter() -> io::Result<Vec<String>> {
+    mount("", "/", "", MS_REC | MS_PRIVATE, "")?;
+    let table = fs::read_to_string("/proc/self/mounts")?;
+    mount("drill", STAGE, "tmpfs", 0, "size=64m,nr_inodes=16k")?;
+    fs::create_dir(ROOT)?;
+    let (mut missing, mut read_only) = (vec!["/proc".to_owned(), "/sys".to_owned()], Vec::new());
+    for (index, (point, (kind, flags))) in mounts(&table).into_iter().enumerate() {
+        if missing.iter().any(|it| Path::new(&point).starts_with(it)) {
+            continue;
+        }
+        if point != "/" && !LOCAL.contains(&kind) {
+            missing.push(point);
+        } else if overlay(index, &point, flags).is_err() {
+            let target = format!("{ROOT}{point}");
+            // A later mount on a parent directory may have covered it.
+            if Path::new(&point).exists() {
+                bind_read_only(&point, &target, flags)?;
+                read_only.push(point);
+            }
+        }
+    }
+    for path in DEVICES.iter().chain(&["/sys"]).filter(|it| Path::new(it).exists()) {
+        bind_read_only(path, &format!("{ROOT}{path}"), 0)?;
+    }
+    mount("proc", &format!("{ROOT}/proc"), "proc", MS_RDONLY, "")?;
+    std::env::set_current_dir(ROOT)?;
+    pivot_root()?;
+    Ok([missing, read_only].concat())
+}
+
+/// The type and flags of the topmost mount on each point. Parents sort before their children.
+fn mounts(table: &str) -> BTreeMap<String, (&str, c_ulong)> {
+    let entries = table.lines().filter_map(|line| {
+        let [_, point, kind, options, ..] = line.split(' ').collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        let escapes = [("\\040", " "), ("\\011", "\t"), ("\\012", "\n"), ("\\134", "\\")];
+        let point = escapes.iter().fold(point.to_owned(), |it, (from, to)| it.replace(from, to));
+        let flag = |name, flag| if options.split(',').any(|it| it == name) { flag } else { 0 };
+        Some((point, (kind, MS_NODEV | flag("ro", MS_RDONLY) | flag("noexec", MS_NOEXEC))))
+    });
+    entries.collect()
+}
+
+fn overlay(index: usize, point: &str, flags: c_ulong) -> io::Result<()> {
+    // The name of a descriptor needs no escaping among the options.
+    let lower =
+        File::options().read(true).custom_flags(libc::O_PATH | libc::O_DIRECTORY).open(point)?;
+    let (upper, work) = (format!("{STAGE}/upper{index}"), format!("{STAGE}/work{index}"));
+    [&upper, &work].into_iter().try_for_each(fs::create_dir)?;
+    let original = lower.metadata()?;
+    chown(&upper, Some(original.uid()), Some(original.gid()))?;
+    fs::set_permissions(&upper, original.permissions())?;
+    let options =
+        format!("lowerdir=/proc/self/fd/{},upperdir={upper},workdir={work}", lower.as_raw_fd());
+    mount("drill", &format!("{ROOT}{point}"), "overlay", flags, &options)
+}
+
+pub fn bind_read_only(source: &str, target: &str, flags: c_ulong) -> io::Result<()> {
+    mount(source, target, "", MS_BIND, "")?;
+    mount("", target, "", MS_BIND | MS_REMOUNT | MS_RDONLY | flags, "")
+}

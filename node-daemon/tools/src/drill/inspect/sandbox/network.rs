@@ -1,0 +1,123 @@
+//! Unconnected copies of the host's interfaces and Unix sockets, which show whether a program tried to use them.
+
+use std::collections::BTreeSet;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::fs::{FileTypeExt, PermissionsExt};
+use std::os::unix::net::{SocketAddr, UnixListener};
+use std::sync::OnceLock;
+use std::time::Duration;
+use std::{fs, io, thread};
+
+use agent_process::Command;
+use nix::ifaddrs::{InterfaceAddress, getifaddrs};
+use nix::net::if_::InterfaceFlags;
+
+use super::super::{program, read_text};
+use super::files::bind_read_only;
+
+/// Nearly every program tries these, and does without them.
+const OPTIONAL: [&str; 3] = ["/nscd/", "/systemd/userdb/", "/systemd/journal/"];
+/// The flags of a listening socket in `/proc/net/unix`.
+const LISTENING: &str = "00010000";
+
+/// The first socket to which the program connected.
+static CONTACTED: OnceLock<String> = OnceLock::new();
+
+pub struct Network {
+    interfaces: Vec<InterfaceAddress>,
+    sockets: String,
+}
+
+impl Network {
+    pub fn of_host() -> io::Result<Network> {
+        Ok(Network { interfaces: getifaddrs()?.collect(), sockets: read_text("/proc/net/unix") })
+    }
+
+    /// Copies the interfaces that have an address or occur in `settings`, and returns whether that succeeded.
+    pub fn copy_interfaces(&self, settings: &str, timeout: Duration) -> bool {
+        let (mut script, mut made) = ("link set lo up\n".to_owned(), BTreeSet::from(["lo"]));
+        for interface in &self.interfaces {
+            let name = interface.interface_name.split(':').next().unwrap_or_default();
+            let address = address(interface);
+            if (address.is_some() || settings.contains(name)) && made.insert(name) {
+                let state =
+                    if interface.flags.contains(InterfaceFlags::IFF_UP) { "up" } else { "down" };
+                let peer = format!("drill{}", made.len());
+                script += &format!("link add name {name} type veth peer name {peer}\n");
+                script += &format!("link set dev {peer} up\nlink set dev {name} {state}\n");
+            }
+            script.extend(address.map(|address| format!("address replace dev {name} {address}\n")));
+        }
+        let arguments = &["ip", "-force", "-batch", "-"].map(str::to_owned);
+        let command = Command {
+            arguments,
+            input: script.as_bytes(),
+            ..Command::new("/usr/bin/env".as_ref())
+        };
+        program::run(&command, timeout).is_ok_and(|ran| ran.exit == Some(0))
+    }
+
+    /// Must run inside the throw-away view, because it removes socket files.
+    pub fn replace_sockets(&self) -> io::Result<()> {
+        let named = self.sockets.lines().filter_map(|line| {
+            let name = &line[line.find(['/', '@'])?..];
+            Some((line.split_whitespace().nth(3)? == LISTENING, name))
+        });
+        // Accepted connections have their listener's name, and sort first.
+        for (is_listening, name) in named.collect::<BTreeSet<_>>() {
+            // A socket that is not behind an overlay still leads to the host.
+            if fs::metadata(name).is_ok_and(|it| it.file_type().is_socket())
+                && fs::remove_file(name).is_err()
+            {
+                bind_read_only("/dev/null", name, 0)?;
+            }
+            if is_listening
+                && !OPTIONAL.iter().any(|it| name.contains(it))
+                && let Ok(listener) = listen(name)
+            {
+                let name = name.trim_end_matches('@').to_owned();
+                thread::Builder::new()
+                    .spawn(move || listener.accept().map(|_connection| CONTACTED.set(name)))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The kernel shows each NUL of an abstract name as `@`.
+fn listen(name: &str) -> io::Result<UnixListener> {
+    if let Some(name) = name.strip_prefix('@') {
+        return UnixListener::bind_addr(&SocketAddr::from_abstract_name(name.replace('@', "\0"))?);
+    }
+    let listener = UnixListener::bind(name)?;
+    fs::set_permissions(name, fs::Permissions::from_mode(0o666)).map(|()| listener)
+}
+
+fn address(interface: &InterfaceAddress) -> Option<String> {
+    let (address, mask) = (interface.address?, interface.netmask?);
+    if let Some((address, mask)) = address.as_sockaddr_in().zip(mask.as_sockaddr_in()) {
+        return Some(format!("{}/{}", address.ip(), mask.ip().to_bits().count_ones()));
+    }
+    let (address, mask) = (address.as_sockaddr_in6()?.ip(), mask.as_sockaddr_in6()?.ip());
+    (!address.is_unicast_link_local())
+        .then(|| format!("{address}/{} nodad", mask.to_bits().count_ones()))
+}
+
+/// The socket or network that a program in this namespace has tried to reach.
+pub fn attempt() -> Option<String> {
+    const COUNTERS: [&str; 6] = [
+        "OutRequests",
+        "OutNoRoutes",
+        "ActiveOpens",
+        "Ip6OutNoRoutes",
+        "Udp6OutDatagrams",
+        "Icmp6OutEchos",
+    ];
+    let (v4, v6) = (read_text("/proc/net/snmp"), read_text("/proc/net/snmp6"));
+    // The first file has a line of values below each line of names.
+    let rows = v4.lines().zip(v4.lines().skip(1));
+    let has_sent = (rows.flat_map(|(names, values)| names.split(' ').zip(values.split(' '))))
+        .chain(v6.lines().filter_map(|line| line.split_once(char::is_whitespace)))
+        .any(|(name, value)| COUNTERS.contains(&name) && value.trim() != "0");
+    CONTACTED.get().cloned().or_else(|| has_sent.then(|| "the network".to_owned()))
+}
