@@ -1,5 +1,5 @@
-//! What a node records. No event holds a parameter value, an attribute value or text written by an agent, because any
-//! of them may be a secret.
+//! What a node records. No event holds a parameter value or an attribute value, because either may be a secret. Text
+//! written by an agent passes through [`agent_text`].
 //!
 //! These types are the stored format: add variants, or fields with `#[serde(default)]`, and rename nothing.
 
@@ -12,6 +12,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::exchange::Message;
 use crate::refusal::RefusedAction;
+
+/// An agent's message as it may be recorded: masked, on one line, and bounded. `None` if it is empty.
+pub fn agent_text(text: &str) -> Option<String> {
+    const MAX_CHARS: usize = 256;
+    let masked = crate::secrets::mask(text.trim()).replace(char::is_control, " ");
+    (!masked.is_empty()).then(|| masked.chars().take(MAX_CHARS).collect())
+}
 
 /// An event with its origin and position.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -106,6 +113,16 @@ pub enum Event {
         target: String,
         device: String,
     },
+    /// That agent failed. The operation may go on with another attempt or device.
+    FenceAgentFailed {
+        target: String,
+        device: String,
+        reason: String,
+    },
+    FenceDelayed {
+        target: String,
+        reason: String,
+    },
     /// A fence operation completed. `executor` is the node that ran the agent.
     Fenced {
         target: String,
@@ -113,7 +130,11 @@ pub enum Event {
         action: String,
         executor: Option<String>,
         ok: bool,
+        /// Why it failed.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        reason: Option<String>,
     },
+    Collective(Collective),
     ConfigurationChanged(ConfigurationChange),
     /// An event of a later release.
     #[serde(other)]
@@ -147,6 +168,14 @@ pub struct Decision {
     /// Everything that the DC has reacted to since it was last idle.
     pub triggers: Vec<Trigger>,
     pub fencing: Vec<PlannedFencing>,
+}
+
+/// A group, clone or bundle. The DC records it when it changes, and with each transition that acts on it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Collective {
+    pub id: String,
+    pub primitives: Vec<String>,
+    pub is_bundle: bool,
 }
 
 /// A node that a transition fences, and the resources that it loses.
@@ -214,6 +243,9 @@ pub struct Operation {
     /// The executor's call id.
     pub call: i64,
     pub failure: Option<Failure>,
+    /// Recorded only for a failure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exit_reason: Option<String>,
     /// Known only to the node that ran it.
     pub duration_ms: Option<u64>,
 }
@@ -232,6 +264,13 @@ impl Operation {
 pub struct Failure {
     pub exit: i32,
     pub status: i32,
+}
+
+impl Failure {
+    /// No result yet, as when a monitor finds a systemd unit between two states.
+    pub fn is_pending(self) -> bool {
+        self.status == -1
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -255,6 +294,16 @@ pub struct ConfigurationChange {
     pub edits: Vec<Edit>,
     /// How many more there were.
     pub more: usize,
+}
+
+impl ConfigurationChange {
+    /// If `roll` made the change, its edits other than those of its own record.
+    pub(crate) fn edits_of_roll(&self) -> Option<Vec<Edit>> {
+        let is_record =
+            |edit: &Edit| edit.id.as_ref().is_some_and(|id| id.starts_with("understudy-roll"));
+        (self.client == "roll")
+            .then(|| self.edits.iter().filter(|edit| !is_record(edit)).cloned().collect())
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

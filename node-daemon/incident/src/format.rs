@@ -67,6 +67,17 @@ mod tests {
     }
 
     #[test]
+    fn results_without_reasons_are_read_and_written_unchanged() {
+        for json in [
+            r#"{"type":"fenced","target":"a","operation":"1","action":"off","executor":null,"ok":false}"#,
+            r#"{"type":"operation","resource":"d","node":"a","action":"stop","key":"k","call":1,"failure":null,"duration_ms":2}"#,
+        ] {
+            let event: Event = serde_json::from_str(json).unwrap();
+            assert_eq!(serde_json::to_string(&event).unwrap(), json);
+        }
+    }
+
+    #[test]
     fn a_changed_line_is_skipped() {
         let text = line(FORMAT_1).replace("4200", "4201") + &line(FORMAT_1);
         assert_eq!(decode(&text).count(), 1);

@@ -23,6 +23,7 @@ pub mod journal;
 pub mod refusal;
 pub mod report;
 pub mod ring_watch;
+pub mod secrets;
 mod wording;
 
 use std::time::Duration;

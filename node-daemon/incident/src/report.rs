@@ -2,15 +2,17 @@
 
 #![allow(missing_docs, reason = "fields are documented where the name does not suffice")]
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 
-use crate::event::{ConfigurationChange, Event, Failure};
+use crate::event::{ConfigurationChange, Event, Failure, Operation};
 use crate::exchange::Missing;
 use crate::refusal::RefusedAction;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Report {
-    /// The node or resource that was asked for.
+    /// The node or resource that was asked for; empty for the whole cluster.
     pub subject: String,
     /// Whether any record mentions it.
     pub is_known: bool,
@@ -33,6 +35,10 @@ pub struct Incident {
     pub cause: Cause,
     /// The cause as a sentence.
     pub summary: String,
+    /// How many recorded incidents of the subject have the same cause, this one included.
+    pub occurrences: usize,
+    /// Why fencing failed or was delayed, as sentences.
+    pub fencing: Vec<String>,
     pub timeline: Vec<Step>,
     pub outages: Vec<Outage>,
 }
@@ -58,6 +64,8 @@ pub struct Outage {
     /// `None` if no recovery is recorded.
     pub duration_ms: Option<i64>,
     pub recovered_on: Option<String>,
+    /// No node recorded its start, so it is counted from the last event before it.
+    pub is_upper_bound: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -95,6 +103,10 @@ impl Unavailable {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum Cause {
+    /// No node was left running, unless one whose end is unknown.
+    ClusterDown {
+        nodes: BTreeMap<NodeEnd, Vec<String>>,
+    },
     /// The node recorded that it did not run.
     Stalled {
         node: String,
@@ -139,6 +151,7 @@ pub enum Cause {
         node: String,
         action: String,
         failure: Failure,
+        exit_reason: Option<String>,
     },
     Configuration(ConfigurationChange),
     Attribute {
@@ -163,7 +176,24 @@ pub enum Cause {
     },
 }
 
+/// How a node went down when the whole cluster did.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum NodeEnd {
+    FencedEachOther,
+    Halted,
+    DaemonExited,
+    Fenced,
+    Shutdown,
+    Unknown,
+}
+
 impl Cause {
+    pub(crate) fn of_failure(operation: &Operation) -> Option<Cause> {
+        let Operation { resource, node, action, failure, exit_reason, .. } = operation.clone();
+        Some(Cause::OperationFailed { resource, node, action, failure: failure?, exit_reason })
+    }
+
     pub fn is_known(&self) -> bool {
         !matches!(self, Cause::Silent { .. } | Cause::Unknown { .. })
     }

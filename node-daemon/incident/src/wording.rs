@@ -1,12 +1,13 @@
 //! The report as sentences.
 
+use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
 
 use crate::event::{
     ConfigurationChange, Decision, Edit, EditKind, Entry, Event, Failure, Operation, Ring,
 };
 use crate::exchange::{Absence, Missing};
-use crate::report::{Cause, NearMiss, Outage, Timeout, Unavailable};
+use crate::report::{Cause, Incident, NearMiss, NodeEnd, Outage, Step, Timeout, Unavailable};
 
 /// Milliseconds, shown in a unit that suits them.
 struct Time(u64);
@@ -23,9 +24,61 @@ impl Display for Time {
     }
 }
 
+impl Incident {
+    /// The timeline with one step for everything that was attempted three times or more.
+    pub fn folded_timeline(&self) -> Vec<Step> {
+        let mut equal: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+        for (index, step) in self.timeline.iter().enumerate() {
+            let key = match &step.event {
+                Event::Decision(it) => format!("{} {:?}", step.recorded_by, it.fencing),
+                Event::Operation(it) => Operation { duration_ms: None, ..it.clone() }.to_string(),
+                // Each of these shows a state that holds until the next one.
+                Event::Quorum { .. } | Event::Link { .. } => continue,
+                _ => step.text.clone(),
+            };
+            equal.entry(key).or_default().push(index);
+        }
+        let mut steps: BTreeMap<usize, Step> = self.timeline.iter().cloned().enumerate().collect();
+        for indices in equal.values() {
+            let [first, _, .., last] = indices[..] else { continue };
+            let until = self.timeline[last].offset_ms as f64 / 1000.0;
+            let times = format!(" ({} times, until {until:+.3} s)", indices.len());
+            steps.entry(first).and_modify(|step| step.text += &times);
+            indices[1..].iter().for_each(|index| drop(steps.remove(index)));
+        }
+        steps.into_values().collect()
+    }
+}
+
+fn write_reason(f: &mut Formatter<'_>, reason: Option<&String>) -> fmt::Result {
+    reason.map_or(Ok(()), |reason| write!(f, ": {reason}"))
+}
+
+impl Display for NodeEnd {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            NodeEnd::FencedEachOther => "lost contact and fenced each other",
+            NodeEnd::Halted => "stopped running without a shutdown (power loss, crash or reset)",
+            NodeEnd::DaemonExited => "lost the cluster daemon (crashed or killed) without a reboot",
+            NodeEnd::Fenced => "had been fenced",
+            NodeEnd::Shutdown => "shut down cleanly",
+            NodeEnd::Unknown => "may have kept running (record missing)",
+        })
+    }
+}
+
 impl Display for Cause {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
+            Cause::ClusterDown { nodes } => {
+                let verb =
+                    if nodes.contains_key(&NodeEnd::Unknown) { "may have been" } else { "was" };
+                let ends: Vec<String> = nodes
+                    .iter()
+                    .map(|(end, nodes)| format!("{} {end}", nodes.join(", ")))
+                    .collect();
+                write!(f, "the whole cluster {verb} down: {}", ends.join("; "))
+            }
             Cause::Stalled { node, duration_ms, token_ms } => {
                 write!(
                     f,
@@ -73,8 +126,9 @@ impl Display for Cause {
                     pairs.join(", ")
                 )
             }
-            Cause::OperationFailed { resource, node, action, failure } => {
-                write!(f, "{action} of {resource} on {node} {failure}")
+            Cause::OperationFailed { resource, node, action, failure, exit_reason } => {
+                write!(f, "{action} of {resource} on {node} {failure}")?;
+                write_reason(f, exit_reason.as_ref())
             }
             Cause::Configuration(change) => change.fmt(f),
             Cause::Attribute { node, name } => write!(f, "node attribute {name} changed on {node}"),
@@ -113,15 +167,36 @@ impl Display for Failure {
             (0, 8) => "promoted",
             (0, 9) => "failed while promoted",
             (0, _) => "error",
-            (status, _) => return write!(f, "could not be executed (status {status})"),
+            (status, _) => return write!(f, "failed: {}", execution_status(status)),
         };
         write!(f, "failed: {meaning} (exit code {})", self.exit)
+    }
+}
+
+fn execution_status(status: i32) -> &'static str {
+    match status {
+        1 => "it was cancelled",
+        3 => "the action is not supported",
+        4 => "the agent could not be run, or was killed",
+        5 => "the agent cannot run on this node",
+        6 => "the agent cannot run on any node",
+        7 => "the agent or unit is not installed",
+        8 => "no connection to the executor or fencer",
+        9 => "the executor could not accept it",
+        10 => "the fence device is not registered",
+        11 => "its secret parameters could not be read",
+        _ => "the executor reported no result",
     }
 }
 
 impl Display for ConfigurationChange {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let ConfigurationChange { client, origin, more, .. } = self;
+        if let Some(edits) = self.edits_of_roll() {
+            let drains = edits.iter().any(|edit| edit.detail.as_deref() == Some("standby=on"));
+            let step = if drains { "put a node in" } else { "took a node out of" };
+            return write!(f, "a roll, run from {origin}, {step} standby");
+        }
         let user = self.user.as_deref().unwrap_or("root or hacluster");
         let edits: Vec<String> = self.edits.iter().map(Edit::to_string).collect();
         write!(
@@ -192,11 +267,19 @@ impl Display for Entry {
             Event::FenceAgentStarted { target, device } => {
                 write!(f, "{me} began fencing {target} with device {device}")
             }
-            Event::Fenced { target, action, executor, ok, .. } => {
+            Event::FenceAgentFailed { target, device, reason } => {
+                write!(f, "device {device} on {me} failed to fence {target}: {reason}")
+            }
+            Event::FenceDelayed { target, reason } => {
+                write!(f, "fencing of {target} was delayed: {reason}")
+            }
+            Event::Collective(it) => write!(f, "{} contains {}", it.id, it.primitives.join(", ")),
+            Event::Fenced { target, action, executor, ok, reason, .. } => {
                 let result = if *ok { "succeeded" } else { "failed" };
                 write!(f, "fencing of {target} ({action})")?;
                 executor.iter().try_for_each(|executor| write!(f, " by {executor}"))?;
-                write!(f, " {result}")
+                write!(f, " {result}")?;
+                write_reason(f, reason.as_ref())
             }
             Event::ConfigurationChanged(change) => change.fmt(f),
             Event::Unknown => write!(f, "an event of a later release"),
@@ -239,10 +322,10 @@ impl Display for Operation {
             None => write!(f, "succeeded")?,
         }
         // The executor reports no duration for the repetitions of a monitor.
-        match self.duration_ms {
-            Some(duration @ 1..) => write!(f, " after {}", Time(duration)),
-            _ => Ok(()),
+        if let Some(duration @ 1..) = self.duration_ms {
+            write!(f, " after {}", Time(duration))?;
         }
+        write_reason(f, self.exit_reason.as_ref())
     }
 }
 
@@ -258,11 +341,12 @@ impl Display for Outage {
             }
             Unavailable::Migration { resource } => write!(f, "{resource} was migrating")?,
         }
+        let bound = if self.is_upper_bound { "at most " } else { "" };
         match (self.duration_ms, &self.recovered_on) {
             (Some(time), Some(to)) => {
-                write!(f, " for {} ({node} -> {to})", Time(time.unsigned_abs()))
+                write!(f, " for {bound}{} ({node} -> {to})", Time(time.unsigned_abs()))
             }
-            (Some(time), None) => write!(f, " for {}", Time(time.unsigned_abs())),
+            (Some(time), None) => write!(f, " for {bound}{}", Time(time.unsigned_abs())),
             (None, _) if self.of.resource().is_some() => {
                 write!(f, " on {node}; no recovery is recorded")
             }

@@ -5,7 +5,7 @@ use crate::cache::Cache;
 use cluster_incident::analysis;
 use cluster_incident::event::Event;
 use cluster_incident::exchange::Records;
-use cluster_incident::report::{Incident, Outage, Step, Unavailable};
+use cluster_incident::report::{Incident, Outage, Report, Step, Unavailable};
 use serde::Serialize;
 
 const MAX_INCIDENTS: usize = 20;
@@ -58,18 +58,14 @@ struct Point {
 }
 
 impl Timelines {
-    /// The latest incidents of the cluster, or of one node or primitive.
+    /// The latest incidents of the cluster, or of one node or resource.
     pub fn latest(&self, board: &Board, subject: Option<&str>) -> Result<Latest, String> {
         let read = board.records.as_ref().ok_or("a CIB has no record of events")?;
         let records = self.0.get(0, read);
         let records = records.as_ref().as_ref()?;
-        let ((incidents, earlier_incidents), near_misses) = match subject {
-            None => (analysis::latest(records, MAX_INCIDENTS), Vec::new()),
-            Some(subject) => {
-                let report = analysis::explain(records, subject, MAX_INCIDENTS);
-                ((report.incidents, report.earlier_incidents), report.near_misses)
-            }
-        };
+        let Report { incidents, earlier_incidents, near_misses, .. } =
+            analysis::explain(records, subject.unwrap_or_default(), MAX_INCIDENTS);
+        let near_misses = if subject.is_some() { near_misses } else { Vec::new() };
         Ok(Latest {
             incidents: incidents.into_iter().map(Timeline::of).collect(),
             earlier_incidents,
@@ -82,7 +78,8 @@ impl Timelines {
 
 impl Timeline {
     fn of(incident: Incident) -> Timeline {
-        let Incident { began_ms, summary, outages, timeline, .. } = incident;
+        let timeline = incident.folded_timeline();
+        let Incident { began_ms, summary, outages, .. } = incident;
         Timeline {
             began_ms,
             cause: summary,
@@ -114,6 +111,7 @@ impl Point {
             | Event::SubsystemExited { .. }
             | Event::Link { up: false, .. }
             | Event::Quorum { quorate: false, .. }
+            | Event::FenceAgentFailed { .. }
             | Event::Fenced { ok: false, .. } => "fault",
             Event::Link { up: true, .. } => "recovery",
             _ => "other",

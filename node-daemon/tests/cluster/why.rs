@@ -17,8 +17,9 @@ use std::time::Duration;
 
 use cib_model::Document;
 use cluster_incident::analysis::explain;
+use cluster_incident::event::{Event, Failure};
 use cluster_incident::exchange::{Absence, Missing, Records};
-use cluster_incident::report::{Cause, Incident, Timeout, Unavailable};
+use cluster_incident::report::{Cause, Incident, NodeEnd, Timeout, Unavailable};
 use node_daemon::subsystem::{CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope};
 
 use crate::agents::Delay;
@@ -329,21 +330,25 @@ fn two_changes_at_once_are_both_named_as_candidates() {
     assert!(matches!(&cause, Cause::Unknown { candidates } if candidates.len() == 2), "{cause}");
 }
 
-#[test]
-fn the_user_who_changed_the_configuration_is_named() {
-    let mut scene = cluster(3, 1);
-    let role = "<meta_attributes id='d-meta'><nvpair id='r' name='target-role' value='Stopped'/></meta_attributes>";
+fn modify_as(scene: &mut Scene, client: &str, section: &str, xml: &str) {
     let (scope, content) =
-        (Scope::Section("resources".to_owned()), Document::parse(role).unwrap().into());
+        (Scope::Section(section.to_owned()), Document::parse(xml).unwrap().into());
     let update = CibUpdate::Modify { scope, content, create: false, scores: false };
     let operation = CibOperation::Update { update, dry_run: false };
     let request = CibRequest {
         token: 0,
         operation,
-        client: "pcs".to_owned(),
+        client: client.to_owned(),
         user: Some("alice".to_owned()),
     };
     scene.world.deliver(id(3), Room::Cib, request.into());
+}
+
+#[test]
+fn the_user_who_changed_the_configuration_is_named() {
+    let mut scene = cluster(3, 1);
+    let role = "<meta_attributes id='d-meta'><nvpair id='r' name='target-role' value='Stopped'/></meta_attributes>";
+    modify_as(&mut scene, "pcs", "resources", role);
     scene.settle();
     let incident = explain(&scene.world.records(id(1)), "d", 1).incidents.remove(0);
     let expected =
@@ -426,7 +431,7 @@ fn the_loss_of_a_promoted_instance_is_an_outage_of_the_role() {
     );
     assert_eq!(of, [Unavailable::Node, instance, role]);
     assert_eq!(outages[2].recovered_on, Some(name(scene.promoted()[0])));
-    assert!(!explain(&records, "s-clone", 1).is_known);
+    assert_eq!(explain(&records, "s-clone", 1).incidents[0].outages, outages);
 }
 
 #[test]
@@ -438,4 +443,128 @@ fn without_fencing_the_outage_of_a_lost_resource_is_still_found() {
     assert_eq!(incident.cause, Cause::Silent { node: "node2".to_owned() });
     let of_d = incident.outages.iter().find(|outage| outage.of.resource() == Some("d")).unwrap();
     assert_eq!(of_d.recovered_on, Some(name(scene.place("d"))));
+}
+
+fn latest(scene: &mut Scene, subject: &str) -> Incident {
+    let incident = explain(&scene.world.records(id(1)), subject, 1).incidents.remove(0);
+    println!("why {subject}: {:?}\n{}", incident.fencing, describe(Some(&incident)));
+    incident
+}
+
+#[test]
+fn the_loss_of_the_whole_cluster_is_explained_for_every_subject() {
+    let group =
+        "<group id='g'><primitive id='p' class='ocf' provider='virtual' type='Dummy'/></group>";
+    let bed = Bed::of(2).quorum("two_node", "1").option("stonith-action", "off");
+    let mut scene = bed.resource(group).settled(1);
+    for end in [NodeEnd::Halted, NodeEnd::Shutdown, NodeEnd::FencedEachOther, NodeEnd::Halted] {
+        if end == NodeEnd::FencedEachOther {
+            scene.world.fault(Fault::FencingSlow(9000));
+            scene.world.fault(Fault::Cut(vec![id(1)]));
+            scene.until("both agents", |world| world.reality.lock().unwrap().power_cuts.len() == 2);
+            scene.run(1.0);
+        }
+        for node in [id(1), id(2)] {
+            let fault = if end == NodeEnd::Shutdown { Fault::Shutdown } else { Fault::Kill };
+            scene.world.fault(fault(node));
+            scene.until("its exit", |world| !world.nodes.contains_key(&node));
+        }
+        scene.run(20.0);
+        scene.world.mend();
+        scene.settle();
+        let nodes = BTreeMap::from([(end, vec![name(id(1)), name(id(2))])]);
+        for (subject, resource) in
+            [("d", "d"), ("g", "p"), ("s-clone", "s"), ("node1", "d"), ("", "d")]
+        {
+            let Incident { cause, outages, .. } = latest(&mut scene, subject);
+            assert_eq!(cause, Cause::ClusterDown { nodes: nodes.clone() });
+            assert!(outages.iter().any(|outage| outage.of.resource() == Some(resource)));
+            assert!(outages.iter().all(|it| matches!(it.duration_ms, Some(20_000..60_000))));
+        }
+    }
+}
+
+#[test]
+fn a_missing_record_leaves_the_loss_of_the_whole_cluster_uncertain() {
+    let mut scene = Bed::three().option("stonith-action", "off").settled(1);
+    (1..=3).for_each(|node| scene.world.fault(Fault::Kill(id(node))));
+    (1..=2).for_each(|node| scene.world.fault(Fault::Start(id(node))));
+    scene.run(30.0);
+    let summary = latest(&mut scene, "d").summary;
+    assert!(summary.starts_with("the whole cluster may have been down: node1, node2 stopped"));
+    assert!(summary.ends_with("node3 may have kept running (record missing)"));
+}
+
+#[test]
+fn failed_or_delayed_fencing_has_its_cause_and_repeats_are_folded() {
+    let device = |hosts, parameter| Bed {
+        devices: Some(Bed::device("F", hosts, parameter)),
+        ..Bed::three()
+    };
+    let watchdog = Bed { watchdogs: true, ..device("node1", None) };
+    for (bed, expected) in [
+        (device("node1", None), "no fence device can fence it"),
+        (Bed::three(), "failed: the agent exited with code 1 (10 times)"),
+        (device("node2", Some(("pcmk_delay_base", "3"))), "device F waits 3s"),
+        (device("node2", Some(("delay", "4"))), "the delay parameter of device F is 4s"),
+        (watchdog.option("stonith-watchdog-timeout", "20"), "waiting for its watchdog"),
+        (Bed::of(2), "node2 could not be fenced while node1 had no quorum"),
+    ] {
+        let mut scene = bed.dark(1);
+        scene.world.watchdog_timeout = bed.watchdogs.then_some(Duration::from_secs(5));
+        scene.world.start_all();
+        scene.settle();
+        scene.world.fault(Fault::Fencing(false));
+        scene.world.fault(Fault::Kill(id(2)));
+        scene.run(40.0);
+        let incident = latest(&mut scene, "node2");
+        assert!(incident.fencing.iter().any(|note| note.contains(expected)), "{expected}");
+        assert!(incident.folded_timeline().len() < 15, "{expected}");
+    }
+}
+
+#[test]
+fn a_switchover_by_roll_is_attributed_to_the_roll_alone() {
+    let mut scene = cluster(3, 1);
+    let option = |id| {
+        format!(
+            "<cluster_property_set id='cib-bootstrap-options'><nvpair id='{id}' name='{id}' value='1'/></cluster_property_set>"
+        )
+    };
+    let standby = "<node id='2'><instance_attributes id='n2'><nvpair id='n2-s' name='standby' value='on'/></instance_attributes></node>";
+    modify_as(&mut scene, "roll", "crm_config", &option("understudy-roll-1"));
+    modify_as(&mut scene, "roll", "nodes", standby);
+    modify_as(&mut scene, "crm_attribute", "crm_config", &option("replication-state"));
+    scene.settle();
+    let incident = latest(&mut scene, "d");
+    assert_eq!(incident.summary, "a roll, run from node3, put a node in standby");
+    assert!(!describe(Some(&incident)).contains("nvpair"));
+}
+
+#[test]
+fn notifications_are_no_resources() {
+    let mut scene = cluster(3, 1);
+    let notify = "<meta_attributes id='s-meta'><nvpair id='n' name='notify' value='true'/></meta_attributes>";
+    scene.world.modify(id(1), 0, "resources", notify);
+    scene.settle();
+    scene.world.fault(Fault::Kill(id(2)));
+    scene.run(8.0);
+    let records = format!("{:?}", scene.world.records(id(1)));
+    assert!(records.contains("PlannedFencing") && !records.contains("_notify"));
+}
+
+#[test]
+fn a_failure_has_its_exit_reason_and_a_pending_result_is_none() {
+    let mut scene = cluster(3, 1);
+    scene.world.fault(Fault::Endless(id(2), "d".to_owned(), "monitor".to_owned()));
+    scene.run(32.0);
+    let summary = latest(&mut scene, "d").summary;
+    assert!(summary.ends_with("timed out: Resource agent did not complete within 20s"));
+    let mut records = scene.world.records(id(1));
+    for entry in records.records.iter_mut().flat_map(|record| &mut record.entries) {
+        if let Event::Operation(operation) = &mut entry.event {
+            operation.failure = operation.failure.and(Some(Failure { exit: 193, status: -1 }));
+        }
+    }
+    assert!(!explain(&records, "d", 1).incidents[0].cause.is_known());
 }

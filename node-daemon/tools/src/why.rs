@@ -20,12 +20,12 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Options of `why`.
 #[derive(Debug, Clone, Args)]
 pub struct Arguments {
-    /// Name of a node, or id of a primitive resource
+    /// Name of a node, or id of a resource, group, clone or bundle; without it, the whole cluster
     #[arg(value_name = "NODE|RESOURCE")]
-    subject: String,
-    /// Show this many incidents, the latest first
-    #[arg(long, short = 'n', value_name = "COUNT", default_value = "1")]
-    last: std::num::NonZeroUsize,
+    subject: Option<String>,
+    /// Show this many incidents, the latest first (default: 1 with a name, 3 without)
+    #[arg(long, short = 'n', value_name = "COUNT")]
+    last: Option<std::num::NonZeroUsize>,
     /// Print JSON instead of text
     #[arg(long)]
     json: bool,
@@ -43,8 +43,9 @@ pub fn run(arguments: &Arguments) -> ExitCode {
         Some(report) => read_report(report),
         None => read_cluster(&arguments.state),
     };
-    let report = records
-        .map(|records| analysis::explain(&records, &arguments.subject, arguments.last.get()));
+    let subject = arguments.subject.as_deref().unwrap_or_default();
+    let count = arguments.last.map_or(if subject.is_empty() { 3 } else { 1 }, usize::from);
+    let report = records.map(|records| analysis::explain(&records, subject, count));
     let printed = report.and_then(|report| {
         if arguments.json {
             println!("{}", serde_json::to_string_pretty(&report)?);
@@ -164,12 +165,10 @@ impl Transport for Session {
 }
 
 fn lines(report: &Report) -> Vec<String> {
-    let subject = &report.subject;
+    let subject = if report.subject.is_empty() { "the cluster" } else { &report.subject };
     let mut lines: Vec<String> = report.incidents.iter().flat_map(incident_lines).collect();
     if !report.is_known {
-        lines.push(format!(
-            "No record mentions a node or resource named {subject}. For a group or clone, name one of its primitives."
-        ));
+        lines.push(format!("No record mentions a node or resource named {subject}."));
     } else if report.incidents.is_empty() {
         lines.push(format!("No incident of {subject} is recorded."));
     }
@@ -196,9 +195,13 @@ fn incident_lines(incident: &Incident) -> Vec<String> {
     let began = jiff::Timestamp::from_millisecond(incident.began_ms).unwrap_or_default();
     let began = began.to_zoned(jiff::tz::TimeZone::system()).strftime("%F %T %Z");
     let mut lines = vec![format!("Incident at {began}"), format!("Cause: {}", incident.summary)];
+    if incident.occurrences > 1 && incident.cause.is_known() {
+        lines.push(format!("Repeated: this cause is recorded {} times", incident.occurrences));
+    }
+    lines.extend(incident.fencing.iter().map(|note| format!("Fencing: {note}")));
     lines.extend(incident.outages.iter().map(|outage| format!("Outage: {outage}")));
     lines.push("Timeline:".to_owned());
-    for step in &incident.timeline {
+    for step in incident.folded_timeline() {
         lines.push(format!("  {:+9.3} s  {}", step.offset_ms as f64 / 1000.0, step.text));
     }
     lines.push(String::new());

@@ -159,10 +159,11 @@ impl Leader {
         cx.out.here(Room::Scheduler, ScheduleRequest { token, cib: SharedDocument::new(cib) });
     }
 
-    fn start_rules(&mut self, cx: &Context, cib: &Document) -> Arc<StartRules> {
+    fn start_rules(&mut self, cx: &mut Context, cib: &Document) -> Arc<StartRules> {
         let [admin_epoch, epoch, _] = CibVersion::of(cib.root(), -1).fields();
         self.rules.take_if(|(version, _)| *version != [admin_epoch, epoch]);
         let (_, rules) = self.rules.get_or_insert_with(|| {
+            crate::recorder::configured(cx, cib);
             let date = DateTime::from_epoch(cx.now.epoch(), cx.utc_offset);
             ([admin_epoch, epoch], Arc::new(start_rules(cib, date)))
         });

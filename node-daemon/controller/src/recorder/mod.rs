@@ -3,11 +3,13 @@
 
 pub(crate) mod refusals;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use cib_model::Document;
 use cib_model::patch::{Change, Content};
 use cluster_incident::event::{
-    Decision, Event, Failure, Operation, PlannedFencing, SlowOperation, Trigger,
+    Collective, Decision, Event, Failure, Operation, PlannedFencing, SlowOperation, Trigger,
+    agent_text,
 };
 use cluster_mailbox::{
     Body, CibChanged, ControllerPeer, Envelope, ExecutorEvent, NodeId, OperationEnd, RemoteEvent,
@@ -34,6 +36,8 @@ pub(crate) struct Recorder {
     newcomers: BTreeSet<NodeId>,
     /// Resources, with their node, whose last recorded result is a failure.
     failing: BTreeSet<(String, String)>,
+    /// By id, as of the last configuration that this node scheduled.
+    collectives: BTreeMap<String, Collective>,
     refusals: refusals::Refusals,
 }
 
@@ -113,9 +117,11 @@ fn executed(cx: &mut Context, node: String, end: &OperationEnd) {
         key: end.key.clone(),
         call: end.call.into(),
         failure: None,
+        exit_reason: None,
         duration_ms: Some(end.exec_ms),
     };
-    result(cx, operation, end.interval_ms > 0, Failure { exit: end.exit, status: end.status });
+    let outcome = Failure { exit: end.exit, status: end.status };
+    result(cx, operation, end.interval_ms > 0, outcome, end.reason.as_deref());
 }
 
 /// The executor reports the slow operations of this node. A notification that times out is no failure, so it would
@@ -146,6 +152,7 @@ pub(crate) fn result_seen<'e>(
         key: text("transition-key"),
         call: number("call-id").into(),
         failure: None,
+        exit_reason: None,
         duration_ms: None,
     };
     result(
@@ -153,11 +160,21 @@ pub(crate) fn result_seen<'e>(
         operation,
         number("interval") > 0,
         Failure { exit: number("rc-code"), status: number("op-status") },
+        get("exit-reason"),
     );
 }
 
-fn result(cx: &mut Context, mut operation: Operation, recurs: bool, outcome: Failure) {
-    if matches!(outcome.status, CANCELLED | INVALID) || operation.action == "notify" {
+fn result(
+    cx: &mut Context,
+    mut operation: Operation,
+    recurs: bool,
+    outcome: Failure,
+    reason: Option<&str>,
+) {
+    if matches!(outcome.status, CANCELLED | INVALID)
+        || outcome.is_pending()
+        || operation.action == "notify"
+    {
         return;
     }
     refusals::completed(cx, &operation.key);
@@ -183,6 +200,7 @@ fn result(cx: &mut Context, mut operation: Operation, recurs: bool, outcome: Fai
         }
     } else {
         operation.failure = Some(outcome);
+        operation.exit_reason = reason.and_then(agent_text);
         cx.recorder.failing.insert(place.clone());
         if !is_own {
             cx.recorder.add(Trigger::Failure {
@@ -261,6 +279,29 @@ fn changed_attributes<'c>(change: &'c Change, node_id: &str) -> Vec<(&'c str, bo
     }
 }
 
+/// The DC is about to schedule a new version of the configuration.
+pub(crate) fn configured(cx: &mut Context, cib: &Document) {
+    let known = std::mem::take(&mut cx.recorder.collectives);
+    let resources = cib.root().child("configuration").and_then(|all| all.child("resources"));
+    for element in resources.iter().flat_map(|all| all.descendants()) {
+        let ("group" | "clone" | "master" | "bundle", Some(id)) =
+            (element.name(), element.xml_id())
+        else {
+            continue;
+        };
+        let primitives = element.descendants().filter(|it| it.name() == "primitive");
+        let collective = Collective {
+            id: id.to_owned(),
+            primitives: primitives.filter_map(|it| it.xml_id()).map(str::to_owned).collect(),
+            is_bundle: element.name() == "bundle",
+        };
+        if known.get(id) != Some(&collective) {
+            Event::Collective(collective.clone()).record(&mut cx.out);
+        }
+        cx.recorder.collectives.insert(id.to_owned(), collective);
+    }
+}
+
 /// The DC is about to execute a transition.
 pub(crate) fn decided(cx: &mut Context, transition: &Transition, input: Option<&str>) {
     refusals::scheduled(cx, transition);
@@ -281,6 +322,15 @@ pub(crate) fn decided(cx: &mut Context, transition: &Transition, input: Option<&
         fencing,
     };
     Event::Decision(decision).record(&mut cx.out);
+    // The record is bounded, so the earlier definition may be gone. A cloned group's id ends in `:NUMBER`.
+    let keys = actions()
+        .filter(|action| action.head.kind == ActionKind::Pseudo)
+        .map(|action| &action.head.operation_key);
+    let ids: BTreeSet<&str> =
+        keys.filter_map(|key| key.rsplitn(3, '_').nth(2)?.split(':').next()).collect();
+    for collective in ids.into_iter().filter_map(|id| cx.recorder.collectives.get(id)) {
+        Event::Collective(collective.clone()).record(&mut cx.out);
+    }
 }
 
 /// The stops and demotions that a fence action implies are pseudo-actions that wait for it. They name their resource
@@ -293,6 +343,7 @@ fn planned_fencing(transition: &Transition, fence: &GraphAction) -> Option<Plann
             .filter_map(|step| step.action.head.operation_key.strip_suffix(suffix_of_collective))
             .collect();
         pseudo()
+            .filter(|step| CHANGES.contains(&&*step.action.head.operation))
             .filter(|step| step.inputs.iter().any(|input| input.id == fence.head.id))
             .filter_map(|step| step.action.head.operation_key.strip_suffix(suffix))
             .filter(|name| !collectives.contains(name))

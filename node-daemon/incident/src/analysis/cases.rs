@@ -17,6 +17,8 @@ pub(super) struct Case {
     pub opened: usize,
     /// The nodes that it is about, besides those with an outage.
     pub nodes: Vec<String>,
+    /// Likewise, the resources.
+    pub resources: Vec<String>,
     pub steps: BTreeSet<usize>,
     /// Indices into [`Cases::outages`]. An outage may belong to two cases: a ban, and the fencing after a failed stop.
     pub outages: BTreeSet<usize>,
@@ -26,6 +28,7 @@ pub(super) struct Downtime {
     pub of: Unavailable,
     pub node: String,
     pub began_ms: i64,
+    pub is_upper_bound: bool,
     /// The entry that shows the recovery.
     pub end: Option<usize>,
     pub steps: Vec<usize>,
@@ -64,13 +67,16 @@ impl Cases {
                 Event::Link { .. } => cases.link(timeline, index),
                 _ => cases.node_event(timeline, index),
             }
+            if let Some(blackout) = timeline.blackouts.get(&index) {
+                cases.cluster_down(timeline, index, blackout);
+            }
         }
         cases
     }
 
     pub fn open(&mut self, cause: Cause, opened: usize) -> usize {
-        let (nodes, steps, outages) = Default::default();
-        self.all.push(Case { cause, opened, nodes, steps, outages });
+        let (nodes, resources, steps, outages) = Default::default();
+        self.all.push(Case { cause, opened, nodes, resources, steps, outages });
         self.all.len() - 1
     }
 
@@ -97,6 +103,7 @@ impl Cases {
             of,
             node: node.to_owned(),
             began_ms,
+            is_upper_bound: false,
             end: None,
             steps: Vec::new(),
         });

@@ -2,20 +2,25 @@
 
 use std::collections::BTreeMap;
 
-use super::is_instance_of;
+use super::subject::Subject;
 use super::timeline::Timeline;
 use crate::event::Event;
 use crate::report::{NearMiss, Timeout};
 
 /// For a node, its token and its operations; for a resource, its operations and the token of every node.
-pub(super) fn count(timeline: &Timeline<'_>, subject: &str, is_node: bool) -> Vec<NearMiss> {
+pub(super) fn count(
+    timeline: &Timeline<'_>,
+    subject: &Subject<'_>,
+    is_node: bool,
+) -> Vec<NearMiss> {
     let mut counted: BTreeMap<(Timeout, &str), NearMiss> = BTreeMap::new();
-    for (_, entry) in timeline.iter().filter(|(_, entry)| !is_node || entry.node == subject) {
+    for (_, entry) in timeline.iter().filter(|(_, entry)| !is_node || subject.has_node(&entry.node))
+    {
         let (of, worst_ms, timeout_ms) = match &entry.event {
             Event::Steady { longest_gap_ms, token_ms } if *longest_gap_ms > token_ms / 2 => {
                 (Timeout::Token, *longest_gap_ms, *token_ms)
             }
-            Event::SlowOperation(slow) if is_node || is_instance_of(&slow.resource, subject) => {
+            Event::SlowOperation(slow) if is_node || subject.has_resource(&slow.resource) => {
                 let of = Timeout::Operation {
                     resource: slow.resource.clone(),
                     action: slow.action.clone(),

@@ -1,14 +1,19 @@
 //! Incidents of nodes: loss, shutdown, fencing, and the exit of a subsystem.
 
+use std::collections::BTreeMap;
+
+use super::blackouts::Blackout;
 use super::cases::Cases;
 use super::loss::Loss;
 use super::timeline::Timeline;
 use super::triggers::failure_cause;
 use crate::event::{Decision, Event, PlannedFencing, RingId, Trigger};
-use crate::report::{Cause, Unavailable};
+use crate::report::{Cause, NodeEnd, Unavailable};
 
 /// How long after a node's return the DC may still be reacting to its absence.
 const AFTERMATH_MS: i64 = 30_000;
+/// What happens this long before the last node goes down, or after the nodes return, is part of a blackout.
+pub(super) const BLACKOUT_MS: i64 = 300_000;
 
 /// A node's latest case.
 pub(super) struct NodeState {
@@ -19,6 +24,8 @@ pub(super) struct NodeState {
     /// A quorate partition has continued without it, so its own actions no longer count.
     pub is_excluded: bool,
     fencing: Fencing,
+    /// The whole cluster was down, so no other node may be there to record its return.
+    may_return_alone: bool,
     /// The last ring whose quorum is in the case.
     shown: RingId,
 }
@@ -50,11 +57,87 @@ impl NodeState {
 impl Cases {
     fn open_node(&mut self, node: &str, cause: Cause, index: usize, phase: Phase) -> usize {
         let case = self.open(cause, index);
+        self.assign_node(node, case, phase, None);
+        case
+    }
+
+    fn assign_node(&mut self, node: &str, case: usize, phase: Phase, outage: Option<usize>) {
         self.all[case].nodes.push(node.to_owned());
         let (fencing, shown) = (Fencing::NotRequested, RingId::default());
-        let state = NodeState { case, phase, outage: None, is_excluded: false, fencing, shown };
+        let state = NodeState {
+            case,
+            phase,
+            outage,
+            is_excluded: false,
+            may_return_alone: false,
+            fencing,
+            shown,
+        };
         self.nodes.insert(node.to_owned(), state);
-        case
+    }
+
+    /// Opens the case of a blackout, which takes over the nodes' recent cases. `index` is the last entry before it.
+    pub(super) fn cluster_down(
+        &mut self,
+        timeline: &Timeline<'_>,
+        index: usize,
+        blackout: &Blackout<'_>,
+    ) {
+        let since = timeline.blackouts.range(..index).next_back().map_or(0, |(last, _)| last + 1);
+        let down_ms = (since..=index).map(|entry| timeline.time(entry)).max().unwrap_or(0);
+        let is_recent = |step: &usize| {
+            *step >= since && down_ms.saturating_sub(timeline.time(*step)) < BLACKOUT_MS
+        };
+        let fencer = |node: &str| {
+            self.last_fencer(timeline, node).filter(is_recent).map(|step| &*timeline[step].node)
+        };
+        let mut nodes: BTreeMap<NodeEnd, Vec<String>> = BTreeMap::new();
+        for (&node, &end) in &blackout.ends {
+            let is_mutual = |peer: &str| {
+                peer != node
+                    && fencer(peer) == Some(node)
+                    && blackout.ends.get(peer) != Some(&NodeEnd::Shutdown)
+            };
+            let is_fenced = |state: &NodeState| state.is_open() && state.fencing == Fencing::Done;
+            let end = match end {
+                NodeEnd::Shutdown => end,
+                _ if fencer(node).is_some_and(is_mutual) => NodeEnd::FencedEachOther,
+                _ if self.nodes.get(node).is_some_and(is_fenced) => NodeEnd::Fenced,
+                _ => end,
+            };
+            nodes.entry(end).or_default().push(node.to_owned());
+        }
+        let case = self.open(Cause::ClusterDown { nodes }, index);
+        let first_outage = self.outages.len();
+        for node in blackout.ends.keys() {
+            let earlier = self.nodes.get(*node).filter(|state| state.is_open());
+            let steps = earlier.iter().flat_map(|state| &self.all[state.case].steps);
+            let steps: Vec<usize> = steps.copied().filter(is_recent).collect();
+            let outage = earlier.and_then(|state| state.outage);
+            if outage.is_none() || !steps.is_empty() {
+                self.all[case].steps.extend(steps);
+                self.all[case].outages.extend(outage);
+                self.assign_node(node, case, Phase::Away, outage);
+                self.begin_absence(node, down_ms);
+            }
+        }
+        for state in self.nodes.values_mut() {
+            (state.is_excluded, state.may_return_alone) = (false, true);
+        }
+        self.all_resources_lost(case, blackout, down_ms);
+        for outage in &mut self.outages[first_outage..] {
+            outage.is_upper_bound = blackout.ends.get(&*outage.node) != Some(&NodeEnd::Shutdown);
+        }
+    }
+
+    /// The entry in which a fence agent was started against an absent node, unless it is known to have failed.
+    fn last_fencer(&self, timeline: &Timeline<'_>, node: &str) -> Option<usize> {
+        let state = self.nodes.get(node).filter(|state| state.is_open())?;
+        self.all[state.case].steps.iter().rev().find_map(|step| match &timeline[*step].event {
+            Event::FenceAgentStarted { target, .. } if target == node => Some(Some(*step)),
+            Event::FenceAgentFailed { .. } | Event::Fenced { ok: false, .. } => Some(None),
+            _ => None,
+        })?
     }
 
     /// Adds an entry to a node's open case, or opens one with this cause.
@@ -169,6 +252,11 @@ impl Cases {
             Event::FenceAgentStarted { target, .. } => {
                 self.node_step(target, index, unknown());
             }
+            Event::FenceAgentFailed { target, .. } | Event::FenceDelayed { target, .. } => {
+                if let Some(case) = self.current(timeline, index, target).map(|state| state.case) {
+                    self.all[case].steps.insert(index);
+                }
+            }
             Event::Fenced { target, ok, .. } => self.fenced(timeline, index, target, *ok),
             Event::SubsystemExited { subsystem } => self.subsystem_exited(index, me, subsystem),
             Event::Quorum { quorate, members } => self.quorum(timeline, index, *quorate, members),
@@ -189,6 +277,10 @@ impl Cases {
     }
 
     fn fenced(&mut self, timeline: &Timeline<'_>, index: usize, node: &str, ok: bool) {
+        // Both halves of a two-node cluster have quorum. The one that fences the other carries on.
+        if let Some(winner) = self.nodes.get_mut(&timeline[index].node).filter(|_| ok) {
+            winner.is_excluded = false;
+        }
         let state = self.node_step(node, index, Cause::Unknown { candidates: Vec::new() });
         let was =
             std::mem::replace(&mut state.fencing, if ok { Fencing::Done } else { Fencing::Failed });
@@ -233,7 +325,8 @@ impl Cases {
         let entry = &timeline[index];
         let mut returned = Vec::new();
         for (node, state) in self.nodes.iter_mut().filter(|(_, state)| state.phase == Phase::Away) {
-            if members.contains(node) && entry.node != *node && (quorate || !state.is_excluded) {
+            let is_witness = entry.node != *node || quorate && state.may_return_alone;
+            if members.contains(node) && is_witness && (quorate || !state.is_excluded) {
                 returned.push(node.clone());
             } else if !quorate
                 && std::mem::replace(&mut state.shown, entry.position.ring) != entry.position.ring

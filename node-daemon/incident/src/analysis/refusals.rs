@@ -1,11 +1,11 @@
 //! Finds the refusals that still apply.
 
-use super::is_instance_of;
+use super::subject::Subject;
 use super::timeline::Timeline;
 use crate::event::Event;
 use crate::refusal::{Obstacle, RefusedAction};
 
-pub(super) fn current(timeline: &Timeline<'_>, subject: &str) -> Vec<RefusedAction> {
+pub(super) fn current(timeline: &Timeline<'_>, subject: &Subject<'_>) -> Vec<RefusedAction> {
     let mut open: Vec<(&String, &RefusedAction)> = Vec::new();
     for (_, entry) in timeline.iter() {
         match &entry.event {
@@ -22,12 +22,12 @@ pub(super) fn current(timeline: &Timeline<'_>, subject: &str) -> Vec<RefusedActi
     open.into_iter().map(|(_, refused)| refused.clone()).collect()
 }
 
-fn concerns(refused: &RefusedAction, subject: &str) -> bool {
+fn concerns(refused: &RefusedAction, subject: &Subject<'_>) -> bool {
     let is_holder = match &refused.obstacle {
         Obstacle::OnlineHolder { holder, .. }
         | Obstacle::OfflineHolder { holder, .. }
-        | Obstacle::Unfenced { holder } => holder == subject,
+        | Obstacle::Unfenced { holder } => subject.has_node(holder),
         Obstacle::NoQuorum | Obstacle::Other => false,
     };
-    is_holder || refused.node == subject || is_instance_of(&refused.resource, subject)
+    is_holder || subject.has_node(&refused.node) || subject.has_resource(&refused.resource)
 }

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use super::blackouts::Blackout;
 use super::cases::Cases;
+use super::nodes::BLACKOUT_MS;
 use super::timeline::Timeline;
 use crate::event::{Event, Operation, PlannedFencing, Trigger};
 use crate::refusal::RefusedAction;
-use crate::report::{Cause, Unavailable};
+use crate::report::{Cause, NodeEnd, Unavailable};
 
 #[derive(Default)]
 pub(super) struct Resources {
@@ -16,6 +18,8 @@ pub(super) struct Resources {
     active: BTreeSet<(String, String)>,
     /// Resource and node of a failed start or of a migration's source, with the outage that its stop belongs to.
     leftovers: Vec<((String, String), usize)>,
+    /// Resource and node that may have kept running through the latest blackout, with its case and time.
+    unattended: Vec<((String, String), usize, i64)>,
 }
 
 fn place(operation: &Operation) -> (String, String) {
@@ -76,6 +80,7 @@ impl Cases {
             None => {
                 let case = self.rooted_at(index, Cause::Refused(refused.clone()));
                 self.all[case].nodes.push(refused.node.clone());
+                self.all[case].resources.push(refused.resource.clone());
             }
         }
     }
@@ -86,12 +91,18 @@ impl Cases {
         timeline: &Timeline<'_>,
         decision: usize,
         of: &Unavailable,
+        node: &str,
     ) -> Option<usize> {
         let case = self.case_of_decision(timeline, decision);
         let is_open = |outage: &usize| {
             self.outages[*outage].of == *of && self.resources.open.contains(outage)
         };
-        self.all[case].outages.iter().copied().find(is_open)
+        self.all[case]
+            .outages
+            .iter()
+            .copied()
+            .filter(is_open)
+            .min_by_key(|outage| self.outages[*outage].node != node)
     }
 
     /// The latest one.
@@ -123,13 +134,76 @@ impl Cases {
             fencing.active.iter().cloned().map(|resource| Unavailable::Resource { resource });
         let promoted =
             fencing.promoted.iter().cloned().map(|resource| Unavailable::PromotedRole { resource });
-        for of in active.chain(promoted) {
+        // Earlier releases listed the notifications of a clone as resources.
+        let is_notification = |id: &str| id.ends_with("post_notify") || id.ends_with("pre_notify");
+        for of in active.chain(promoted).filter(|of| !of.resource().is_some_and(is_notification)) {
             self.begin_resource_outage(case, of, &fencing.node, began_ms);
         }
         for resource in &fencing.active {
             self.resources.active.remove(&(resource.clone(), fencing.node.clone()));
         }
         self.resources.leftovers.retain(|((_, node), _)| *node != fencing.node);
+    }
+
+    pub(super) fn all_resources_lost(
+        &mut self,
+        case: usize,
+        blackout: &Blackout<'_>,
+        down_ms: i64,
+    ) {
+        let is_unrelated = |cause: &Cause| {
+            matches!(
+                cause,
+                Cause::Configuration(_) | Cause::OperationFailed { .. } | Cause::Ticket { .. }
+            )
+        };
+        for &outage in &self.resources.open {
+            if down_ms.saturating_sub(self.outages[outage].began_ms) < BLACKOUT_MS
+                && self
+                    .all
+                    .iter()
+                    .any(|it| it.outages.contains(&outage) && !is_unrelated(&it.cause))
+            {
+                self.all[case].outages.insert(outage);
+            }
+        }
+        self.resources.leftovers.clear();
+        self.resources.unattended.clear();
+        for place in self.resources.active.clone() {
+            let (resource, node) = place.clone();
+            if blackout.ends.get(&*node) == Some(&NodeEnd::Halted) {
+                self.resources.active.remove(&place);
+                self.begin_resource_outage(
+                    case,
+                    Unavailable::Resource { resource },
+                    &node,
+                    down_ms,
+                );
+            } else {
+                self.all[case].resources.push(resource);
+                self.resources.unattended.push((place, case, down_ms));
+            }
+        }
+    }
+
+    /// A start soon after a blackout shows that the resource did not keep running.
+    fn lost_unattended(
+        &mut self,
+        timeline: &Timeline<'_>,
+        index: usize,
+        start: &Operation,
+    ) -> Option<usize> {
+        let Resources { unattended, active, .. } = &mut self.resources;
+        let found = (0..unattended.len()).filter(|at| unattended[*at].0.0 == start.resource);
+        let found = found.min_by_key(|at| unattended[*at].0.1 != start.node)?;
+        let (place, case, down_ms) = unattended.remove(found);
+        let back_ms = timeline.time(*self.all[case].steps.last()?);
+        if timeline.time(index).saturating_sub(back_ms) > BLACKOUT_MS || !active.remove(&place) {
+            return None;
+        }
+        let outage = self.begin_resource_outage(case, subject(start), &place.1, down_ms);
+        self.outages[outage].is_upper_bound = true;
+        Some(outage)
     }
 
     fn failed(
@@ -154,14 +228,8 @@ impl Cases {
             }
             _ => {}
         }
-        let Operation { resource, node, action, failure, .. } = operation.clone();
-        let unknown = || Cause::Unknown { candidates: Vec::new() };
-        let cause = failure.map_or_else(unknown, |failure| Cause::OperationFailed {
-            resource,
-            node,
-            action,
-            failure,
-        });
+        let cause =
+            Cause::of_failure(operation).unwrap_or(Cause::Unknown { candidates: Vec::new() });
         let case = self.rooted_at(index, cause);
         self.begin_resource_outage(case, of, &operation.node, began(timeline, index, operation))
     }
@@ -209,13 +277,16 @@ impl Cases {
     ) -> Option<usize> {
         // A remote node returns with its connection resource.
         self.node_returned(&operation.resource, index);
-        self.resources.active.insert(place(operation));
         let of = subject(operation);
-        let here = self.open_outage(&of, Some(&operation.node));
+        let mut here = self.open_outage(&of, Some(&operation.node));
+        if here.is_none() && operation.action == "start" {
+            here = self.lost_unattended(timeline, index, operation);
+        }
+        self.resources.active.insert(place(operation));
         let outage = match decision {
             _ if operation.action == "monitor" => here,
             Some(decision) => self
-                .open_outage_behind(timeline, decision, &of)
+                .open_outage_behind(timeline, decision, &of, &operation.node)
                 .or(here)
                 .or_else(|| self.lost_without_fencing(timeline, decision, &of))
                 .or_else(|| self.open_outage(&of, None)),

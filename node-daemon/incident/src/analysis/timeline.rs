@@ -3,19 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Index;
 
-use crate::event::{Entry, Event, RingId};
+use super::blackouts::{self, Blackout};
+use crate::event::{Entry, Event, Failure, RingId};
 use crate::exchange::Records;
 
 /// A node and one start of its daemon.
-type Run<'r> = (&'r str, u32);
+pub(super) type Run<'r> = (&'r str, u32);
 
-fn run_of(entry: &Entry) -> Run<'_> {
+pub(super) fn run_of(entry: &Entry) -> Run<'_> {
     (&entry.node, entry.run)
 }
 
 /// All entries in order, each with its time. The rest of the analysis refers to them by index.
 pub(super) struct Timeline<'r> {
     entries: Vec<(&'r Entry, i64)>,
+    /// By the index of the last entry before each.
+    pub blackouts: BTreeMap<usize, Blackout<'r>>,
 }
 
 impl<'r> Timeline<'r> {
@@ -27,8 +30,21 @@ impl<'r> Timeline<'r> {
         let mut entries: Vec<(&Entry, i64)> = all.map(timed).collect();
         // Time only breaks ties, between events that cannot have caused each other.
         entries.sort_by_key(|(entry, time)| (entry.position, *time, run_of(entry), entry.serial));
+        // Earlier releases recorded a pending monitor as a failure.
+        entries.retain(|(entry, _)| match &entry.event {
+            Event::Operation(operation) => !operation.failure.is_some_and(Failure::is_pending),
+            _ => true,
+        });
         drop_copies(&mut entries);
-        Timeline { entries }
+        let found =
+            blackouts::find(records, &Vec::from_iter(entries.iter().map(|(entry, _)| *entry)));
+        // The node that went down first restarts with a lower ring number than the others had reached.
+        let era =
+            |entry: &Entry| found.iter().take_while(|it| !it.runs.contains(&run_of(entry))).count();
+        entries.sort_by_cached_key(|(entry, _)| era(entry));
+        let last = |number| entries.partition_point(|(entry, _)| era(entry) <= number) - 1;
+        let indices: Vec<usize> = (0..found.len()).map(last).collect();
+        Timeline { entries, blackouts: indices.into_iter().zip(found).collect() }
     }
 
     /// In milliseconds since 1970.
@@ -72,7 +88,10 @@ impl<'r> Timeline<'r> {
                 .get(&self[one].position.ring)
                 .is_some_and(|ring| !ring.contains(&self[other].node))
         };
-        let are_apart = |one, other| excludes(one, other) || excludes(other, one);
+        let are_apart = |later, earlier| {
+            self.blackouts.range(earlier..later).next().is_none()
+                && (excludes(later, earlier) || excludes(earlier, later))
+        };
         let mut ordered: Vec<usize> = Vec::new();
         for step in steps {
             let is_later =

@@ -2,7 +2,7 @@
 
 use super::cases::Cases;
 use super::timeline::Timeline;
-use crate::event::{Event, Trigger};
+use crate::event::{ConfigurationChange, Edit, Event, Trigger};
 use crate::report::Cause;
 
 enum Candidate {
@@ -23,12 +23,7 @@ pub(super) fn failure_cause(
         Event::Operation(found)
             if (&*found.resource, &*found.node, &*found.action) == (resource, node, action) =>
         {
-            let (resource, node, action) =
-                (resource.to_owned(), node.to_owned(), action.to_owned());
-            Some((
-                index,
-                Cause::OperationFailed { resource, node, action, failure: found.failure? },
-            ))
+            Some((index, Cause::of_failure(found)?))
         }
         _ => None,
     })
@@ -48,6 +43,32 @@ fn is_consequence(trigger: &Trigger, all: &[Trigger]) -> bool {
         }
         _ => false,
     })
+}
+
+/// A roll's updates of its own record move nothing. Its latest change of standby also explains a node's return, and
+/// the attributes that agents set during the switchover.
+fn reduce_to_roll(candidates: &mut Vec<Candidate>) {
+    let mut roll = None;
+    candidates.retain(|candidate| {
+        let Candidate::New(root, Cause::Configuration(change)) = candidate else { return true };
+        let Some(edits) = change.edits_of_roll() else { return true };
+        if !edits.is_empty() {
+            let change = ConfigurationChange { edits, ..change.clone() };
+            roll = Some(Candidate::New(*root, Cause::Configuration(change)));
+        }
+        false
+    });
+    let Some(roll) = roll else { return };
+    // A value is recorded only for an administrator's settings, such as standby.
+    let is_setting = |edit: &Edit| edit.detail.as_ref().is_some_and(|text| text.contains('='));
+    candidates.retain(|candidate| match candidate {
+        Candidate::New(_, Cause::Attribute { .. } | Cause::NodeJoined { .. }) => false,
+        Candidate::New(_, Cause::Configuration(change)) => {
+            change.client != "crm_attribute" || change.edits.iter().any(is_setting)
+        }
+        _ => true,
+    });
+    candidates.push(roll);
 }
 
 impl Cases {
@@ -92,6 +113,7 @@ impl Cases {
                 }
             }
         }
+        reduce_to_roll(&mut candidates);
         candidates
     }
 
@@ -109,7 +131,12 @@ impl Cases {
                 failure.map(|(root, cause)| Candidate::New(Some(root), cause)).into_iter().collect()
             }
             Trigger::Configuration { version } => changes_since(timeline, index, version),
-            Trigger::NodeJoined { node } => plain(Cause::NodeJoined { node }),
+            Trigger::NodeJoined { node } => match self.current(timeline, index, &node) {
+                Some(state) if matches!(self.all[state.case].cause, Cause::ClusterDown { .. }) => {
+                    vec![Candidate::Case(state.case)]
+                }
+                _ => plain(Cause::NodeJoined { node }),
+            },
             Trigger::QuorumLost => plain(Cause::QuorumLost),
             Trigger::Attribute { node, name } => plain(Cause::Attribute { node, name }),
             Trigger::Cleanup { node } => plain(Cause::Cleanup { node }),

@@ -1,9 +1,13 @@
 //! Writes fencing operations to the node's event log. Unfencing is routine, and is left out.
 
-use cluster_incident::event::Event;
+use std::collections::BTreeMap;
+
+use cluster_incident::event::{Event, agent_text};
 use cluster_mailbox::{FenceVerb, FencingTask, Outputs};
 use fencing::agent::Action;
+use fencing::executor::{AgentReport, RunId};
 use fencing::fencer::{Notification, Output};
+use fencing::outcome::{ExecutionStatus, Outcome};
 
 pub(super) fn requested(client: &str, task: &FencingTask, out: &mut Outputs) {
     let target = match task {
@@ -17,23 +21,95 @@ pub(super) fn requested(client: &str, task: &FencingTask, out: &mut Outputs) {
     Event::FenceRequested { target, client }.record(out);
 }
 
-pub(super) fn output(output: &Output) -> Option<Event> {
-    match output {
-        Output::Run(run) if matches!(run.action, Action::Off | Action::Reboot) => {
-            Some(Event::FenceAgentStarted {
-                target: run.parameters.get("nodename")?.to_owned(),
-                device: run.device.as_str().to_owned(),
-            })
+#[derive(Default)]
+pub(super) struct Recorder {
+    /// The target and device of each agent that is fencing.
+    runs: BTreeMap<RunId, (String, String)>,
+}
+
+impl Recorder {
+    pub fn output(&mut self, output: &Output) -> Vec<Event> {
+        match output {
+            Output::Run(run) if matches!(run.action, Action::Off | Action::Reboot) => {
+                let Some(target) = run.parameters.get("nodename") else { return Vec::new() };
+                let (target, device) = (target.to_owned(), run.device.as_str().to_owned());
+                self.runs.insert(run.run, (target.clone(), device.clone()));
+                let seconds = run.parameters.get("delay").and_then(|text| text.parse::<u32>().ok());
+                let delayed = seconds.filter(|seconds| *seconds > 0).map(|seconds| {
+                    let reason = format!("the delay parameter of device {device} is {seconds}s");
+                    Event::FenceDelayed { target: target.clone(), reason }
+                });
+                [Event::FenceAgentStarted { target, device }].into_iter().chain(delayed).collect()
+            }
+            Output::Notify(Notification::Fenced { result, .. }) if result.action != Action::On => {
+                vec![Event::Fenced {
+                    target: result.target.as_str().to_owned(),
+                    operation: result.operation.to_string(),
+                    action: result.action.as_str().to_owned(),
+                    executor: result.delegate.as_ref().map(|name| name.as_str().to_owned()),
+                    ok: result.outcome.is_ok(),
+                    reason: failure(&result.outcome, ""),
+                }]
+            }
+            Output::Log(line) => Vec::from_iter(delay(&line.text)),
+            _ => Vec::new(),
         }
-        Output::Notify(Notification::Fenced { result, .. }) if result.action != Action::On => {
-            Some(Event::Fenced {
-                target: result.target.as_str().to_owned(),
-                operation: result.operation.to_string(),
-                action: result.action.as_str().to_owned(),
-                executor: result.delegate.as_ref().map(|name| name.as_str().to_owned()),
-                ok: result.outcome.is_ok(),
-            })
+    }
+
+    pub fn agent_exited(&mut self, run: RunId, report: &AgentReport, out: &mut Outputs) {
+        if let Some((target, device)) = self.runs.remove(&run)
+            && let Some(reason) = failure(&report.outcome, &report.error_output)
+        {
+            Event::FenceAgentFailed { target, device, reason }.record(out);
         }
-        _ => None,
+    }
+}
+
+fn failure(outcome: &Outcome, stderr: &str) -> Option<String> {
+    let summary = match outcome.status {
+        _ if outcome.is_ok() => return None,
+        ExecutionStatus::Done => format!("the agent exited with code {}", outcome.exit),
+        ExecutionStatus::NoFenceDevice => "no fence device can fence it".to_owned(),
+        status => status.to_string().to_lowercase(),
+    };
+    // The standard agents write `TIME ERROR: TEXT`, the cause first.
+    let error = stderr.lines().find_map(|line| Some(line.split_once("ERROR:")?.1));
+    let detail = outcome.reason.as_deref().or(error).or(stderr.trim().lines().next_back());
+    Some(match detail.and_then(agent_text) {
+        Some(detail) => format!("{summary} ({detail})"),
+        None => summary,
+    })
+}
+
+/// The fencer reports its waits only in log lines, whose wording is fixed because it is Pacemaker's.
+fn delay(line: &str) -> Option<Event> {
+    let watchdog = || "waiting for its watchdog (stonith-watchdog-timeout)".to_owned();
+    let (target, reason) = match line.split(' ').collect::<Vec<_>>()[..] {
+        ["Delaying", _, _, "targeting", target, "using", device, "for", time, ..] => {
+            let options = "pcmk_delay_base, pcmk_delay_max or priority-fencing-delay";
+            (target, format!("device {device} waits {time} as configured ({options})"))
+        }
+        ["Waiting", _, "for", target, "to", "self-fence", ..] => (target, watchdog()),
+        ["Requesting", _, _, _, _, _, _, target, "using", "watchdog", ..] => (target, watchdog()),
+        // The second of two times is the watchdog's.
+        ["Requesting", _, _, _, _, _, _, target, "|", .., first, _] if first.ends_with("s,") => {
+            (target, watchdog())
+        }
+        _ => return None,
+    };
+    Some(Event::FenceDelayed { target: target.to_owned(), reason })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failure_has_the_agents_first_error_masked_and_bounded() {
+        let stderr = "12:00 WARNING: slow\n12:01 ERROR: bad login, password=x\n12:01 ERROR: use -h";
+        let reason = |stderr| failure(&Outcome::exited(1), stderr).unwrap();
+        assert_eq!(reason(stderr), "the agent exited with code 1 (bad login, password=****)");
+        assert!(reason(&"é".repeat(9000)).len() < 600);
+        assert_eq!(failure(&Outcome::timeout("20s"), stderr).unwrap(), "timed out (20s)");
     }
 }

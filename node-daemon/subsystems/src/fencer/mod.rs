@@ -62,6 +62,7 @@ pub struct FencerRoom<A> {
     names: BTreeMap<NodeId, String>,
     members: Vec<NodeId>,
     tickets: Tickets,
+    recorder: events::Recorder,
     calls: BTreeMap<u32, Call>,
     next_call: u32,
     reading: Reading,
@@ -130,6 +131,7 @@ impl<A: FenceAgents> FencerRoom<A> {
             names: BTreeMap::from([(me, name.to_owned())]),
             members: Vec::new(),
             tickets: Tickets::default(),
+            recorder: events::Recorder::default(),
             calls: BTreeMap::new(),
             next_call: 1,
             reading: Reading::Current,
@@ -383,9 +385,9 @@ impl<A: FenceAgents> FencerRoom<A> {
     fn drain(&mut self, now: Now, out: &mut Outputs) {
         loop {
             while let Some(output) = self.fencer.poll_output() {
-                let event = events::output(&output);
+                let events = self.recorder.output(&output);
                 self.carry_out(now, output, out);
-                if let Some(event) = event {
+                for event in events {
                     event.record(out);
                 }
             }
@@ -395,7 +397,10 @@ impl<A: FenceAgents> FencerRoom<A> {
             }
             for end in finished {
                 let input = match end {
-                    Finished::Run(run, report) => Input::AgentEnded { run, report },
+                    Finished::Run(run, report) => {
+                        self.recorder.agent_exited(run, &report, out);
+                        Input::AgentEnded { run, report }
+                    }
                     Finished::Metadata(agent, answer) => Input::MetadataRead { agent, answer },
                 };
                 self.fencer.handle(now.into(), input);
