@@ -51,7 +51,7 @@ mod cache;
 pub mod metrics;
 
 #[doc(hidden)]
-pub mod secrets;
+pub use cluster_incident::secrets;
 
 #[doc(hidden)]
 pub mod credentials;
