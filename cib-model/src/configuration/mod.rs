@@ -39,6 +39,7 @@ mod rule_text;
 mod run_time;
 mod sections;
 mod sets;
+mod suppressions;
 mod time_span;
 #[cfg(feature = "toml")]
 mod toml;
@@ -115,7 +116,7 @@ record! {
             fencing_level: FencingLevel,
             /// Assertions that the configuration must satisfy in simulation. They are not stored in the CIB.
             expect: Expectation,
-            /// Lint findings to suppress. They are not stored in the CIB.
+            /// Lint findings to suppress. They are stored in the CIB, so that all tools honour them.
             suppress: Suppression,
         }
         values {

@@ -7,7 +7,7 @@ use super::resource::is_resource;
 use super::run_time::{self, RunTimeState};
 use super::sections::ids_of_children;
 use super::sets::OPTION_SET;
-use super::{Configuration, Error, is_secret_name, trial};
+use super::{Configuration, Error, Suppression, is_secret_name, trial};
 use crate::schema::{Schema, SchemaSet, claimed, upgrade, upgrade_to};
 use crate::validate::{Problem, conforming, validate};
 use crate::{Document, Element};
@@ -159,7 +159,8 @@ impl<'d> Reader<'d> {
     pub(super) fn omits(&self, element: Element<'_>) -> bool {
         let is_state =
             self.options.omit_run_time_state && RunTimeState::default().includes(element);
-        (is_state || run_time::is_bookkeeping(element)) && self.id(element).is_none()
+        (is_state || run_time::is_bookkeeping(element) || Suppression::stored_in(element).is_some())
+            && self.id(element).is_none()
     }
 
     /// The environment variable that stands for the pair's value, if that is to be hidden.
@@ -183,7 +184,11 @@ impl<'d> Reader<'d> {
         let id = |element: Element<'_>| element.xml_id().unwrap_or_default().to_owned();
         for section in cib.root().children().flat_map(Element::children) {
             match section.name() {
-                "crm_config" => result.options = self.settings(section, OPTION_SET)?,
+                "crm_config" => {
+                    result.options = self.settings(section, OPTION_SET)?;
+                    let omitted = section.descendants().filter(|pair| self.omits(*pair));
+                    result.suppress = omitted.filter_map(Suppression::of_pair).collect();
+                }
                 "rsc_defaults" => {
                     result.resource_defaults = self.settings(section, "meta_attributes")?
                 }

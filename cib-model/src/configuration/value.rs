@@ -111,6 +111,10 @@ pub(super) const MISSING_SECRET: &str = "(not set)";
 
 /// Whether a parameter of this name usually holds a password or a key.
 pub fn is_secret_name(name: &str) -> bool {
+    // Its name ends with a subject, such as a resource called `token-server`.
+    if name.starts_with(super::Suppression::OPTION) {
+        return false;
+    }
     let name = name.to_ascii_lowercase().replace('-', "_");
     let is_location =
         ["script", "file", "path", "dir", "url"].iter().any(|end| name.ends_with(end));

@@ -247,11 +247,12 @@ impl Writer {
             ["crm_config", "nodes", "resources", "constraints"]
                 .map(|tag| self.cib.append_element(configuration, tag));
         self.settings(options, OPTION_SET, &of.options, &root.key("options"))?;
+        let main_id = old("crm_config").and_then(main_option_set).and_then(Element::xml_id);
+        let main_id = main_id.unwrap_or(BOOTSTRAP_OPTIONS);
         if let (Some(_), Some(set)) =
             (of.options.as_table(), self.cib.element(options).child(OPTION_SET))
         {
-            let id = old("crm_config").and_then(main_option_set).and_then(Element::xml_id);
-            self.cib.set_attribute(set.id(), "id", id.unwrap_or(BOOTSTRAP_OPTIONS));
+            self.cib.set_attribute(set.id(), "id", main_id);
         }
         self.nodes(nodes, of, old("nodes"))?;
         of.template.iter().try_for_each(|(id, template)| self.template(resources, id, template))?;
@@ -270,9 +271,7 @@ impl Writer {
             expectation.check(&path)?;
         }
         of.suppress.iter().enumerate().try_for_each(|(index, entry)| {
-            let path = root.key("suppress").index(index);
-            self.note_replaced(entry, &path);
-            entry.check(&path)
+            self.suppression(options, main_id, entry, &root.key("suppress").index(index))
         })
     }
 

@@ -112,7 +112,7 @@ fn masked(cib: &Document, names: &BTreeSet<String>, secrets: &mut IndexSet<Strin
     cib
 }
 
-/// The TOML form with every section present, and constraints in tables by id.
+/// The TOML form with every section present, and constraints and suppressions in tables by id.
 fn keyed(configuration: &Configuration) -> Table {
     let mut tree = tree(configuration);
     for kind in ["location", "colocation", "order", "ticket"] {
@@ -125,6 +125,11 @@ fn keyed(configuration: &Configuration) -> Table {
             |mut item: Value| Some((item.as_table_mut()?.remove("id")?.as_str()?.to_owned(), item));
         tree.insert(kind.to_owned(), Value::Table(items.into_iter().filter_map(by_id).collect()));
     }
+    let suppressions = configuration.suppress.iter().filter_map(|entry| {
+        let id = format!("{}:{}", entry.code.as_ref()?, entry.subject.as_ref()?);
+        Some((id, entry.reason.clone().map_or(true.into(), Value::from)))
+    });
+    tree.insert("suppress".to_owned(), Value::Table(suppressions.collect()));
     tree
 }
 
