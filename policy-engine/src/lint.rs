@@ -21,4 +21,6 @@
 pub use crate::explain::checks::{
     Agent, AgentLookup, Agents, Code, Finding, NoAgents, Severity, UnknownCode, lint,
 };
+#[doc(hidden)]
+pub use crate::explain::checks::{Suppression, Urgency, lint_all};
 pub use crate::model::assumptions::Assumptions;

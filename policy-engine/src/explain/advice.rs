@@ -23,6 +23,7 @@
 //! ```
 
 use super::checks::{self, Code};
+use crate::model::assumptions::Assumptions;
 use cib_model::{DateTime, Document};
 
 /// A warning about configuration that is valid but probably will not work as intended.
@@ -63,7 +64,7 @@ impl Topic {
                 Topic::Constraint
             }
             Code::DependencyCycle => Topic::Order,
-            Code::UnfenceableNode => Topic::Fencing,
+            Code::UnfenceableNode | Code::WrongFenceTarget | Code::FenceRace => Topic::Fencing,
             Code::ShortTimeout => Topic::Timeout,
             Code::FormerName => Topic::Name,
             _ => return None,
@@ -80,7 +81,17 @@ pub fn advise(
     now: DateTime,
     advised: &dyn Fn(&str, &str) -> Option<u64>,
 ) -> Vec<Advice> {
-    let findings = checks::with_topic(document, now, advised).into_iter();
+    advise_with(document, now, &Assumptions::default(), advised)
+}
+
+#[doc(hidden)]
+pub fn advise_with(
+    document: &Document,
+    now: DateTime,
+    assumptions: &Assumptions,
+    advised: &dyn Fn(&str, &str) -> Option<u64>,
+) -> Vec<Advice> {
+    let findings = checks::with_topic(document, now, assumptions, advised).into_iter();
     let advice = findings.filter_map(|finding| {
         let topic = Topic::of(finding.code)?;
         Some(Advice { topic, element: finding.element, text: finding.message })

@@ -2,9 +2,12 @@
 
 use crate::cluster::Cluster;
 use crate::cluster::resource::Resource;
-use cib_model::scalar::{is_true, parse_interval_ms};
+use cib_model::scalar::{is_true, parse_boolean, parse_interval_ms};
 use cib_model::{Document, Element};
 use std::collections::BTreeMap;
+
+/// Agents take these for parameters that they declare as boolean, such as `force_unmount` of `Filesystem`.
+const THIRD_STATES: [&str; 2] = ["safe", "auto"];
 
 /// A source of agent metadata. This crate runs no agent itself.
 pub trait Agents {
@@ -19,6 +22,12 @@ pub struct NoAgents;
 impl Agents for NoAgents {
     fn lookup(&self, _: &str) -> AgentLookup {
         AgentLookup::Unknown
+    }
+}
+
+impl Agents for BTreeMap<String, AgentLookup> {
+    fn lookup(&self, agent: &str) -> AgentLookup {
+        self.get(agent).cloned().unwrap_or(AgentLookup::Unknown)
     }
 }
 
@@ -51,6 +60,35 @@ pub(super) struct Parameter {
     /// Whether the agent parameter is required and has no default.
     pub required: bool,
     pub unique: bool,
+    /// The deprecated name that this one replaces.
+    pub obsoletes: Option<String>,
+    pub deprecated: bool,
+    /// The declared type, such as `integer`.
+    kind: String,
+    default: String,
+    options: Vec<String>,
+}
+
+impl Parameter {
+    /// What the value should be, if it does not fit the declared type. Types are often declared loosely, so this
+    /// ignores one that the default does not fit.
+    pub fn expected(&self, value: &str) -> Option<String> {
+        let misfit = |text: &str| match &*self.kind {
+            "integer" if text.trim().parse::<i64>().is_err() => Some("a whole number".to_owned()),
+            "boolean" if parse_boolean(text).is_none() && !THIRD_STATES.contains(&text) => {
+                Some("true or false".to_owned())
+            }
+            "select"
+                if !self.options.is_empty()
+                    && !self.options.iter().any(|it| it.eq_ignore_ascii_case(text)) =>
+            {
+                Some(format!("one of {}", self.options.join(", ")))
+            }
+            _ => None,
+        };
+        let is_reliable = self.default.is_empty() || misfit(&self.default).is_none();
+        misfit(value).filter(|_| is_reliable)
+    }
 }
 
 impl Agent {
@@ -63,8 +101,19 @@ impl Agent {
         };
         let parameter = |(name, element): (String, Element<'_>)| {
             let default = element.child("content").and_then(|content| content.attribute("default"));
+            let content = element.child("content");
+            let options = content.into_iter().flat_map(|it| it.children_named("option"));
             Parameter {
                 name,
+                obsoletes: element.attribute("obsoletes").map(str::to_owned),
+                deprecated: is_true(element.attribute("deprecated"))
+                    || element.child("deprecated").is_some(),
+                kind: content.and_then(|it| it.attribute("type")).unwrap_or_default().to_owned(),
+                default: default.unwrap_or_default().to_owned(),
+                options: options
+                    .filter_map(|it| it.attribute("value"))
+                    .map(str::to_owned)
+                    .collect(),
                 required: is_true(element.attribute("required"))
                     && default.is_none_or(str::is_empty),
                 unique: is_true(element.attribute("unique"))
@@ -78,6 +127,14 @@ impl Agent {
             parameters: listed("parameters", "parameter").map(parameter).collect(),
             actions: listed("actions", "action").map(action).collect(),
         }
+    }
+
+    pub(super) fn has_action(&self, action: &str) -> bool {
+        self.actions.iter().any(|(name, _)| name == action)
+    }
+
+    pub(super) fn parameter(&self, name: &str) -> Option<&Parameter> {
+        self.parameters.iter().find(|it| it.name == name)
     }
 
     /// The shortest timeout that the agent advises for an action, in milliseconds.

@@ -1,8 +1,8 @@
 //! Finds constraints that are incomplete, contradictory, or left over from a manual move or ban.
 
+use super::promotion::is_promotable;
 use super::{Code, Finding};
 use crate::cluster::Cluster;
-use crate::cluster::situation::Situation;
 use crate::model::ids::ResourceId;
 use crate::model::nearest::{did_you_mean, nearest};
 use crate::model::role::Role;
@@ -123,16 +123,23 @@ pub(super) fn unpromotable(cluster: &Cluster<'_>, configuration: Element<'_>) ->
     ];
     let constraints = configuration.child("constraints").into_iter().flat_map(Element::children);
     let wrong = constraints.filter_map(|constraint| {
-        let resource = ENDS.iter().find_map(|(end, role)| {
-            let (id, role) = (constraint.attribute(end)?, constraint.attribute(role)?);
-            let leaves = cluster.leaves(cluster.outermost(cluster.resource_named(id)?));
-            let promotable =
-                leaves.iter().any(|r| cluster.resource(cluster.top(*r)).flags.promotable);
-            let needs_promotion = role == "promote" || Role::parse(role) == Some(Role::Promoted);
-            (needs_promotion && !promotable).then_some(id)
+        let (resource, hint) = ENDS.iter().find_map(|(end, key)| {
+            let (role, hint) = match constraint.attribute(key) {
+                None if *key == "then-action" => (
+                    constraint.attribute("first-action")?,
+                    "; then-action defaults to first-action",
+                ),
+                role => (role?, ""),
+            };
+            let id = constraint.attribute(end)?;
+            let needs_promotion =
+                matches!(role, "promote" | "demote") || Role::parse(role) == Some(Role::Promoted);
+            (needs_promotion && !is_promotable(cluster, cluster.resource_named(id)?))
+                .then_some((id, hint))
         })?;
         let id = constraint.xml_id()?;
-        let text = format!("{id} refers to the promotion of {resource}, which is not promotable");
+        let text =
+            format!("{id} refers to the promotion of {resource}, which is not promotable{hint}");
         Some(Finding::on(Code::NotPromotable, id, text))
     });
     wrong.collect()
@@ -167,30 +174,6 @@ pub(super) fn orders_without_colocation(
         is_lone.then(|| Finding::on(Code::OrderWithoutColocation, id, text))
     });
     lone.collect()
-}
-
-/// Resources that start after a promotion, but are colocated with any instance of that clone.
-pub(super) fn colocations_without_role(
-    cluster: &Cluster<'_>,
-    configuration: Element<'_>,
-) -> Vec<Finding> {
-    let promotions = named(configuration, "rsc_order")
-        .filter(|o| o.attribute("first-action") == Some("promote"));
-    let loose = promotions.filter_map(|order| {
-        let (first, then) = (order.attribute("first")?, order.attribute("then")?);
-        let ends = |c: &Element<'_>| (c.attribute("rsc"), c.attribute("with-rsc")) == (Some(then), Some(first));
-        let all: Vec<_> = named(configuration, "rsc_colocation").filter(ends).collect();
-        let is_loose = |c: &Element<'_>| {
-            c.attribute("with-rsc-role").and_then(Role::parse).is_none_or(|role| role == Role::Started)
-        };
-        let is_single = cluster.resource(cluster.outermost(cluster.resource_named(then)?)).variant_rank() <= 2;
-        let id = all.first().filter(|_| is_single && all.iter().all(is_loose))?.xml_id()?;
-        let text = format!(
-            "{then} starts after {first} is promoted, but {id} names no role: {then} may run beside an unpromoted instance"
-        );
-        Some(Finding::on(Code::OrderWithoutColocation, id, text))
-    });
-    loose.collect()
 }
 
 /// Outermost resources in sets that colocations connect (union-find).

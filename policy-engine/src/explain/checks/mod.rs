@@ -7,10 +7,14 @@ mod fencing;
 mod finding;
 mod places;
 mod primitives;
+mod promotion;
 mod settings;
+mod suppressions;
+mod values;
 
 pub use agents::{Agent, AgentLookup, Agents, NoAgents};
-pub use finding::{Code, Finding, Severity, UnknownCode};
+pub use finding::{Code, Finding, Severity, UnknownCode, Urgency};
+pub use suppressions::Suppression;
 
 use super::with_graph;
 use crate::cluster::input::generate;
@@ -19,16 +23,29 @@ use crate::model::assumptions::Assumptions;
 use crate::model::notes::{Level, Message};
 use cib_model::{DateTime, Document, Element};
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 /// Checks a CIB of the current schema for mistakes, and returns the findings with errors first.
 ///
 /// The status section is optional and is used only to rule out findings: a running resource evidently has its agent and
-/// its required parameters.
+/// its required parameters. Findings that the CIB suppresses are left out.
 pub fn lint(
     cib: &Document,
     now: DateTime,
     assumptions: &Assumptions,
     agents: &dyn Agents,
+) -> Vec<Finding> {
+    Suppression::split(lint_all(cib, now, assumptions, agents, &[]), cib, &[]).0
+}
+
+/// As [`lint`], including suppressed findings. `ring` has the nodes' own addresses, as far as they are known.
+#[doc(hidden)]
+pub fn lint_all(
+    cib: &Document,
+    now: DateTime,
+    assumptions: &Assumptions,
+    agents: &dyn Agents,
+    ring: &[IpAddr],
 ) -> Vec<Finding> {
     let mut out = with_cluster(cib, now, |cluster, configuration| {
         let agents = agents::Cache::new(cluster, agents);
@@ -37,12 +54,13 @@ pub fn lint(
             agents.timeout_ms(agent, op)
         });
         out.extend(settings::check(cluster, configuration));
-        out.extend(primitives::check(cluster, &agents));
+        out.extend(primitives::check(cluster, &agents, ring));
+        out.extend(values::check(cluster, configuration));
         out.extend(constraints::leftovers(cluster));
         out.extend(constraints::misspelt_attributes(cluster, &assumed));
         out.extend(constraints::unpromotable(cluster, configuration));
         out.extend(constraints::orders_without_colocation(cluster, configuration));
-        out.extend(constraints::colocations_without_role(cluster, configuration));
+        out.extend(promotion::check(cluster, configuration));
         out.extend(fencing::levels(cluster, configuration));
         out.extend(scheduler_messages(cluster, configuration, &out));
         out
@@ -57,11 +75,13 @@ pub fn lint(
 pub(super) fn with_topic(
     cib: &Document,
     now: DateTime,
+    assumptions: &Assumptions,
     advised: &dyn Fn(&str, &str) -> Option<u64>,
 ) -> Vec<Finding> {
-    with_cluster(cib, now, |cluster, configuration| {
-        structure(cluster, configuration, &Assumptions::default(), advised)
-    })
+    let findings = with_cluster(cib, now, |cluster, configuration| {
+        structure(cluster, configuration, assumptions, advised)
+    });
+    Suppression::split(findings, cib, &[]).0
 }
 
 fn with_cluster(
@@ -100,25 +120,24 @@ fn scheduler_messages(
     let all_up = presumed::all_up(cluster.document);
     let messages = with_graph(&all_up, cluster.now, false, |graph| graph.all_notes().messages);
     let ids: BTreeSet<&str> = configuration.descendants().filter_map(Element::xml_id).collect();
-    let is_word = |c: char| c.is_alphanumeric() || "-_.".contains(c);
     let finding = |Message { level, text }: Message| {
-        let words = || text.split(|c| !is_word(c));
-        let is_reported = |f: &Finding| {
-            f.code == Code::InvalidValue
-                && words().any(|word| word == f.subject)
-                && ["invalid", "Invalid", "valid", "cannot"]
-                    .iter()
-                    .any(|w| words().any(|x| x == *w))
-        };
-        if level < Level::Warning || known.iter().any(is_reported) {
+        if level < Level::Warning || known.iter().any(|finding| finding.explains(&text)) {
             return None;
         }
-        let subject = words().find(|word| ids.contains(word) && word.parse::<u64>().is_err());
+        let no_fencing = Finding::no_fencing();
+        if no_fencing.explains(&text) {
+            return Some(no_fencing);
+        }
+        let subject = words(&text).find(|word| ids.contains(word) && word.parse::<u64>().is_err());
         let severity = if level == Level::Error { Severity::Error } else { Severity::Warning };
         let finding = Finding::new(Code::Scheduler, subject.unwrap_or("cluster"), text.clone());
         Some(Finding { severity, ..finding.at(subject) })
     };
     messages.into_iter().filter_map(finding).collect()
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_alphanumeric() && !"-_.".contains(c))
 }
 
 /// The `nvpair`s of one block with their names, references resolved.

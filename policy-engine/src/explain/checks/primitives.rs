@@ -1,7 +1,7 @@
 //! Checks each primitive's configuration against its agent's metadata.
 
-use super::agents::{Agent, AgentLookup, Cache, full_name};
-use super::{Code, Finding, pairs, settings};
+use super::agents::{Agent, AgentLookup, Cache, Parameter, full_name};
+use super::{Code, Finding, Severity, pairs, settings, values};
 use crate::cluster::Cluster;
 use crate::cluster::history::definition_changes::Remedy;
 use crate::cluster::resource::{OperationDefinition, Resource};
@@ -12,11 +12,14 @@ use crate::options::{self, OPERATIONS};
 use cib_model::Element;
 use cib_model::scalar::parse_interval_ms;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 /// Parameters that OCF agents take without listing them.
 const OCF_PARAMETERS: &[&str] = &["trace_ra", "trace_file", "trace_dir", "OCF_CHECK_LEVEL"];
 /// Parameters that the fencer reads besides those in its table.
 const FENCER_PARAMETERS: &[&str] = &["provides", "stonith-timeout", "priority"];
+/// Parameters that the fencer passes to a fence agent.
+const SUPPLIED: &[&str] = &["action", "nodename", "plug", "port"];
 
 /// One instance of each `primitive` in the configuration.
 pub(super) fn configured(cluster: &Cluster<'_>) -> Vec<ResourceId> {
@@ -29,7 +32,7 @@ pub(super) fn configured(cluster: &Cluster<'_>) -> Vec<ResourceId> {
         .collect()
 }
 
-pub(super) fn check(cluster: &Cluster<'_>, agents: &Cache) -> Vec<Finding> {
+pub(super) fn check(cluster: &Cluster<'_>, agents: &Cache, ring: &[IpAddr]) -> Vec<Finding> {
     let healthy = cluster.resources.iter().filter(|r| !r.active_on.is_empty() && !r.flags.failed);
     let running: BTreeSet<&str> = healthy.map(|r| &*r.base_id).collect();
     let redefined = cluster
@@ -50,7 +53,7 @@ pub(super) fn check(cluster: &Cluster<'_>, agents: &Cache) -> Vec<Finding> {
             _ if resource.flags.remote_connection => continue,
             AgentLookup::Found(agent) => described = Some(agent),
             AgentLookup::Missing { installed } if !runs => {
-                out.extend(primitive.unknown_agent(installed))
+                out.push(primitive.unknown_agent(installed))
             }
             _ => {}
         }
@@ -59,7 +62,9 @@ pub(super) fn check(cluster: &Cluster<'_>, agents: &Cache) -> Vec<Finding> {
             out.extend(primitive.missing_parameters(agent).filter(|_| !runs));
             out.extend(primitive.duplicate(agent, &mut identities));
             out.extend(primitive.unpromotable(agent));
+            out.extend(primitive.unnotified(agent));
         }
+        out.extend(primitive.invalid_parameters(described, ring));
         out.extend(primitive.unknown_operations(described));
         out.extend(primitive.ineffective_operations());
         out.extend(primitive.unmonitored());
@@ -117,27 +122,36 @@ impl<'c, 'd> Primitive<'c, 'd> {
         self.cluster.resource(self.cluster.top(self.id)).flags.promotable
     }
 
-    fn unknown_agent(&self, installed: &[String]) -> Option<Finding> {
-        let split = |name: &'_ str| -> (String, String) {
-            let (family, kind) = name.rsplit_once(':').unwrap_or_default();
-            (family.to_owned(), kind.to_owned())
+    /// No other agent is suggested: one with a similar name, such as `external/ssh` for `external/sbd`, does something
+    /// else. It is only a note if this host lacks the whole provider, unless that looks misspelt.
+    fn unknown_agent(&self, installed: &[String]) -> Finding {
+        let (family, _) = self.agent.rsplit_once(':').unwrap_or_default();
+        let mut families = installed.iter().filter_map(|name| Some(name.rsplit_once(':')?.0));
+        let is_suspect =
+            nearest(family, families.clone()).is_some() || families.any(|it| it == family);
+        let text = format!(
+            "{} is not checked: its agent {} is not installed here",
+            self.name(),
+            self.agent
+        );
+        let severity = if is_suspect { Severity::Warning } else { Severity::Note };
+        Finding { severity, ..Finding::on(Code::UnknownAgent, self.name(), text) }
+    }
+
+    fn invalid_parameters(&self, agent: Option<&Agent>, ring: &[IpAddr]) -> Vec<Finding> {
+        let finding = |(name, pair): (&str, Element<'_>)| {
+            let value = pair.attribute("value").filter(|it| !values::is_placeholder(it))?;
+            let (code, problem) = match values::address(self.resource.agent, name, value, ring) {
+                Some((code, problem)) => (code, problem.to_owned()),
+                None => (
+                    Code::ParameterType,
+                    format!("should be {}", agent?.parameter(name)?.expected(value)?),
+                ),
+            };
+            let text = format!("{name} of {} {problem}", self.name());
+            Some(Finding::new(code, self.name(), text).at(pair.xml_id()))
         };
-        let (family, kind) = split(&self.agent);
-        let installed: Vec<(String, String)> = installed.iter().map(|name| split(name)).collect();
-        let siblings = || installed.iter().filter(|other| other.0 == family).map(|other| &*other.1);
-        let mut namesakes = installed.iter().filter(|other| other.1 == kind).map(|other| &*other.0);
-        // All fence agents share a prefix, which would make unrelated ones look alike.
-        let prefix = if kind.starts_with("fence_") { "fence_" } else { "" };
-        let stems = siblings().filter_map(|sibling| sibling.strip_prefix(prefix));
-        let meant = match nearest(&kind[prefix.len()..], stems) {
-            Some(stem) => Some(format!("{family}:{prefix}{stem}")),
-            None if siblings().next().is_some() => namesakes.next().map(|f| format!("{f}:{kind}")),
-            // Without its provider nothing can be said, unless the provider is misspelt.
-            None => Some(format!("{}:{kind}", nearest(&family, namesakes)?)),
-        };
-        let text = format!("the agent {} of {} is not installed here", self.agent, self.name());
-        let finding = Finding::on(Code::UnknownAgent, self.name(), text);
-        Some(finding.suggesting(meant.as_deref()))
+        self.parameters_of(self.id).into_iter().filter_map(finding).collect()
     }
 
     fn unknown_parameters(&self, agent: &Agent) -> Vec<Finding> {
@@ -162,17 +176,26 @@ impl<'c, 'd> Primitive<'c, 'd> {
         unknown.map(finding).collect()
     }
 
-    /// Fence agents are left out: they mark alternatives, and what the fencer supplies, as required.
     fn missing_parameters(&self, agent: &Agent) -> Option<Finding> {
         let lineage = std::iter::successors(Some(self.id), |r| self.cluster.resource(*r).parent);
-        let set: Vec<&str> =
-            lineage.flat_map(|r| self.parameters_of(r)).map(|(name, _)| name).collect();
-        let required = agent.parameters.iter().filter(|p| p.required).map(|p| p.name.as_str());
-        let missing: Vec<&str> = required.filter(|name| !set.contains(name)).collect();
+        let pairs = Vec::from_iter(lineage.flat_map(|r| self.parameters_of(r)));
+        let mut set = Vec::from_iter(pairs.iter().map(|(name, _)| *name));
+        if self.resource.flags.fence_device {
+            let arguments = pairs.iter().filter(|(name, _)| *name == "pcmk_host_argument");
+            set.extend(arguments.filter_map(|(_, pair)| pair.attribute("value")));
+            set.extend(SUPPLIED);
+        }
+        // Such a fence agent declares its address optional, because the plug can stand in for it.
+        let needs_address = agent.parameter("port_as_ip").is_some() && !set.contains(&"port_as_ip");
+        let is_missing = |p: &&Parameter| {
+            (p.required || needs_address && p.name == "ip")
+                && !p.deprecated
+                && !p.obsoletes.iter().chain([&p.name]).any(|name| set.contains(&name.as_str()))
+        };
+        let missing = Vec::from_iter(agent.parameters.iter().filter(is_missing).map(|p| &*p.name));
         let text =
             format!("{} lacks {}, which {} requires", self.name(), missing.join(", "), self.agent);
-        (!missing.is_empty() && !self.resource.flags.fence_device)
-            .then(|| Finding::on(Code::MissingParameter, self.name(), text))
+        (!missing.is_empty()).then(|| Finding::on(Code::MissingParameter, self.name(), text))
     }
 
     fn duplicate(
@@ -192,11 +215,24 @@ impl<'c, 'd> Primitive<'c, 'd> {
     /// Members of a cloned group are left out: only one of them needs to have roles.
     fn unpromotable(&self, agent: &Agent) -> Option<Finding> {
         let is_alone = self.resource.parent.is_some_and(|p| self.cluster.resource(p).is_clone());
-        let can = agent.actions.iter().any(|(name, _)| name == "promote");
+        let can = agent.has_action("promote");
         let text =
             format!("{} is promotable, but {} has no promote action", self.name(), self.agent);
         (is_alone && self.is_promotable() && !can)
             .then(|| Finding::on(Code::NotPromotable, self.name(), text))
+    }
+
+    /// The demonstration agent `Stateful` accepts notifications, but does not need them.
+    fn unnotified(&self, agent: &Agent) -> Option<Finding> {
+        let clone = self.cluster.resource(self.cluster.top(self.id));
+        let id = &self.cluster.resource(self.cluster.outermost(self.id)).base_id;
+        let needs = agent.has_action("promote")
+            && agent.has_action("notify")
+            && self.resource.agent != "Stateful";
+        let text =
+            format!("{id} does not set notify, so {} is not notified of promotions", self.agent);
+        (needs && self.is_promotable() && !clone.flags.notify && !self.resource.flags.notify)
+            .then(|| Finding::on(Code::NoNotify, id, text))
     }
 
     /// Without metadata, only names that are close to a standard one.

@@ -1,14 +1,14 @@
 //! Checks cluster options and meta-attributes for unknown names and invalid values.
 
-use super::{Code, Finding, pairs};
+use super::{Code, Finding, Suppression, pairs, values};
 use crate::cluster::input::present_name;
 use crate::cluster::options::{NoQuorumPolicy, PlacementStrategy};
 use crate::cluster::{Cluster, presumed};
 use crate::model::nearest::{did_you_mean, nearest};
 use crate::model::role::Role;
 use crate::options::{self, Described, Kind};
-use cib_model::Element;
 use cib_model::nvpair::BOOTSTRAP_OPTIONS;
+use cib_model::{Element, configuration};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -87,6 +87,12 @@ impl Setting<'_> {
         if let Some(kind) = options.get(name) {
             return self.invalid(*kind, name);
         }
+        if let Some(key) = name.strip_prefix(configuration::Suppression::OPTION) {
+            let error = key.strip_prefix(':').unwrap_or_default().parse::<Suppression>().err()?;
+            return Some(
+                self.finding(Code::UnknownOption, format!("{name} has no effect: {error}")),
+            );
+        }
         let text = format!("{name} is not a cluster option");
         if meta.contains_key(name) {
             return Some(
@@ -117,7 +123,12 @@ impl Setting<'_> {
             ["#default", "default"].iter().any(|word| value.eq_ignore_ascii_case(word));
         let is_role = self.name == "target-role" && Role::parse(value).is_some();
         if kind.admits(value) || is_default || is_role {
-            return None;
+            let is_integer =
+                matches!(kind, Kind::Integer | Kind::Score | Kind::NonNegative | Kind::Port);
+            return (is_integer && values::has_suffix(value)).then(|| {
+                let text = format!("{what} is '{value}', but only its leading digits count");
+                self.finding(Code::MisreadNumber, text)
+            });
         }
         let expected = match kind {
             Kind::Select(words) => {

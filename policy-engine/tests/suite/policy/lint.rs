@@ -1,5 +1,17 @@
 use super::*;
-use policy_engine::lint::{Agent, AgentLookup, Agents, Code, Severity, lint};
+use policy_engine::lint::{Agent, AgentLookup, Agents, Code, Severity, lint, lint_all};
+
+const REPLICA: &str = r#"<resource-agent><parameters>
+    <parameter name="port"><content type="integer"/></parameter>
+    <parameter name="delay"><content type="integer" default="1s"/></parameter>
+    <parameter name="force"><content type="boolean"/></parameter>
+    <parameter name="mode"><content type="select"><option value="sync"/></content></parameter>
+    </parameters><actions><action name="promote"/><action name="notify"/></actions></resource-agent>"#;
+
+const BOARD: &str = "<resource-agent><parameters><parameter name='port_as_ip'/>
+    <parameter name='ip' obsoletes='ipaddr'/><parameter name='ipaddr' deprecated='1'/>
+    <parameter name='username' required='1' obsoletes='login'/><parameter name='login' required='1' deprecated='1'/>
+    <parameter name='plug' required='1'/><parameter name='action' required='1'/></parameters></resource-agent>";
 
 struct Installed;
 
@@ -13,6 +25,9 @@ impl Agents for Installed {
         match agent {
             "ocf:test:Service" => found(metadata),
             "ocf:test:Address" => found(&strict),
+            "ocf:test:IPaddr2" => found(metadata),
+            "ocf:test:Replica" => found(REPLICA),
+            "stonith:fence_board" => found(BOARD),
             "stonith:fence_dummy" => AgentLookup::Unknown,
             _ => AgentLookup::Missing { installed: vec!["ocf:test:Service".to_owned()] },
         }
@@ -35,11 +50,12 @@ fn what_depends_on_run_time_state_is_no_mistake() {
         assert_eq!(findings(&cib), [""; 0], "{constraints}");
     }
     let elsewhere = edited(&cib(&[], &shop(""), ""), "provider=\"test\"", "provider=\"vendor\"");
-    assert_eq!(
-        findings(&elsewhere),
-        [""; 0],
-        "nothing is known of a provider that is not installed"
-    );
+    let note = |id| {
+        format!(
+            "note[unknown-agent] {id}: {id} is not checked: its agent ocf:vendor:Service is not installed here"
+        )
+    };
+    assert_eq!(findings(&elsewhere), ["vip", "web"].map(note));
 }
 
 #[test]
@@ -112,13 +128,13 @@ fn each_mistake_is_one_finding() {
         ),
         (
             cib(&[], &primitive("x", "").replace("Service", "Servce"), ""),
-            "error[unknown-agent] x",
-            "ocf:test:Service?",
+            "warning[unknown-agent] x",
+            "is not installed here",
         ),
         (
             cib(&[], &primitive("x", "").replace("'test'", "'tset'"), ""),
-            "error[unknown-agent] x",
-            "ocf:test:Service?",
+            "warning[unknown-agent] x",
+            "is not installed here",
         ),
         (
             edited(&plain, "\"web-promoted\" name=\"monitor\"", "\"o\" name=\"moniter\""),
@@ -170,4 +186,147 @@ fn codes_are_read_back() {
         assert_eq!(code.as_str().parse(), Ok(*code));
     }
     assert!("no-monitr".parse::<Code>().unwrap_err().to_string().ends_with("no-monitor?"));
+}
+
+fn codes(cib: &Document) -> String {
+    let all = lint(cib, now(), &Assumptions::default(), &Installed);
+    Vec::from_iter(all.iter().map(|it| it.code.as_str())).join(" ")
+}
+
+#[test]
+fn values_must_mean_what_they_look_like() {
+    const PARAMS: &str = "instance_attributes";
+    for (agent, kind, name, good, bad, code) in [
+        (
+            "Service",
+            "utilization",
+            "memory",
+            "0|4096",
+            "128G|0.5|lots|8589934592",
+            "misread-number",
+        ),
+        ("Service", "meta_attributes", "priority", "-5|INFINITY", "1k|1.5", "misread-number"),
+        (
+            "Service",
+            PARAMS,
+            "ip",
+            "pa$$|$6$x|echo ${A}",
+            "${PW}|/a/${b}|$PW|{{ pw }}",
+            "unexpanded-variable",
+        ),
+        ("Service", PARAMS, "ip", "db.example|10.0.0.0/8", "10.0.0.1000|10.0.1", "invalid-value"),
+        (
+            "IPaddr2",
+            PARAMS,
+            "ip",
+            "fd00::1|lrm://",
+            "10.0.0.1/24|fd00:::1|10.0.0,1",
+            "invalid-value",
+        ),
+        ("Replica", PARAMS, "port", "80|(not set)|****", "8k|http", "parameter-type"),
+        ("Replica", PARAMS, "delay", "5s", "", ""),
+        ("Replica", PARAMS, "force", "yes|safe", "flase", "parameter-type"),
+        ("Replica", PARAMS, "mode", "SYNC", "fast", "parameter-type"),
+    ] {
+        let with = |value| {
+            cib(
+                &[],
+                &primitive("x", &block(kind, "x", &[(name, value)])).replace("Service", agent),
+                "",
+            )
+        };
+        good.split('|').for_each(|value| assert_eq!(codes(&with(value)), "", "{value}"));
+        for value in bad.split_terminator('|') {
+            assert_eq!(codes(&with(value)), code, "{value}");
+            assert!(
+                kind != PARAMS || !findings(&with(value))[0].contains(value),
+                "{value} is quoted"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_calendar_field_is_a_number_or_an_ascending_range() {
+    for (field, good, bad) in [
+        ("weekdays", "7 1-5", "mon-fri 6,7 0 0-4"),
+        ("hours", "0 22- -6", "22-6 09:00-17:00 24 -"),
+        ("years", "2030-", "30"),
+    ] {
+        let with = |value| {
+            codes(&cib(&[], &shop(""), &format!(
+"<rsc_location id='l' rsc='shop'><rule id='r' score='5'><date_expression id='d' operation='date_spec'>
+                     <date_spec id='s' {field}='{value}'/></date_expression></rule></rsc_location>")))
+        };
+        good.split(' ').for_each(|value| assert_eq!(with(value), "", "{value}"));
+        bad.split(' ').for_each(|value| assert_eq!(with(value), "invalid-calendar", "{value}"));
+    }
+}
+
+#[test]
+fn a_dependent_follows_the_promoted_instance() {
+    let with =
+        |a, b| format!("<rsc_colocation id='{a}-{b}' rsc='{a}' with-rsc='{b}' score='INFINITY'/>");
+    let order =
+        |actions| format!("{WITH_PROMOTED}<rsc_order id='o' first='db' then='shop' {actions}/>");
+    let set = "<rsc_colocation id='c' score='INFINITY'><resource_set id='s'>
+        <resource_ref id='db'/><resource_ref id='x'/></resource_set></rsc_colocation>";
+    let resources = shop("") + &database() + &primitive("x", "");
+    for (constraints, code) in [
+        (with("x", "db"), "any-instance"),
+        (set.to_owned(), "any-instance"),
+        (with("x", "db").replace("INFINITY", "-5"), ""),
+        (with("x", "db") + &with("x", "shop") + WITH_PROMOTED, ""),
+        (WITH_PROMOTED.replace("Promoted", "Unpromoted"), ""),
+        (order(""), "any-instance"),
+        (order("first-action='promote'"), "not-promotable"),
+        (order("first-action='promote' then-action='start'"), ""),
+    ] {
+        assert_eq!(codes(&cib(&[], &resources, &constraints)), code, "{constraints}");
+    }
+}
+
+#[test]
+fn metadata_says_what_an_agent_needs() {
+    let replica = database().replace("Service", "Replica");
+    assert_eq!(codes(&cib(&[], &replica, "")), "no-notify");
+    let notified = replica.replace("<nvpair", "<nvpair id='n' name='notify' value='true'/><nvpair");
+    assert_eq!(codes(&cib(&[], &notified, "")), "");
+    for (names, code) in [
+        ("ip username", ""),
+        ("ipaddr login", ""),
+        ("port_as_ip login", ""),
+        ("username", "missing-parameter"),
+        ("ip", "missing-parameter"),
+    ] {
+        let pairs = Vec::from_iter(names.split(' ').map(|name| (name, "1")));
+        let parameters = block("instance_attributes", "p", &pairs);
+        let device = format!(
+            "<primitive id='p' class='stonith' type='fence_board'>{parameters}</primitive>"
+        );
+        assert_eq!(codes(&cib(&[], &device, "")), code, "{names}");
+    }
+}
+
+#[test]
+fn a_floating_address_is_not_a_ring_address() {
+    let cib = cib(&[], &address("192.0.2.1").replace("Service", "IPaddr2"), "");
+    for (own, expected) in [("192.0.2.1", Some(Code::RingAddress)), ("192.0.2.2", None)] {
+        let found =
+            lint_all(&cib, now(), &Assumptions::default(), &Installed, &[own.parse().unwrap()]);
+        assert_eq!(found.first().map(|it| it.code), expected);
+    }
+}
+
+#[test]
+fn a_cluster_option_suppresses_one_finding() {
+    for (key, left) in [
+        ("fencing-disabled:fencing-enabled", ""),
+        ("fencing-disabled:fencing", ""),
+        ("fencing-disabled:other", "fencing-disabled"),
+        ("no-quorum:cluster", "unknown-option fencing-disabled"),
+    ] {
+        let options = [("fencing-enabled", "false"), (&format!("understudy-suppress:{key}"), "")];
+        assert_eq!(codes(&cib(&options, "", "")), left, "{key}");
+    }
 }

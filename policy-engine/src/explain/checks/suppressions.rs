@@ -1,0 +1,66 @@
+//! Findings that an administrator has accepted.
+
+use super::{Code, Finding, UnknownCode};
+use cib_model::{Document, Element, configuration};
+use std::str::FromStr;
+
+/// Accepts the findings with one code and subject. It is parsed from `CODE:SUBJECT`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct Suppression {
+    pub code: Code,
+    pub subject: String,
+}
+
+impl Suppression {
+    /// # Errors
+    /// If the code is unknown, or that of a run-time finding.
+    pub fn new(code: &str, subject: &str) -> Result<Suppression, String> {
+        let code: Code = code.parse().map_err(|error: UnknownCode| error.to_string())?;
+        if code.is_run_time() {
+            return Err(format!(
+                "{code} cannot be suppressed: it reports the state of the cluster, not its configuration"
+            ));
+        }
+        Ok(Suppression { code, subject: subject.to_owned() })
+    }
+
+    /// The valid suppressions in a CIB. The others are findings themselves.
+    pub fn stored(cib: &Document) -> Vec<Suppression> {
+        let section = cib.root().child("configuration").and_then(|it| it.child("crm_config"));
+        let pairs = section.into_iter().flat_map(Element::descendants);
+        let keys = pairs.filter_map(configuration::Suppression::stored_in);
+        keys.filter_map(|(code, subject)| Suppression::new(code, subject).ok()).collect()
+    }
+
+    pub fn covers(&self, finding: &Finding) -> bool {
+        match (finding.code, self.code, &*self.subject) {
+            // The subject that `status` shows.
+            (Code::FencingDisabled, Code::FencingDisabled, "fencing") => true,
+            // The code and subject in policy files for earlier releases.
+            (Code::NoFencing, Code::Scheduler, "cluster") => true,
+            _ => (finding.code, &finding.subject) == (self.code, &self.subject),
+        }
+    }
+
+    /// Splits findings into the open ones and those that `cib` or `further` suppresses.
+    pub fn split(
+        findings: Vec<Finding>,
+        cib: &Document,
+        further: &[Suppression],
+    ) -> (Vec<Finding>, Vec<Finding>) {
+        let stored = Suppression::stored(cib);
+        findings
+            .into_iter()
+            .partition(|finding| !stored.iter().chain(further).any(|it| it.covers(finding)))
+    }
+}
+
+impl FromStr for Suppression {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Suppression, String> {
+        let (code, subject) = text.split_once(':').ok_or("write CODE:SUBJECT")?;
+        Suppression::new(code, subject)
+    }
+}
