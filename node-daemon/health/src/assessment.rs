@@ -1,6 +1,7 @@
 //! The result of an assessment. Its JSON form is the output of `status --json`.
 
-use serde::{Deserialize, Serialize};
+use policy_engine::lint::Code;
+use serde::Serialize;
 
 /// The health of a cluster, and the findings that determine it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -66,51 +67,6 @@ pub struct Summary {
     pub text: String,
 }
 
-/// The kind of a finding, causes before effects. `docs/how-to/status.md` describes each.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-#[allow(missing_docs, reason = "the manual describes them")]
-pub enum Code {
-    NotRunning,
-    CheckFailed,
-    MembershipForming,
-    NoQuorum,
-    NoDc,
-    NodeUnclean,
-    NodeOffline,
-    NodePending,
-    QuorumDevice,
-    QuorumAtRisk,
-    LinkDown,
-    NoFencing,
-    FencingDisabled,
-    FencingFailed,
-    UnfenceableNode,
-    Watchdog,
-    FenceDevice,
-    DrillAlarm,
-    RollUnfinished,
-    Maintenance,
-    NodeStandby,
-    NodeUnhealthy,
-    StopAllResources,
-    ResourceBlocked,
-    ResourceMultipleActive,
-    ResourceFailed,
-    ResourceStopped,
-    ResourceNotPromoted,
-    ResourceDegraded,
-    OperationFailed,
-    ResourceUnmanaged,
-    LeftoverConstraint,
-    ConfigurationError,
-    RestartDue,
-    ReloadDue,
-    ResourceDisabled,
-    Transition,
-}
-
 /// Something that needs attention.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
@@ -125,6 +81,8 @@ pub struct Finding {
     pub title: String,
     /// Its cause or consequence.
     pub reason: String,
+    /// What to do about findings of this kind.
+    pub remedy: &'static str,
     /// The next step, unless it is to wait.
     pub fix: Option<Fix>,
 }
@@ -148,7 +106,7 @@ impl Finding {
         reason: impl Into<String>,
     ) -> Finding {
         let (subject, title, reason) = (subject.to_owned(), title.into(), reason.into());
-        Finding { severity, code, subject, title, reason, fix: None }
+        Finding { severity, code, subject, title, reason, remedy: code.remedy(), fix: None }
     }
 
     pub(crate) fn fix(self, advice: impl Into<String>, words: &[&str]) -> Finding {

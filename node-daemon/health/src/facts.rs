@@ -1,7 +1,11 @@
 //! The input of an assessment.
 
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
 use cib_model::{DateTime, Document};
 use cluster_infrastructure::Environment;
+use policy_engine::lint::{AgentLookup, Suppression};
 
 /// The result of collecting one fact.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,6 +53,12 @@ pub struct Facts {
     pub drill_alarm: Option<i64>,
     /// What forecasts need besides the CIB.
     pub environment: Environment,
+    /// The metadata of the configured agents, by their full names.
+    pub agents: Probe<BTreeMap<String, AgentLookup>>,
+    /// The nodes' own addresses.
+    pub ring_addresses: Vec<IpAddr>,
+    /// Accepted findings, besides those that the CIB suppresses.
+    pub suppressions: Vec<Suppression>,
 }
 
 impl Facts {
@@ -65,6 +75,9 @@ impl Facts {
             drift: Probe::Skipped,
             drill_alarm: None,
             environment: Environment::default(),
+            agents: Probe::Skipped,
+            ring_addresses: Vec::new(),
+            suppressions: Vec::new(),
         }
     }
 }

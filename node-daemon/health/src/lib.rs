@@ -13,9 +13,10 @@ pub mod serving;
 #[cfg(test)]
 mod tests;
 
-pub use assessment::{Assessment, Code, Finding, Fix, Health, Severity, Summary};
+pub use assessment::{Assessment, Finding, Fix, Health, Severity, Summary};
 pub use checks::{ROLL_SUMMARY, assess};
 pub use facts::{
     Drift, Facts, FenceOperation, FenceState, Link, Membership, Probe, QuorumDevice, Voter,
     Watchdog,
 };
+pub use policy_engine::lint::Code;

@@ -32,7 +32,7 @@ use crate::timeline::Timelines;
 use crate::{assets, health, metrics, policy, steps, whatif, why};
 use cib_model::Document;
 use cluster_health::Assessment;
-use policy_engine::explain::advice::advise;
+use policy_engine::explain::advice::advise_with;
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -187,7 +187,8 @@ impl Answers {
                 // Advice quotes values.
                 let cib = Document::parse(&mask(&seen.cib.to_xml()));
                 let cib = cib.map_err(|error| unreadable(error.to_string()))?;
-                Ok(json(&advise(&cib, seen.now, &advised)))
+                let assumptions = seen.environment.clone().assumptions();
+                Ok(json(&advise_with(&cib, seen.now, &assumptions, &advised)))
             }
             "/api/steps" => {
                 steps::of(&seen, &question.changes).map(|steps| json(&steps)).map_err(refused)

@@ -38,6 +38,7 @@ fn with_masked_reasons(cib: &Document) -> Document {
 
 fn masked(mut assessment: Assessment) -> Assessment {
     for finding in &mut assessment.findings {
+        finding.title = mask_sentence(&finding.title);
         finding.reason = mask_sentence(&finding.reason);
     }
     assessment

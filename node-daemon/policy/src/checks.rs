@@ -4,7 +4,7 @@ use cib_model::configuration::{self, Configuration, FailureKind, KeyPath};
 use cluster_infrastructure::Environment;
 use policy_engine::expect::{Expectation, Failures};
 use policy_engine::forecast::Assumptions;
-use policy_engine::lint::Code;
+use policy_engine::lint::Suppression;
 
 pub(crate) fn expectations(configuration: &Configuration) -> Vec<Expectation> {
     configuration.expect.iter().flat_map(expectations_of).collect()
@@ -64,18 +64,14 @@ pub(crate) fn assumptions(configuration: &Configuration, environment: Environmen
     assume.tickets.iter().fold(result, |result, ticket| result.ticket(ticket))
 }
 
-/// The code and the subject of each accepted finding.
-pub(crate) fn suppressions(
+pub(crate) fn check_suppressions(
     configuration: &Configuration,
-) -> Result<Vec<(Code, &str)>, configuration::Error> {
-    let mut accepted = Vec::new();
+) -> Result<(), configuration::Error> {
     for (index, entry) in configuration.suppress.iter().enumerate() {
         let path = KeyPath::default().key("suppress").index(index).key("code");
-        let code = entry.code.as_deref().unwrap_or_default().parse::<Code>();
-        accepted.push((
-            code.map_err(|error| path.error(error.to_string()))?,
-            entry.subject.as_deref().unwrap_or_default(),
-        ));
+        let [code, subject] =
+            [&entry.code, &entry.subject].map(|it| it.as_deref().unwrap_or_default());
+        Suppression::new(code, subject).map_err(|error| path.error(error))?;
     }
-    Ok(accepted)
+    Ok(())
 }

@@ -1,4 +1,5 @@
 use std::io::{ErrorKind, Read};
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use cib_model::DateTime;
@@ -17,12 +18,20 @@ pub struct Context<'c> {
     /// Where secret files are; `None` if secrets are not read.
     directory: Option<PathBuf>,
     pub(crate) votes: Option<Votes>,
+    pub(crate) ring: Vec<IpAddr>,
 }
 
 impl<'c> Context<'c> {
     /// Creates a context that evaluates date-based rules at `now`, has no agent metadata, and reads no secrets.
     pub fn at(now: DateTime) -> Context<'c> {
-        Context { now, agents: &NoAgents, progress: &|_, _| {}, directory: None, votes: None }
+        Context {
+            now,
+            agents: &NoAgents,
+            progress: &|_, _| {},
+            directory: None,
+            votes: None,
+            ring: Vec::new(),
+        }
     }
 
     /// Uses a cluster's real votes instead of those that the policy assumes.
@@ -30,6 +39,13 @@ impl<'c> Context<'c> {
     #[must_use]
     pub fn votes(self, votes: Option<Votes>) -> Context<'c> {
         Context { votes, ..self }
+    }
+
+    /// Sets the nodes' own addresses, which no resource may take.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ring_addresses(self, ring: Vec<IpAddr>) -> Context<'c> {
+        Context { ring, ..self }
     }
 
     /// Lints parameters and operations against the metadata of these agents.

@@ -1,16 +1,16 @@
 //! Predicts the effects of applying a policy (a declarative cluster configuration) to a cluster.
 
-use cib_model::Document;
 use cib_model::configuration::trial::{self, Census, Instances};
 use cib_model::configuration::{Difference, Rendered, UnresolvedSecret, ValueSource};
+use cib_model::{Document, Element};
 use cluster_mailbox::census::census;
 use policy_engine::expect::check;
 use policy_engine::forecast::{Forecast, predict, settle};
-use policy_engine::lint::lint;
+use policy_engine::lint::{self, Code, lint_all};
 use serde::Serialize;
 
 use crate::policy::for_scheduler;
-use crate::{Context, Error, Policy, Verification, checks};
+use crate::{Context, Error, Finding, Policy, Verification, checks};
 
 /// The effects of applying a policy to one version of a cluster's configuration.
 #[derive(Debug, Clone, Serialize)]
@@ -27,6 +27,8 @@ pub struct Plan {
     /// The results of the policy's expectations after the change, and the lint findings that the change introduces.
     #[serde(flatten)]
     pub verification: Verification,
+    /// The lint findings that the cluster already has, and that the change leaves. They do not fail the plan.
+    pub existing_findings: Vec<Finding>,
     #[serde(skip)]
     pub(crate) current: Document,
     #[serde(skip)]
@@ -60,14 +62,17 @@ pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Resul
         stranded: Vec::new(),
         kept: rendered.kept.clone(),
         verification: Verification::default(),
+        existing_findings: Vec::new(),
         current: current.clone(),
         rendered,
         expected: Census::default(),
     };
     let expectations = checks::expectations(&policy.configuration);
     let before = for_scheduler(current)?;
+    let after = for_scheduler(&plan.rendered.cib)?;
+    plan.lint(policy, &before, &after, context)?;
     if plan.has_changes() {
-        let forecast = plan.examine(policy, &before, context)?;
+        let forecast = plan.examine(policy, &before, &after, context)?;
         plan.verification.expectations = check(&forecast, &expectations, context.progress);
         plan.forecast = Some(forecast);
     } else if !expectations.is_empty() {
@@ -98,24 +103,40 @@ impl Plan {
         self.current.root().child("configuration").and_then(trial::deadline).is_some()
     }
 
-    /// Lints the new configuration, and predicts its effects.
+    fn lint(
+        &mut self,
+        policy: &Policy,
+        before: &Document,
+        after: &Document,
+        context: &Context<'_>,
+    ) -> Result<(), Error> {
+        let renamed = Vec::from_iter(other_cluster(before, after));
+        self.verification =
+            Verification::lint(policy, after, Some(&self.rendered), context, renamed)?;
+        self.existing_findings = std::mem::take(&mut self.verification.findings);
+        if self.has_changes() {
+            let assumptions = policy.assumptions(after, context)?;
+            let known = lint_all(before, context.now, &assumptions, context.agents, &context.ring);
+            let is_new = |Finding { lint: new, .. }: &mut Finding| {
+                !known.iter().any(|old| {
+                    (old.code, &old.subject, &old.message) == (new.code, &new.subject, &new.message)
+                })
+            };
+            self.verification.findings = self.existing_findings.extract_if(.., is_new).collect();
+        }
+        Ok(())
+    }
+
+    /// Predicts the effects of the new configuration.
     fn examine(
         &mut self,
         policy: &Policy,
         before: &Document,
+        after: &Document,
         context: &Context<'_>,
     ) -> Result<Forecast, Error> {
         let assumptions = policy.assumptions(&self.rendered.cib, context)?;
-        let after = for_scheduler(&self.rendered.cib)?;
-        let forecast = predict(before, &after, context.now, &assumptions)?;
-        self.verification = Verification::lint(policy, &after, Some(&self.rendered), context)?;
-        let known = lint(before, context.now, &assumptions, context.agents);
-        self.verification.findings.retain(|new| {
-            !known.iter().any(|old| {
-                (old.code, &old.subject, &old.message)
-                    == (new.lint.code, &new.lint.subject, &new.lint.message)
-            })
-        });
+        let forecast = predict(before, after, context.now, &assumptions)?;
         self.verification.notes.extend(self.rendered.notes.iter().cloned());
         let [old, new] = [&self.current, &self.rendered.cib]
             .map(|cib| cib.root().attribute("validate-with").unwrap_or_default());
@@ -136,6 +157,18 @@ impl Plan {
         }
         Ok(forecast)
     }
+}
+
+fn other_cluster(before: &Document, after: &Document) -> Option<lint::Finding> {
+    fn option(cib: &Document) -> Option<Element<'_>> {
+        let mut pairs = cib.root().child("configuration")?.child("crm_config")?.descendants();
+        pairs.find(|pair| pair.attribute("name") == Some("cluster-name"))
+    }
+    let (old, new) = (option(before)?.attribute("value")?, option(after)?.attribute("value")?);
+    let text = format!("the policy is for the cluster '{new}', but this is '{old}'");
+    let mut finding = lint::Finding::new(Code::OtherCluster, "cluster-name", text);
+    finding.element = option(after)?.xml_id().map(str::to_owned);
+    (old != new).then_some(finding)
 }
 
 fn describe(secret: &UnresolvedSecret) -> String {

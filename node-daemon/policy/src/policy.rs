@@ -1,9 +1,10 @@
 use cib_model::configuration::{
-    self, Configuration, ExportOptions, Positions, Rendered, SecretLookup, Suppression, trial,
+    self, Configuration, ExportOptions, KeyPath, Positions, Rendered, SecretLookup, trial,
 };
 use cib_model::{Document, schema};
 use cluster_infrastructure::{Environment, Votes};
 use policy_engine::forecast::{Assumptions, settle};
+use policy_engine::lint::Suppression;
 
 use crate::{Context, Error, checks};
 
@@ -14,6 +15,8 @@ pub struct Policy {
     pub(crate) source: Source,
     /// What the conversion of an old schema dropped or changed.
     pub(crate) notes: Vec<String>,
+    /// The codes and subjects that are suppressed without being stored.
+    accepted: Vec<(String, String)>,
 }
 
 #[derive(Debug, Clone)]
@@ -33,7 +36,7 @@ pub fn is_xml(bytes: &[u8]) -> bool {
 
 impl From<Configuration> for Policy {
     fn from(configuration: Configuration) -> Policy {
-        Policy { configuration, source: Source::Built, notes: Vec::new() }
+        Policy { configuration, source: Source::Built, notes: Vec::new(), accepted: Vec::new() }
     }
 }
 
@@ -49,7 +52,7 @@ impl Policy {
         let text = Configuration::decode(bytes)?.into_owned();
         let policy = Policy::from(Configuration::from_toml(&text)?);
         let policy = Policy { source: Source::Toml(text), ..policy };
-        checks::suppressions(&policy.configuration).map_err(|error| policy.locate(error))?;
+        policy.unstored_suppressions()?;
         Ok(policy)
     }
 
@@ -77,6 +80,7 @@ impl Policy {
             configuration: export.configuration,
             source: Source::Xml(Box::new(cib)),
             notes: export.notes,
+            accepted: Vec::new(),
         })
     }
 
@@ -85,15 +89,24 @@ impl Policy {
         &self.configuration
     }
 
-    /// Suppresses the lint finding with this code for this subject.
+    /// Suppresses the lint finding with this code for this subject. Unlike the configuration's own suppressions, it is
+    /// not stored in the CIB.
     #[must_use]
-    pub fn suppress(self, code: &str, subject: &str) -> Policy {
-        Policy {
-            configuration: self
-                .configuration
-                .suppress([Suppression::default().code(code).subject(subject)]),
-            ..self
+    pub fn suppress(mut self, code: &str, subject: &str) -> Policy {
+        self.accepted.push((code.to_owned(), subject.to_owned()));
+        self
+    }
+
+    /// Also checks the codes of the stored ones. In a CIB, an invalid one is only a finding.
+    pub(crate) fn unstored_suppressions(&self) -> Result<Vec<Suppression>, Error> {
+        if !matches!(self.source, Source::Xml(_)) {
+            checks::check_suppressions(&self.configuration).map_err(|error| self.locate(error))?;
         }
+        let invalid = |error| KeyPath::default().key("suppress").error(error).into();
+        self.accepted
+            .iter()
+            .map(|(code, subject)| Suppression::new(code, subject).map_err(invalid))
+            .collect()
     }
 
     /// Simulates the CIB of a cluster that runs this policy and has started all its resources. If the policy has no

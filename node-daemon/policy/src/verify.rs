@@ -6,7 +6,7 @@ use cib_model::Document;
 use cib_model::configuration::{Position, Rendered};
 use policy_engine::expect::{Checked, check};
 use policy_engine::forecast::settle;
-use policy_engine::lint::{self, Severity, lint};
+use policy_engine::lint::{self, Severity, Suppression, lint_all};
 use serde::Serialize;
 
 use crate::{Context, Error, Policy, checks};
@@ -61,32 +61,28 @@ impl Verification {
         self.findings.iter().filter(|finding| finding.lint.severity == severity).count()
     }
 
-    /// Lints `cib`, which is the policy as a CIB of the current schema.
+    /// Lints `cib`, which is the policy as a CIB of the current schema, and adds the findings to `findings`.
     pub(crate) fn lint(
         policy: &Policy,
         cib: &Document,
         rendered: Option<&Rendered>,
         context: &Context<'_>,
+        mut findings: Vec<lint::Finding>,
     ) -> Result<Verification, Error> {
-        let accepted =
-            checks::suppressions(&policy.configuration).map_err(|error| policy.locate(error))?;
-        let key = |finding: &lint::Finding, (code, subject): &(lint::Code, &str)| {
-            finding.code == *code && finding.subject == *subject
-        };
-        let mut findings =
-            lint(cib, context.now, &policy.assumptions(cib, context)?, context.agents);
+        let unstored = policy.unstored_suppressions()?;
+        let assumptions = policy.assumptions(cib, context)?;
+        findings.extend(lint_all(cib, context.now, &assumptions, context.agents, &context.ring));
         // Only a warning, because a program may override a base configuration on purpose.
         findings.extend(rendered.iter().flat_map(|rendered| &rendered.replaced).map(|path| {
             let message = format!("{path} is set more than once; only the last value is used");
             lint::Finding::new(lint::Code::DuplicateSetting, path, message)
         }));
         findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
-        let (suppressed, open): (Vec<_>, Vec<_>) = findings
-            .into_iter()
-            .partition(|finding| accepted.iter().any(|entry| key(finding, entry)));
+        let (open, suppressed) = Suppression::split(findings, cib, &unstored);
+        let accepted = Suppression::stored(cib).into_iter().chain(unstored);
         let unused =
-            accepted.iter().filter(|entry| !suppressed.iter().any(|finding| key(finding, entry)));
-        let notes = unused.map(|(code, subject)| {
+            accepted.filter(|entry| !suppressed.iter().any(|finding| entry.covers(finding)));
+        let notes = unused.map(|Suppression { code, subject }| {
             format!("the suppression of {code} for {subject} matches no finding")
         });
         let positions = policy.positions();
@@ -130,7 +126,8 @@ impl Verification {
 /// When the policy is invalid. Findings and broken expectations are part of the result.
 pub fn verify(policy: &Policy, context: &Context<'_>) -> Result<Verification, Error> {
     let (cib, rendered) = policy.offline(&|_| Ok(None))?;
-    let mut verification = Verification::lint(policy, &cib, rendered.as_ref(), context)?;
+    let mut verification =
+        Verification::lint(policy, &cib, rendered.as_ref(), context, Vec::new())?;
     let expectations = checks::expectations(&policy.configuration);
     // Settling also rejects an assumption with a misspelt name.
     if !expectations.is_empty() || policy.configuration.assume.is_some() {

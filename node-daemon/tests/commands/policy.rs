@@ -3,6 +3,8 @@
 use std::fs;
 use std::process::{Command, Stdio};
 
+use policy_engine::lint::Code;
+
 const SHOP: &str = include_str!("../../examples/shop.toml");
 
 /// A directory in which `cluster.xml` stands for the cluster.
@@ -134,4 +136,64 @@ fn simulate_never_overwrites_a_policy_with_xml() {
     let directory = Directory::new();
     assert!(directory.run(64, "simulate shop.toml --in-place -f bert").contains("--in-place"));
     assert_eq!(directory.load("shop.toml"), SHOP);
+}
+
+#[test]
+fn all_tools_report_a_finding_until_the_cib_suppresses_it() {
+    let directory = Directory::new();
+    let risky = directory.run(0, "export").replace("[options]", "[options]\nbatch-limit = '1k'");
+    directory.save("risky.toml", &risky);
+    directory.run(0, "apply risky.toml --no-agents --yes --suppress misread-number:batch-limit");
+    for (status, line) in [
+        (0, "verify cluster.xml --no-agents"),
+        (0, "plan risky.toml --no-agents"),
+        (1, "status --json"),
+    ] {
+        let text = directory.run(status, line);
+        assert!(
+            text.contains("misread-number") && text.contains(Code::MisreadNumber.remedy()),
+            "{text}"
+        );
+    }
+    directory.run(0, "status --suppress misread-number:batch-limit");
+    for (status, tool) in [(3, "status"), (1, "verify risky.toml")] {
+        let text = directory.run(status, &format!("{tool} --suppress no-quorum:cluster"));
+        assert!(text.contains("cannot be suppressed"), "{text}");
+    }
+
+    let entry =
+        "[[suppress]]\ncode = \"misread-number\"\nsubject = \"batch-limit\"\nreason = \"a test\"\n";
+    directory.save("accepted.toml", &(risky + entry));
+    directory.run(0, "apply accepted.toml --no-agents --yes");
+    directory.run(0, "status");
+    directory.run(0, "verify cluster.xml --no-agents --strict");
+    assert_eq!(directory.run(0, "plan accepted.toml --no-agents"), "No changes\n");
+    assert!(directory.run(0, "export").contains(entry));
+    directory.run(0, "apply risky.toml --no-agents --yes");
+    directory.run(1, "status");
+}
+
+#[test]
+fn the_policy_of_another_cluster_is_refused() {
+    let directory = Directory::new();
+    let other =
+        directory.run(0, "export").replace("cluster-name = \"shop", "cluster-name = \"staging");
+    directory.save("other.toml", &other);
+    assert!(
+        directory.run(1, "apply other.toml --no-agents --yes").contains("error[other-cluster]")
+    );
+    directory.run(0, "plan other.toml --no-agents --suppress other-cluster:cluster-name");
+}
+
+#[test]
+fn the_manual_lists_the_catalogue_of_findings() {
+    let row = |code: &Code| {
+        let (severity, urgency, meaning) = code.entry();
+        let severity = if code.is_run_time() { "-".to_owned() } else { severity.to_string() };
+        let urgency = format!("{urgency:?}").to_lowercase();
+        format!("| `{code}` | {severity} | {urgency} | {meaning} | {} |\n", code.remedy())
+    };
+    let table = String::from_iter(Code::ALL.iter().map(row));
+    let page = include_str!("../../../docs/reference/findings.md");
+    assert!(page.contains(&format!("---|\n{table}\n")), "the table must be:\n{table}");
 }

@@ -124,11 +124,12 @@ fn each_suggested_command_removes_its_finding_on_a_running_node() {
         let (code, text) = result(node.tool(words[0]).args(&words[1..]).output().unwrap());
         assert_eq!(code, 0, "{line}: {text}");
     };
-    // Waits for exactly these findings, and returns the command of the last.
+    // Waits for exactly these findings, and returns the last command.
     let expect = |exit: i32, codes: &[&str]| {
         let deadline = Instant::now() + Duration::from_secs(60);
         loop {
             let mut status = node.tool("understudy");
+            status.env("OCF_ROOT", home.path().join("ocf"));
             status.args(["status", "--json", "--config"]).arg(home.path()).arg("--state");
             let (code, text) = result(status.arg(home.path().join("state")).output().unwrap());
             let json: serde_json::Value = serde_json::from_str(&text).unwrap();
@@ -136,9 +137,8 @@ fn each_suggested_command_removes_its_finding_on_a_running_node() {
             findings.retain(|finding| finding["code"] != "fencing-disabled");
             if code == exit && findings.iter().map(|finding| &finding["code"]).eq(codes.iter()) {
                 assert_eq!(json["not_checked"], serde_json::json!([]));
-                return findings
-                    .last()
-                    .map(|last| last["fix"]["command"].as_str().unwrap().to_owned());
+                let mut commands = findings.iter().filter_map(|it| it["fix"]["command"].as_str());
+                return commands.next_back().map(str::to_owned);
             }
             assert!(Instant::now() < deadline, "expected {codes:?}: {text}");
             std::thread::sleep(Duration::from_millis(100));
@@ -149,13 +149,18 @@ fn each_suggested_command_removes_its_finding_on_a_running_node() {
     let resource = home.path().join("web.xml");
     std::fs::write(
         &resource,
-        r#"<primitive id="web" class="ocf" provider="understudy" type="Demo"/>"#,
+        r#"<primitive id="web" class="ocf" provider="understudy" type="Demo">
+           <operations><op id="web-monitor" name="monitor" interval="10s"/></operations></primitive>"#,
     )
     .unwrap();
     shell(&format!("cibadmin --create --scope resources --xml-file {}", resource.display()));
     expect(0, &[]);
     let cases: [(&str, i32, &[&str]); 7] = [
-        ("crm_resource --ban -r web --node node1", 2, &["resource-stopped", "leftover-constraint"]),
+        (
+            "crm_resource --ban -r web --node node1",
+            2,
+            &["resource-stopped", "leftover-constraint", "no-node"],
+        ),
         ("crm_standby --node node1 --update on", 2, &["resource-stopped", "node-standby"]),
         (
             "crm_standby --node node1 --update on --lifetime reboot",

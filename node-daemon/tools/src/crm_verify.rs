@@ -7,9 +7,10 @@ use std::sync::{Mutex, PoisonError};
 
 use cib_model::{Document, schema, validate};
 use clap::{Arg, ArgAction, ArgMatches, Command};
+use cluster_infrastructure::Environment;
 use lrm::agent::{AgentSpec, Standard};
 use policy_engine::explain::advice::Topic;
-use policy_engine::lint::{Agent, AgentLookup, Agents, Assumptions, Code, lint};
+use policy_engine::lint::{Agent, AgentLookup, Agents, Code, Suppression, lint_all};
 use policy_engine::report::monitor::monitor;
 use policy_engine::report::status::Display;
 use policy_engine::{Level, Message, Options, plan};
@@ -19,6 +20,7 @@ use super::crm_resource::agents;
 use super::exit;
 use super::output::{Output, escape};
 use super::source::{self, Source, cause};
+use super::votes::VotesArguments;
 
 /// Findings that are printed; the others are counted.
 const MOST_FINDINGS: usize = 100;
@@ -117,7 +119,7 @@ fn execute(matches: &ArgMatches, out: &mut Output) -> u8 {
     if document.root().name() == "cib" {
         let conforms = check(&mut document, &mut findings);
         if given(matches, "advice") && conforms {
-            advise(&document, out);
+            advise(&document, given(matches, "live-check") && source::file().is_none(), out);
         }
     } else {
         let name = document.root().name();
@@ -261,9 +263,13 @@ pub(crate) fn advised_timeouts() -> impl Fn(&str, &str) -> Option<u64> + Send + 
 }
 
 /// Prints the lint findings. The exit status does not depend on them.
-fn advise(document: &Document, out: &mut Output) {
+fn advise(document: &Document, is_live: bool, out: &mut Output) {
     let agents = InstalledAgents::default();
-    let findings = lint(document, source::now(), &Assumptions::default(), &agents);
+    let environment = VotesArguments::default().complete(Environment::default(), document);
+    let assumptions = environment.unwrap_or_default().assumptions();
+    let ring = if is_live { crate::status::local_ring_addresses() } else { Vec::new() };
+    let findings = lint_all(document, source::now(), &assumptions, &agents, &ring);
+    let (findings, _) = Suppression::split(findings, document, &[]);
     // The scheduler's messages are the ordinary output of this tool.
     for finding in findings.iter().filter(|finding| finding.code != Code::Scheduler) {
         let (code, text) = (finding.code, shortened(&finding.message));

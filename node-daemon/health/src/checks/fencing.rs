@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use cib_model::scalar::{is_true, parse_interval_ms};
 use cluster_client::leaves;
-use policy_engine::lint::{self, NoAgents};
 use policy_engine::report::snapshot::PrimitiveStatus;
 
 use super::{Cluster, JOURNAL, counted, value_of};
@@ -13,31 +12,7 @@ use crate::{Code, FenceState, Finding, Watchdog};
 
 pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     out.extend(failed_operations(cluster));
-    if !cluster.status.facts.fencing_enabled {
-        return out.push(disabled(cluster));
-    }
-    if has_no_means(cluster) {
-        let reason =
-            "Fencing is enabled, so resources do not start and lost nodes are not recovered.";
-        let title = "No fence device is configured";
-        let finding = Finding::new(Critical, Code::NoFencing, "fencing", title, reason);
-        out.push(finding.fix("Add one. List the agents", &["stonith_admin", "--list-installed"]));
-    }
-    let assumptions = cluster.facts.environment.clone().assumptions();
-    let findings = lint::lint(cluster.cib, cluster.facts.now, &assumptions, &NoAgents).into_iter();
-    for lint::Finding { subject: node, message: reason, .. } in
-        findings.filter(|it| it.code == lint::Code::UnfenceableNode)
-    {
-        let title = format!("Node {node} cannot be fenced");
-        let finding = Finding::new(Critical, Code::UnfenceableNode, &node, title, reason);
-        out.push(
-            finding.fix(
-                "Enable or correct a device, then verify",
-                &["stonith_admin", "--list", &node],
-            ),
-        );
-    }
-    out.extend(watchdog(cluster));
+    out.extend(watchdog(cluster).filter(|_| cluster.status.facts.fencing_enabled));
 }
 
 /// Fencing is enabled without a device or a watchdog.
@@ -56,7 +31,7 @@ fn devices<'c>(cluster: &'c Cluster<'_>) -> BTreeSet<&'c str> {
     all.filter(|one| is_device(one) && !one.removed).map(|one| one.shown_id.as_str()).collect()
 }
 
-fn disabled(cluster: &Cluster<'_>) -> Finding {
+pub(super) fn disabled(cluster: &Cluster<'_>) -> Finding {
     let severity = if cluster.status.facts.nodes > 1 { Warning } else { Note };
     let reason = "After a split brain or a hang, a resource can run twice and corrupt its data.";
     let names = ["fencing-enabled", "stonith-enabled"];

@@ -2,10 +2,11 @@
 
 use cluster_client::edit::location::{self, Existing};
 use policy_engine::Level;
+use policy_engine::lint::{self, Agents, NoAgents, Suppression, Urgency, lint_all};
 
 use super::{Cluster, ROLL_SUMMARY, counted, fencing};
-use crate::Severity::{Note, Warning};
-use crate::{Code, Finding};
+use crate::Severity::{Critical, Note, Unknown, Warning};
+use crate::{Code, Finding, Probe};
 
 pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     let switch = |code, name: &str, title: &str, reason: &str| {
@@ -27,9 +28,50 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
         out.push(finding.fix("Show it", &[cluster.facts.program, "roll", "--status"]));
     }
     out.extend(cluster.facts.drill_alarm.map(|time| drill_alarm(cluster, time)));
-    let constraints = location::select(cluster.cib, None, None);
-    out.extend(constraints.iter().map(|constraint| leftover(cluster, constraint)));
-    out.extend(errors(cluster));
+    configuration(cluster, out);
+}
+
+/// The findings of `verify`.
+pub(super) fn configuration(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
+    let (facts, cib) = (cluster.facts, cluster.cib);
+    let agents = facts.agents.known().map_or(&NoAgents as &dyn Agents, |known| known);
+    let assumptions = facts.environment.clone().assumptions();
+    let mut all = lint_all(cib, facts.now, &assumptions, agents, &facts.ring_addresses);
+    // The lint counts a watchdog that the DC has not reported, or that has no timeout.
+    if fencing::has_no_means(cluster) && all.iter().all(|it| it.code != Code::NoFencing) {
+        all.push(lint::Finding::no_fencing());
+    }
+    let (open, mut silenced) = Suppression::split(all, cib, &facts.suppressions);
+    let moves = location::select(cib, None, None);
+    out.extend(open.iter().map(|finding| adapt(cluster, finding, &moves)));
+    silenced.extend(open.into_iter().filter(|it| it.code == Code::NoFencing));
+    out.extend(errors(cluster, &silenced));
+    if let Probe::Failed(_) = facts.agents {
+        let (title, reason) =
+            ("Parameters are not checked", "The agents did not return their metadata in time.");
+        let finding = Finding::new(Note, Code::CheckFailed, "agents", title, reason);
+        out.push(finding.fix("Check them", &["crm_verify", "--live-check", "--advice"]));
+    }
+}
+
+fn adapt(cluster: &Cluster<'_>, finding: &lint::Finding, moves: &[Existing<'_>]) -> Finding {
+    let lint::Finding { code, subject, message, remedy, .. } = finding;
+    let severity = match finding.urgency {
+        Urgency::Note if finding.severity < lint::Severity::Error => Note,
+        Urgency::Note | Urgency::Warning => Warning,
+        Urgency::Unknown => Unknown,
+        Urgency::Critical => Critical,
+    };
+    let new = |title: &str, reason: &str| Finding::new(severity, *code, subject, title, reason);
+    match (code, moves.iter().find(|it| it.id == subject)) {
+        (Code::LeftoverConstraint, Some(constraint)) => leftover(cluster, constraint),
+        (Code::FencingDisabled, _) => fencing::disabled(cluster),
+        (Code::NoFencing, _) => new("No fence device is configured", message)
+            .fix("Add one. List the agents", &["stonith_admin", "--list-installed"]),
+        (Code::UnfenceableNode, _) => new(&format!("Node {subject} cannot be fenced"), message)
+            .fix("Enable or correct a device, then verify", &["stonith_admin", "--list", subject]),
+        _ => new(message, &format!("{remedy} If this is intended, suppress `{code}:{subject}`.")),
+    }
 }
 
 fn leftover(cluster: &Cluster<'_>, constraint: &Existing<'_>) -> Finding {
@@ -56,10 +98,11 @@ pub(super) fn clear(finding: Finding, constraint: &Existing<'_>) -> Finding {
     finding.fix("Remove the constraint", &words)
 }
 
-/// The lack of fence devices is logged as errors too, and has a finding of its own.
-fn errors(cluster: &Cluster<'_>) -> Option<Finding> {
-    let mut errors = cluster.status.messages.iter().filter(|message| message.level == Level::Error);
-    let first = errors.next().filter(|_| !fencing::has_no_means(cluster))?;
+/// Unlike the lint, this sees errors that depend on the status.
+fn errors(cluster: &Cluster<'_>, silenced: &[lint::Finding]) -> Option<Finding> {
+    let errors = cluster.status.messages.iter().filter(|message| message.level == Level::Error);
+    let mut errors = errors.filter(|error| !silenced.iter().any(|it| it.explains(&error.text)));
+    let first = errors.next()?;
     let title = format!("The scheduler reports {}", counted(1 + errors.count(), "error"));
     let finding = Finding::new(Warning, Code::ConfigurationError, "cluster", title, &first.text);
     Some(finding.fix("Show all", &["crm_verify", "--live-check", "--verbose"]))

@@ -56,7 +56,7 @@ function byKind(findings, model) {
 }
 
 /** @param {Model} model */
-function remarks({ state, cluster }) {
+function remarks({ state, cluster, health }) {
   // Advice depends on the configuration alone, but a file can be edited without a new version.
   const version = ui.source === "live" && !ui.cutAt ? cluster.version.split(".", 2).join(".") : ui.version;
   const all = [
@@ -65,8 +65,9 @@ function remarks({ state, cluster }) {
     ...(advice.read("/api/advice", { version }).value ?? []).map(({ text }) => ["Advice", text]),
     ...cluster.findings.map(({ text }) => ["Scheduler", text]),
   ];
+  const shown = new Set(health?.findings.flatMap(({ title, reason }) => [title, reason]));
   return all.flatMap(([label, text]) =>
-    typeof text === "string" && matches(address.search, [text])
+    typeof text === "string" && !shown.has(text) && matches(address.search, [text])
       ? h("li.finding.advice", {}, status("idle", String(label)), h("p", {}, prose(text)))
       : [],
   );

@@ -26,7 +26,7 @@ pub struct ExportArguments {
 pub(super) struct PolicyArguments {
     /// The policy: TOML, or the XML of a CIB or of its configuration; - is standard input
     pub file: PathBuf,
-    /// Accept a finding, as a [[suppress]] table does
+    /// Accept a finding for this run; unlike a [[suppress]] table, it is not stored
     #[arg(long, value_name = "CODE:SUBJECT", value_parser = suppression)]
     pub suppress: Vec<(String, String)>,
     /// Do not run the installed agents to check their names, parameters and operations

@@ -116,15 +116,13 @@ impl PolicyArguments {
         &self,
         now: DateTime,
         votes: Option<Votes>,
-        work: impl FnOnce(&Context<'_>) -> T,
+        work: impl FnOnce(Context<'_>) -> T,
     ) -> T {
         let installed = InstalledAgents::default();
         let agents: &dyn Agents = if self.no_agents { &NoAgents } else { &installed };
         let directory = self.file.parent().unwrap_or(Path::new(""));
         crate::progress::with_progress(|progress| {
-            work(
-                &Context::at(now).agents(agents).progress(progress).secrets(directory).votes(votes),
-            )
+            work(Context::at(now).agents(agents).progress(progress).secrets(directory).votes(votes))
         })
     }
 
@@ -135,7 +133,7 @@ impl PolicyArguments {
             return parse_cib(path, &bytes);
         }
         let at_rest = |earlier: Policy| {
-            self.with_context(source::now(), None, |context| earlier.at_rest(context))
+            self.with_context(source::now(), None, |context| earlier.at_rest(&context))
         };
         Policy::parse(&bytes).and_then(at_rest).map_err(|error| about(path, error))
     }
@@ -151,8 +149,9 @@ impl PolicyArguments {
     fn plan(&self, policy: &Policy, current: &Document, is_live: bool) -> Result<Plan, String> {
         let votes =
             if is_live { self.votes.of_cluster() } else { self.offline_votes(policy, current) };
+        let ring = if is_live { crate::status::local_ring_addresses() } else { Vec::new() };
         let plan = self.with_context(time_of(current), votes?, |context| {
-            cluster_policy::plan(policy, current, context)
+            cluster_policy::plan(policy, current, &context.ring_addresses(ring))
         });
         plan.map_err(|error| about(&self.file, error))
     }
@@ -195,7 +194,7 @@ pub fn verify(arguments: &VerifyArguments) -> ExitCode {
             parsed.as_ref().map_or(Ok(None), |(cib, policy)| input.offline_votes(policy, cib))?;
         let result = parsed.and_then(|(cib, policy)| {
             input.with_context(time_of(&cib), votes, |context| {
-                cluster_policy::verify(&policy, context)
+                cluster_policy::verify(&policy, &context)
             })
         });
         let verification = match result {
@@ -217,7 +216,7 @@ pub fn verify(arguments: &VerifyArguments) -> ExitCode {
 
 /// A file that cannot be checked, in the shape of a verification.
 fn invalid(error: &Error) -> serde_json::Value {
-    let mut finding = json!({ "code": "invalid", "severity": "error", "subject": "", "message": error.to_string() });
+    let mut finding = json!({ "code": "invalid", "severity": "error", "subject": "", "message": error.to_string(), "remedy": "Correct the file." });
     if let Error::Configuration(error) = error {
         finding["subject"] = error.path.to_string().into();
         finding["message"] = error.message.clone().into();

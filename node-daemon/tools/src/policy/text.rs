@@ -1,9 +1,12 @@
 //! Verifications and plans as text.
 
-use cluster_policy::{Plan, Verification};
+use cluster_policy::{Finding, Plan, Verification};
 use policy_engine::expect::{Checked, Status};
 use policy_engine::forecast::End;
 use policy_engine::lint::Severity;
+
+/// Existing findings that a plan lists, so that they do not bury the change.
+const MOST_EXISTING: usize = 10;
 
 fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
@@ -18,6 +21,13 @@ fn section(out: &mut String, heading: &str, items: impl IntoIterator<Item = impl
     }
 }
 
+/// A run of findings with the same remedy shows it once.
+fn with_remedies(findings: &[Finding]) -> impl Iterator<Item = String> {
+    findings.chunk_by(|a, b| a.lint.remedy == b.lint.remedy).flat_map(|run| {
+        run.iter().map(ToString::to_string).chain([format!("  remedy: {}", run[0].lint.remedy)])
+    })
+}
+
 /// The results, and then each of their assumptions once.
 fn verdicts<'c>(
     results: impl Iterator<Item = &'c Checked> + Clone,
@@ -29,7 +39,7 @@ fn verdicts<'c>(
 }
 
 pub fn verification(result: &Verification) -> String {
-    let findings = result.findings.iter().map(ToString::to_string);
+    let findings = with_remedies(&result.findings);
     let notes = result.notes.iter().map(|note| format!("note: {note}"));
     let expectations = verdicts(result.expectations.iter());
     let mut summary = vec![
@@ -80,7 +90,12 @@ pub fn plan(plan: &Plan) -> String {
         section(&mut out, "Will not run", stranded);
     }
     section(&mut out, "Run-time state that stays", &plan.kept);
-    section(&mut out, "New findings", &plan.verification.findings);
+    section(&mut out, "New findings", with_remedies(&plan.verification.findings));
+    let (shown, rest) =
+        plan.existing_findings.split_at(plan.existing_findings.len().min(MOST_EXISTING));
+    let rest =
+        (!rest.is_empty()).then(|| format!("and {} more; `plan --json` lists all", rest.len()));
+    section(&mut out, "Existing findings", with_remedies(shown).chain(rest));
     let expectations = plan.verification.expectations.iter();
     section(
         &mut out,

@@ -139,7 +139,7 @@ impl Call for Inspect {
 }
 
 pub fn is_code(text: &str) -> bool {
-    serde_json::from_value::<Code>(text.into()).is_ok()
+    text.parse::<Code>().is_ok()
 }
 
 fn concern(finding: &Finding) -> Option<Concern> {
@@ -151,10 +151,12 @@ fn concern(finding: &Finding) -> Option<Concern> {
             Kind::Fault
         }
         Code::Maintenance if finding.subject == "cluster" => Kind::Fault,
+        // A roll neither causes nor cures a mistake in the configuration, but without fencing no resource restarts.
+        code if !code.is_run_time() && code != Code::NoFencing => return None,
         _ if is_severe => Kind::Fault,
         _ => return None,
     };
-    let code = serde_json::to_value(finding.code).ok()?.as_str()?.to_owned();
+    let code = finding.code.to_string();
     let text = format!("{}. {}", finding.title, finding.reason);
     Some(Concern { code, subject: finding.subject.clone(), text, kind })
 }

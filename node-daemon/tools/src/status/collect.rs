@@ -1,8 +1,11 @@
 //! Collects the facts from a file, or from the daemons of this node.
 
+use std::collections::BTreeSet;
 use std::io;
+use std::net::{IpAddr, SocketAddr};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
+use std::sync::LazyLock;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -11,38 +14,52 @@ use cib_model::{Document, schema};
 use cluster_client::cib::{Cib, CibError, with_schema};
 use cluster_client::fencer::Fencer;
 use cluster_client::{ClientError, Place};
-use cluster_configuration::{drift, program};
+use cluster_configuration::{drift, program, settings};
 use cluster_health::{
     Drift, Facts, FenceOperation, FenceState, Link, Membership, Probe, QuorumDevice, Voter,
 };
 use cluster_messaging::{RingReport, report_socket};
 use nix::sys::socket::{getsockopt, sockopt};
+use policy_engine::lint::Agents;
 
 use super::{Arguments, processes};
+use crate::crm_verify::InstalledAgents;
 use crate::fencing_events::{self, State};
 use crate::source;
 
 /// The client name in the daemons' logs.
 const CLIENT: &str = "status";
+/// The longest wait for the metadata of all agents.
+const METADATA_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) fn facts(arguments: &Arguments) -> Facts {
-    match arguments.file.clone().or_else(source::file) {
+    let began = Instant::now();
+    let facts = match arguments.file.clone().or_else(source::file) {
         Some(path) => Facts::of_cib(cib_of_file(&path), source::now(), program::name()),
-        None => of_node(arguments, None),
-    }
+        None => with_metadata(
+            of_node(arguments, None),
+            arguments.timeout.saturating_sub(began.elapsed()),
+        ),
+    };
+    Facts { suppressions: arguments.suppress.clone(), ..facts }
 }
 
 /// The facts of the running node, whatever file the environment names.
 pub(crate) fn live_facts(state: &Path, config: &Path) -> Facts {
-    live_facts_with(state, config, None)
+    of_node(&defaults(state, config), None)
 }
 
-/// The same; the CIB is queried only if the caller has no current one.
+/// The same with the agents' metadata; the CIB is queried only if the caller has no current one.
 pub(crate) fn live_facts_with(state: &Path, config: &Path, cib: Option<Document>) -> Facts {
+    with_metadata(of_node(&defaults(state, config), cib), METADATA_TIMEOUT)
+}
+
+fn defaults(state: &Path, config: &Path) -> Arguments {
     let timeout = Duration::from_secs(8);
-    let arguments = Arguments {
+    Arguments {
         file: None,
         all: false,
+        suppress: Vec::new(),
         json: false,
         watch: false,
         interval: timeout,
@@ -50,8 +67,37 @@ pub(crate) fn live_facts_with(state: &Path, config: &Path, cib: Option<Document>
         messaging_only: false,
         config: config.to_owned(),
         state: state.to_owned(),
-    };
-    of_node(&arguments, cib)
+    }
+}
+
+/// Only for the running cluster: a file must not choose programs to run.
+fn with_metadata(facts: Facts, timeout: Duration) -> Facts {
+    static INSTALLED: LazyLock<InstalledAgents> = LazyLock::new(InstalledAgents::default);
+    let section =
+        facts.cib.known().and_then(|cib| cib.root().child("configuration")?.child("resources"));
+    let Some(section) = section else { return facts };
+    let resources =
+        section.descendants().filter(|it| matches!(it.name(), "primitive" | "template"));
+    let names = BTreeSet::from_iter(resources.map(|resource| {
+        let parts =
+            ["class", "provider", "type"].iter().filter_map(|name| resource.attribute(name));
+        Vec::from_iter(parts).join(":")
+    }));
+    let agents = in_background(timeout.min(METADATA_TIMEOUT), move || {
+        Probe::Known(names.iter().map(|name| (name.clone(), INSTALLED.lookup(name))).collect())
+    });
+    Facts { agents: agents(), ..facts }
+}
+
+/// The addresses of all nodes of the cluster that runs on this host.
+pub(crate) fn local_ring_addresses() -> Vec<IpAddr> {
+    report_socket::look(settings::default_state()).iter().flat_map(ring_addresses).collect()
+}
+
+fn ring_addresses(report: &RingReport) -> Vec<IpAddr> {
+    let all = report.nodes.iter().flat_map(|node| &node.addresses).map(|(_, text)| text);
+    all.filter_map(|text| text.parse().or(text.parse().map(|it: SocketAddr| it.ip())).ok())
+        .collect()
 }
 
 fn of_node(arguments: &Arguments, cib: Option<Document>) -> Facts {
@@ -71,6 +117,7 @@ fn of_node(arguments: &Arguments, cib: Option<Document>) -> Facts {
     facts.membership = membership(&report)
         .map_or_else(|| Probe::Failed("Messaging reports no votes.".to_owned()), Probe::Known);
     facts.environment.votes = crate::votes::of_report(&report);
+    facts.ring_addresses = ring_addresses(&report);
     facts.drift = drift(&arguments.config, &report);
     // With ACLs, only the owner may read the result.
     let drill = cluster_drill::load(&crate::drill::last_result(&arguments.state)).ok().flatten();
@@ -202,7 +249,7 @@ fn membership(report: &RingReport) -> Option<Membership> {
         number: link.link,
         address: link
             .address
-            .parse::<std::net::SocketAddr>()
+            .parse::<SocketAddr>()
             .map_or_else(|_| link.address.clone(), |at| at.ip().to_string()),
         connected: link.connected,
     });

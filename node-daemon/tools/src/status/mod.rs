@@ -14,8 +14,9 @@ use cluster_configuration::settings;
 use cluster_health::{Assessment, Health, assess};
 use crossterm::terminal::{self, Clear, ClearType};
 use crossterm::{cursor, queue};
+use policy_engine::lint::Suppression;
 
-pub(crate) use self::collect::{live_facts, live_facts_with};
+pub(crate) use self::collect::{live_facts, live_facts_with, local_ring_addresses};
 use self::screen::Size;
 
 /// Options of `status`.
@@ -26,6 +27,9 @@ pub struct Arguments {
     /// List all findings, even if they do not fit on one screen
     #[arg(long, short)]
     all: bool,
+    /// Accept a finding about the configuration, besides those that the CIB suppresses
+    #[arg(long, value_name = "CODE:SUBJECT")]
+    suppress: Vec<Suppression>,
     /// Print the assessment with all findings as one line of JSON
     #[arg(long)]
     json: bool,
