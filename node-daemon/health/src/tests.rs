@@ -89,6 +89,9 @@ impl Case {
                 watchdog: Probe::Known(crate::Watchdog::Unused),
                 replaced_binary: Probe::Known(None),
                 drift: Probe::Known(Drift::default()),
+                suppressions: ["no-monitor:web", "no-monitor:db"]
+                    .map(|it| it.parse().unwrap())
+                    .into(),
                 ..Facts::of_cib(
                     Probe::Known(Document::new("cib")),
                     DateTime::from_epoch(1_790_000_000, 0),
@@ -385,7 +388,7 @@ fn fencing_and_the_watchdog() {
 fn resources_and_settings() {
     check(&[
         ("banned everywhere", |c| { c.stop("web"); c.ban("cli-ban", "web", &NODES[..1]); c.ban("never", "web", &NODES[1..]) },
-            &[(Critical, ResourceStopped), (Warning, LeftoverConstraint)],
+            &[(Critical, ResourceStopped), (Warning, LeftoverConstraint), (Warning, NoNode)],
             &["web runs nowhere because", "never-web-on-bert", "$ crm_resource --clear --resource web --node anna"]),
         ("failed monitor", |c| c.history.push(("bert", "web", "monitor", 7)), &[(Critical, ResourceFailed)],
             &["web has failed on bert", "disk full", "$ crm_resource --cleanup --resource web"]),
@@ -419,7 +422,7 @@ fn resources_and_settings() {
             &[(Warning, LeftoverConstraint)], &["moves web back to cleo", "Move web"]),
         ("expired ban", |c| c.constraints = r#"<rsc_location id="cli-ban-web-on-bert" rsc="web"><rule id="r" score="-INFINITY">
             <date_expression id="d" operation="lt" end="2020-01-01"/></rule></rsc_location>"#.into(), &[], &["has expired"]),
-        ("invalid setting", |c| c.meta("web", "requires", "luck"), &[(Warning, ConfigurationError)], &["luck"]),
+        ("invalid setting", |c| c.meta("web", "requires", "luck"), &[(Warning, ConfigurationError), (Warning, InvalidValue)], &["luck"]),
         ("drilled", |c| c.facts.drill_alarm = Some(1_789_990_000), &[(Warning, DrillAlarm)], &[]),
         ("upgraded", |c| c.facts.replaced_binary = Probe::Known(Some("/usr/sbin/node-daemon".into())), &[(Warning, RestartDue)], &[]),
         ("edited", |c| c.facts.drift = Probe::Known(Drift { reload: vec!["totem.token".into()], restart: vec!["totem.transport".into()] }),
