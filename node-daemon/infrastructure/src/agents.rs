@@ -2,6 +2,7 @@
 
 use fencing::agent::Metadata;
 use fencing::device::{Device, DeviceOptions, HostCheck};
+use fencing::executor::AgentRun;
 use fencing::name::NodeName;
 use policy_engine::forecast::infrastructure::Delay;
 
@@ -66,6 +67,9 @@ pub(crate) fn reach(device: &Device, target: &NodeName, tested: Option<&Reach>) 
             Reach::Works
         }
         (.., Some(_)) if board(device).is_some() => Reach::Absent,
+        _ if lacks_plug(device) => Reach::Unknown(format!(
+            "{id} gets no plug for {target}, because its pcmk_host_argument is none"
+        )),
         _ if is_listed
             || device.options.host_check == Some(HostCheck::None)
             || board(device).is_some() =>
@@ -76,6 +80,35 @@ pub(crate) fn reach(device: &Device, target: &NodeName, tested: Option<&Reach>) 
             "only {id} itself knows whether it can fence {target}; set its pcmk_host_list"
         )),
     }
+}
+
+/// Only a few agents for several hosts find the target by `nodename`.
+fn lacks_plug(device: &Device) -> bool {
+    let parameter = |name| device.definition.parameters.get(name);
+    parameter("pcmk_host_argument") == Some("none")
+        && parameter("plug").or(parameter("port")).is_none()
+        && device.options.host_list.as_ref().is_none_or(|hosts| hosts.len() > 1)
+        && board(device).is_none()
+}
+
+/// The fencer extends the timeout by its own delays, but not by the agent's.
+pub(crate) fn timed_out(device: &Device, run: &AgentRun) -> Option<Reach> {
+    let (id, delay, timeout) = (device.id(), own_delay(device)?, run.timeout.0);
+    (delay >= timeout).then(|| {
+        Reach::Fails(format!("{id} times out after {timeout} s, within its delay of {delay} s"))
+    })
+}
+
+/// `pcmk_reboot_action` and `pcmk_off_action` can name any action.
+pub(crate) fn has_effect(run: &AgentRun) -> bool {
+    !matches!(
+        run.parameters.get("action"),
+        Some("list" | "metadata" | "monitor" | "on" | "status" | "validate-all")
+    )
+}
+
+fn own_delay(device: &Device) -> Option<u32> {
+    device.definition.parameters.get("delay")?.trim().parse().ok()
 }
 
 /// What a device switches for a target. Not `Debug`, because parameters may be secret.
@@ -127,9 +160,7 @@ fn board(device: &Device) -> Option<Vec<String>> {
 
 /// The fencer's delay, and the agent's own.
 pub(crate) fn delay(device: &Device, target: &NodeName) -> Delay {
-    let own =
-        device.definition.parameters.get("delay").and_then(|it| it.trim().parse::<u32>().ok());
     let (own, delay) =
-        (u64::from(own.unwrap_or(0)), device.options.delay(Some(target)).effective());
+        (u64::from(own_delay(device).unwrap_or(0)), device.options.delay(Some(target)).effective());
     Delay { min: own + u64::from(delay.base.0), max: own + u64::from(delay.max.0) }
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use cib_model::scalar::is_true;
+use cib_model::scalar::{is_true, parse_interval_ms};
 use cib_model::{DateTime, Document, Element};
 use fencing::agent::Action;
 use fencing::clock::{Moment, Seconds};
@@ -26,7 +26,7 @@ use crate::{Environment, Votes};
 
 /// sbd's default. It only sets how long the fencer waits.
 const WATCHDOG_TIMEOUT: Duration = Duration::from_secs(5);
-/// Simulated agents take no time, so any timeout does.
+/// The default of `fencing-timeout`.
 const TIMEOUT: Seconds = Seconds(60);
 
 /// The fencers of all cluster nodes.
@@ -37,6 +37,7 @@ pub struct Fencers {
     devices: Vec<(Device, BTreeSet<String>)>,
     /// Without devices.
     common: Configuration,
+    timeout: Seconds,
     environment: Environment,
     /// The targets whose fencing may switch another node, with the reason.
     misdirected: OnceLock<BTreeMap<NodeName, String>>,
@@ -67,13 +68,20 @@ impl Fencers {
             }
         });
         let options = cib.root().child("configuration").and_then(|all| all.child("crm_config"));
-        let recorded = options
-            .into_iter()
-            .flat_map(Element::descendants)
-            .find(|it| it.attribute("name") == Some("have-watchdog"));
+        let option = |name| {
+            options
+                .into_iter()
+                .flat_map(Element::descendants)
+                .find(|it| it.attribute("name") == Some(name))
+        };
+        let timeout = option("fencing-timeout").or(option("stonith-timeout")).and_then(|pair| {
+            u32::try_from(parse_interval_ms(pair.attribute("value")?).ok()? / 1000)
+                .ok()
+                .filter(|it| *it > 0)
+        });
         let mut common = cluster_fence_config::without_devices(cib, Some(WATCHDOG_TIMEOUT), now);
         if environment.watchdog == Some(false)
-            || recorded.is_some_and(|pair| !is_true(pair.attribute("value")))
+            || option("have-watchdog").is_some_and(|pair| !is_true(pair.attribute("value")))
         {
             common.watchdog_timeout = None;
         }
@@ -84,6 +92,7 @@ impl Fencers {
                 .filter_map(|(device, users)| Some((device?, users)))
                 .collect(),
             common,
+            timeout: timeout.map_or(TIMEOUT, Seconds),
             environment: environment.clone(),
             misdirected: OnceLock::new(),
         }
@@ -120,6 +129,10 @@ impl Fencers {
         let played = self.play(request, &target, true);
         if !played.is_fenced {
             return refused(Decision::No(self.obstacle(request, &target, &played)));
+        }
+        if let Some(id) = played.used().next().filter(|_| !played.has_effect).map(Device::id) {
+            let reason = format!("{id} is set to an action that leaves {target} running");
+            return refused(Decision::Harmful(reason));
         }
         if let Some(reason) = self.misdirected.get_or_init(|| self.find_misdirected()).get(&target)
         {
@@ -179,7 +192,7 @@ impl Fencers {
         let action = if request.action == "reboot" { Action::Reboot } else { Action::Off };
         let order = FenceOrder {
             allow_self: request.members.len() == 1,
-            ..FenceOrder::new(target.clone(), action, TIMEOUT)
+            ..FenceOrder::new(target.clone(), action, self.timeout)
         };
         operation::play(&self.common, &members, &order, request.has_quorum && !self.shares_quorum())
     }

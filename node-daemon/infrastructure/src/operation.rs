@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use fencing::agent::Action;
 use fencing::clock::Moment;
 use fencing::device::Device;
-use fencing::executor::CallId;
+use fencing::executor::{AgentRun, CallId};
 use fencing::fencer::{Configuration, FenceOrder};
 use fencing::name::NodeName;
 use fencing::outcome::Outcome;
@@ -22,6 +21,8 @@ pub(crate) type Member<'d> = (NodeName, Vec<(&'d Device, Reach)>);
 #[derive(Default)]
 pub(crate) struct Played<'d> {
     pub is_fenced: bool,
+    /// Whether an agent has succeeded with an action that can fence.
+    pub has_effect: bool,
     /// The devices whose agents were asked to fence, in order.
     pub tried: Vec<(&'d Device, Reach)>,
 }
@@ -82,8 +83,8 @@ pub(crate) fn play<'d>(
                     .filter(|(name, _)| *name == from)
                     .flat_map(|(_, devices)| devices);
                 let used = own.find(|(device, _)| *device.id() == run.device);
-                let outcome = used
-                    .map_or_else(Outcome::ok, |used| played.run(used, run.action, &order.target));
+                let outcome =
+                    used.map_or_else(Outcome::ok, |used| played.run(used, &run, &order.target));
                 fencers[at].handle(now, Input::AgentEnded { run: run.run, report: outcome.into() });
             }
             Output::SelfFence { .. } if at == 0 => return Played { is_fenced: true, ..played },
@@ -106,13 +107,16 @@ impl<'d> Played<'d> {
     fn run(
         &mut self,
         (device, reach): &(&'d Device, Reach),
-        action: Action,
+        run: &AgentRun,
         target: &NodeName,
     ) -> Outcome {
-        if !action.is_fencing() {
+        if !run.action.is_fencing() {
             let plug = device.options.host_map.port(target).unwrap_or(target.as_str());
             return Outcome { output: plug.to_owned(), ..Outcome::ok() };
         }
+        let timed_out = agents::timed_out(device, run);
+        let reach = timed_out.as_ref().unwrap_or(reach);
+        self.has_effect |= !matches!(reach, Reach::Fails(_)) && agents::has_effect(run);
         if !self.tried.iter().any(|(known, before)| known.id() == device.id() && before == reach) {
             self.tried.push((device, reach.clone()));
         }
