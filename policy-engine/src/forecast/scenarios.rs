@@ -74,9 +74,15 @@ pub fn of(cluster: &Cluster<'_>, failures: &Failures) -> Result<Vec<Scenario>, S
     if up.is_empty() {
         return Err("no node is configured and up".to_owned());
     }
+    // Closing the connection to a remote node runs no agent, and cannot fail.
+    let is_connection = |fault: &Fault| {
+        matches!(fault, Fault::Resource { shown, .. }
+            if cluster.resource_named(shown).is_some_and(|r| cluster.resource(r).flags.remote_connection))
+    };
     let recoveries = |action| {
         resource_faults(cluster)
             .into_iter()
+            .filter(|fault| action != "stop" || !is_connection(fault))
             .map(|fault| Scenario::Recovery(fault, action))
             .collect()
     };
