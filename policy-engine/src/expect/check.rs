@@ -146,9 +146,10 @@ impl<'e> Check<'e> {
                     .into_iter()
                     .flatten()
                     .reduce(|time, scenario| format!("{time}, {scenario}"));
+                let reason = reason(state, &resources)
+                    .filter(|_| !matches!(scenario, Some(Scenario::Unnoticed(_))));
                 let scenario = scenario.map_or(Vec::new(), |it| it.faults().to_vec());
-                self.state =
-                    Err(Status::Broken { scenario, observed, reason: reason(state, &resources) });
+                self.state = Err(Status::Broken { scenario, observed, reason });
             }
         }
     }

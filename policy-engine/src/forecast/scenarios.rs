@@ -22,13 +22,17 @@ pub enum Scenario {
     Split(Vec<Fault>),
     /// A resource fails, and then this action of its recovery fails on the same node.
     Recovery(Fault, &'static str),
+    /// A resource fails that has no monitor for its role.
+    Unnoticed(Fault),
 }
 
 impl Scenario {
     pub fn faults(&self) -> &[Fault] {
         match self {
             Scenario::Loss(faults) | Scenario::Split(faults) => faults,
-            Scenario::Recovery(fault, _) => std::slice::from_ref(fault),
+            Scenario::Recovery(fault, _) | Scenario::Unnoticed(fault) => {
+                std::slice::from_ref(fault)
+            }
         }
     }
 
@@ -49,6 +53,11 @@ impl Scenario {
                         exit_code: GENERIC_ERROR,
                     },
                 ]),
+            Scenario::Unnoticed(Fault::Resource { shown, node, .. }) => {
+                let mut state = start.then_unexplained(&[])?;
+                state.after.running.entry(shown.clone()).or_default().retain(|it| it.node != *node);
+                Ok(state)
+            }
             _ => start.then_unexplained(&Vec::from_iter(nodes.cloned().map(Event::NodeFails))),
         }
     }
@@ -63,6 +72,7 @@ impl fmt::Display for Scenario {
             (Scenario::Loss(_), _) => write!(f, "{names} fail"),
             (Scenario::Split(_), 1) => write!(f, "{names} is cut off"),
             (Scenario::Split(_), _) => write!(f, "{names} are cut off"),
+            (Scenario::Unnoticed(_), _) => write!(f, "{names} fails and no monitor detects it"),
             (Scenario::Recovery(_, action), _) => write!(f, "{names} fails and cannot {action}"),
         }
     }
@@ -83,7 +93,10 @@ pub fn of(cluster: &Cluster<'_>, failures: &Failures) -> Result<Vec<Scenario>, S
         resource_faults(cluster)
             .into_iter()
             .filter(|fault| action != "stop" || !is_connection(fault))
-            .map(|fault| Scenario::Recovery(fault, action))
+            .map(|fault| match fault {
+                Fault::Resource { interval_ms: 0, .. } => Scenario::Unnoticed(fault),
+                _ => Scenario::Recovery(fault, action),
+            })
             .collect()
     };
     let scenario = match failures {
