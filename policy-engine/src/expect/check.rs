@@ -5,7 +5,7 @@ use super::{Checked, Expectation, Failures, Status};
 use crate::cluster::Cluster;
 use crate::cluster::input::generate;
 use crate::forecast::scenarios::{self, Scenario};
-use crate::forecast::{Forecast, times};
+use crate::forecast::{Error, Forecast, times};
 use crate::simulate::read;
 use cib_model::DateTime;
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,13 +86,33 @@ fn play(
             .iter_mut()
             .filter(|it| it.state.is_ok() && kinds.contains(&&it.expectation.failures))
         {
-            match result.get_or_insert_with(|| scenario.play(start, cluster)) {
+            match result.get_or_insert_with(|| outcome(scenario, start, cluster)) {
                 Ok(state) => check.observe(Some(scenario), time, state),
                 Err(error) => check.abandon(&error.to_string()),
             }
         }
         progress(done + 1, all.len());
     }
+}
+
+/// Without recovery, only resources that are on the right node survive. Among equal nodes, a real cluster promotes the
+/// one whose agent is first to set its score.
+fn outcome(
+    scenario: &Scenario,
+    start: &Forecast,
+    cluster: &Cluster<'_>,
+) -> Result<Forecast, Error> {
+    let mut state = scenario.play(start, cluster)?;
+    let basis = &mut state.basis;
+    if start.state.is_presumed && (basis.quorum_lost.is_some() || basis.unfenced.is_some()) {
+        let clones =
+            cluster.order.iter().map(|r| cluster.resource(*r)).filter(|r| r.flags.promotable);
+        let is_tied = |id: &&str| start.reason(id).is_some_and(|it| it.contains(" ties with "));
+        if let Some(id) = clones.map(|r| &*r.id).find(is_tied) {
+            basis.unknown.get_or_insert(format!("nothing is recovered when {scenario}, and {id} may be promoted on any of several nodes"));
+        }
+    }
+    Ok(state)
 }
 
 struct Check<'e> {

@@ -129,6 +129,8 @@ pub(crate) struct State {
     model: Arc<dyn Model>,
     /// The nodes on the other side of a network split.
     rivals: Vec<String>,
+    /// Whether the placement comes from a simulated start, and not from a recorded status.
+    pub is_presumed: bool,
 }
 
 /// Simulates transitions until the cluster is stable. If the status section lists no nodes, all nodes are assumed to be
@@ -208,6 +210,7 @@ impl State {
         now: DateTime,
         assumptions: &Assumptions,
     ) -> Result<(State, Places), Error> {
+        let is_presumed = !presumed::has_status(cib);
         let mut working = Working::live(Arc::new(presumed::running(cib)), now.epoch());
         assume::apply(&mut working, now, assumptions)?;
         let cib = working.into_document();
@@ -220,6 +223,7 @@ impl State {
                 assumptions: Arc::new(assumptions.clone()),
                 model,
                 rivals: Vec::new(),
+                is_presumed,
             },
             places,
         ))
