@@ -29,6 +29,7 @@ mod stack;
 mod status;
 
 pub mod differential;
+pub mod prediction;
 pub mod scenario;
 
 pub use agents::{Agents, Fault, Instance};

@@ -19,6 +19,7 @@ mod planted;
 #[cfg(feature = "mutations")]
 mod planted_double_starts;
 mod power_cuts;
+mod predictions;
 mod scene;
 mod stories;
 mod why;

@@ -8,4 +8,5 @@ mod differential;
 mod directed;
 mod machines;
 mod postgresql;
+mod predictions;
 mod scenarios;

@@ -18,6 +18,11 @@ const FENCE_METADATA: &str = r#"<resource-agent name="fence_virtual"><parameters
 <action name="off"/><action name="on"/><action name="reboot"/><action name="monitor"/>
 <action name="metadata"/></actions></resource-agent>"#;
 
+/// Agents that act on their parameters, with the wiring of `cluster_lab::prediction`. Others always hit their target.
+const WIRED: [&str; 3] = ["fence_ipmilan_lab", "fence_switch_lab", "fence_kdump"];
+/// From a wired agent's command to the loss of power.
+const SWITCHING: Duration = Duration::from_secs(1);
+
 /// What becomes of an order to a fence device.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum FenceMode {
@@ -51,6 +56,37 @@ impl Reality {
     }
 }
 
+/// The agent's own `delay`.
+fn delay_of(run: &AgentRun) -> Duration {
+    let delay = run.parameters.get("delay").filter(|_| cuts_power(run));
+    Duration::from_secs(delay.map_or(0, |seconds| seconds.parse().unwrap()))
+}
+
+fn timeout_of(run: &AgentRun) -> Duration {
+    Duration::from_secs(run.timeout.0.into())
+}
+
+fn cuts_power(run: &AgentRun) -> bool {
+    matches!(run.parameters.get("action"), Some("off" | "reboot"))
+}
+
+/// Runs a wired agent after its delay. Returns when and how it exits.
+fn run_wired(reality: &mut Reality, now: Duration, run: &AgentRun) -> (Duration, FenceOutcome) {
+    if !cuts_power(run) {
+        return (now, FenceOutcome::ok());
+    }
+    let outlet = ["ip", "plug", "port"].iter().find_map(|name| run.parameters.get(name));
+    let host =
+        outlet.and_then(|it| NodeId::new(it.trim_start_matches(char::is_alphabetic).parse().ok()?));
+    match host {
+        Some(host) if run.agent.as_str() != "fence_kdump" && delay_of(run) < timeout_of(run) => {
+            reality.power_commands.push((now + SWITCHING, host));
+            (now + SWITCHING + Duration::from_millis(50), FenceOutcome::ok())
+        }
+        _ => (now, FenceOutcome::exited(1)),
+    }
+}
+
 fn target_of(run: &AgentRun) -> String {
     run.parameters.get("nodename").unwrap_or_default().to_owned()
 }
@@ -74,7 +110,9 @@ impl FenceAgents for VirtualFence {
     fn run(&mut self, now: Now, run: AgentRun) {
         let mut reality = self.reality.lock().unwrap();
         let mut takes = Duration::from_millis(reality.random.u64(5..200));
-        if matches!(run.action, FenceAction::Off | FenceAction::Reboot) {
+        if WIRED.contains(&run.agent.as_str()) {
+            takes += delay_of(&run).min(timeout_of(&run));
+        } else if matches!(run.action, FenceAction::Off | FenceAction::Reboot) {
             takes += reality.fence_agent_delay;
             let (node, target) = (self.node, target_of(&run));
             let reboots = run.action == FenceAction::Reboot;
@@ -92,6 +130,11 @@ impl FenceAgents for VirtualFence {
         while let Some(index) = self.work.iter().position(|(at, _)| *at <= now.elapsed) {
             let (at, run) = self.work.remove(index);
             let mut reality = self.reality.lock().unwrap();
+            if WIRED.contains(&run.agent.as_str()) {
+                let (exit, outcome) = run_wired(&mut reality, now.elapsed, &run);
+                self.lingering.push((exit, Finished::Run(run.run, outcome.into())));
+                continue;
+            }
             let target = target_of(&run);
             reality
                 .power_cuts

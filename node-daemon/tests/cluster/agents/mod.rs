@@ -66,6 +66,8 @@ pub struct Reality {
     /// Nodes to be powered off by a fence agent; true: and on again.
     pub power: Vec<(String, bool)>,
     pub power_cuts: Vec<PowerCut>,
+    /// When a device will power a node off, even if the sender of the command is off by then.
+    pub power_commands: Vec<(Duration, NodeId)>,
     /// Every power off that a fence agent did.
     pub fenced: Vec<String>,
     /// Every request to a fence agent: time, executing node, target.

@@ -141,6 +141,7 @@ impl World {
                     let fence = VirtualFence::new(node, self.reality.clone());
                     let fencer = FencerRoom::new(node, &own, fence, seed)
                         .unwrap()
+                        .with_shared_quorum(self.quorum_options.contains(&("two_node", "1")))
                         .with_watchdog(self.watchdog_timeout);
                     let serves = self
                         .reality

@@ -200,6 +200,10 @@ pub struct World {
     escalated: BTreeSet<NodeId>,
     /// The `quorum` section, beside the provider.
     pub quorum_options: Vec<(&'static str, &'static str)>,
+    /// The votes of each node in `everyone`.
+    pub votes: Vec<u32>,
+    /// A cluster node that is fenced or reset does not start again.
+    pub nodes_stay_off: bool,
     /// Feature sets of nodes that are of another release.
     pub releases: BTreeMap<NodeId, &'static str>,
     /// Every machine has a watchdog.
@@ -276,6 +280,8 @@ impl World {
             leaving: BTreeSet::new(),
             escalated: BTreeSet::new(),
             quorum_options: Vec::new(),
+            votes: vec![1; nodes as usize],
+            nodes_stay_off: false,
             releases: BTreeMap::new(),
             watchdogs: false,
             disks_fill: false,
@@ -376,8 +382,12 @@ impl World {
         let options = options.iter().chain(&self.quorum_options);
         let section =
             Section::parse(options.map(|(key, value)| Entry { key, value, line: 1 })).unwrap();
-        let voters: Vec<NodeVotes> =
-            self.everyone.iter().map(|node| NodeVotes { id: (*node).into(), votes: 1 }).collect();
+        let voters: Vec<NodeVotes> = self
+            .everyone
+            .iter()
+            .zip(&self.votes)
+            .map(|(node, &votes)| NodeVotes { id: (*node).into(), votes })
+            .collect();
         let (settings, _) = Settings::start(node.into(), &section, &voters).unwrap();
         let votes = Votes::new(settings, votes);
         let mut messaging =
@@ -418,6 +428,7 @@ impl World {
             executor: ExecutorRoom::new(&own, local).with_links(links),
             fencer: FencerRoom::new(node, &own, fence, seed)
                 .unwrap()
+                .with_shared_quorum(section.two_node)
                 .with_watchdog(self.watchdog_timeout),
             scheduler: crate::chronicle::scheduler(),
             controller: self.controller(node, seed),

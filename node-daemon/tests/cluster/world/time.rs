@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use node_daemon::subsystem::{Body, NodeId, Outputs, Room, Subsystem};
 
-use super::{Event, ROOMS, SimNode, World, name};
+use super::{Event, Fault, ROOMS, SimNode, World, name};
 
 impl World {
     /// Lets one subsystem of one node take one envelope, chosen at random. False if there is none.
@@ -125,6 +125,10 @@ impl World {
                 self.start_remote(guest);
             }
         }
+        let commands = std::mem::take(&mut self.reality.lock().unwrap().power_commands);
+        for (at, node) in commands {
+            self.schedule(at, Event::Fault(Fault::Kill(node)));
+        }
         let power = std::mem::take(&mut self.reality.lock().unwrap().power);
         for (target, again) in power {
             if self.remote_fenced(&target, again) {
@@ -220,6 +224,7 @@ impl World {
         match event {
             Event::Packet { to, from, bytes } => self.arrive(to, from, bytes),
             Event::Evidence { of, other } => self.evidence(of, other),
+            Event::Start(_) if self.nodes_stay_off => {}
             Event::Start(node) => self.start(node),
             Event::StartRemote(node) => self.start_remote(node),
             Event::Synced(node, store) => self.synced(node, store),
