@@ -24,6 +24,7 @@ pub(super) fn forecast(
     sides.sort_by_key(|side| {
         (side.fencing_delay.is_none(), side.fencing_delay, !has_quorum(side.cib()))
     });
+    let early = sides.iter().find_map(|side| taken_over_early(cluster, side)).map(str::to_owned);
     let [mut winner, loser] = sides;
     let basis = &mut winner.basis;
     basis.assumed.insert("both sides of a split reach the fence devices".to_owned());
@@ -48,6 +49,10 @@ pub(super) fn forecast(
         }
         _ => {}
     }
+    if let Some(id) = early {
+        basis.unknown =
+            Some(format!("{id} does not require fencing, so it may be active on both sides"));
+    }
     for (id, places) in loser.after.running {
         let known = winner.after.running.entry(id).or_default();
         let is_left = |place: &Place| {
@@ -59,6 +64,23 @@ pub(super) fn forecast(
         basis.harm.get_or_insert(format!("{id} is active on both sides (split brain)"));
     }
     Ok(winner)
+}
+
+/// A resource that a side takes over from its rivals without waiting for their fencing.
+fn taken_over_early<'f>(cluster: &Cluster<'_>, side: &'f Forecast) -> Option<&'f str> {
+    let acquired =
+        side.operations.iter().filter(|op| op.action == "start" || op.action == "promote");
+    acquired.map(|op| op.resource.as_str()).find(|id| {
+        let mut named = cluster.resources.iter().filter(|r| r.printable_id() == *id);
+        cluster.options.fencing_enabled
+            && named
+                .any(|r| !(r.requires.fencing || r.flags.fence_device || r.flags.remote_connection))
+            && side
+                .state
+                .rivals
+                .iter()
+                .any(|node| side.before.nodes_of(id).contains(&node.as_str()))
+    })
 }
 
 /// A resource that has more instances, or more promoted ones, than before.
