@@ -12,6 +12,8 @@ pub struct Membership {
     pub model: Arc<dyn Model>,
     /// An event has set quorum, so it is not recalculated.
     pub has_fixed_quorum: bool,
+    /// Whether watchdogs have reset all remaining members.
+    pub is_reset: bool,
     /// The nodes on the other side of a network split.
     pub rivals: Vec<String>,
     /// The delay after which the first of them is fenced.
@@ -45,6 +47,7 @@ impl Membership {
         Membership {
             model,
             has_fixed_quorum: false,
+            is_reset: false,
             rivals,
             fencing_delay,
             basis,
@@ -85,6 +88,7 @@ impl Membership {
             }
         }
         if !reset.is_empty() {
+            self.is_reset = self.members.is_empty();
             reason += &format!(", so the watchdog resets {}", reset.join(", "));
         }
         working.set_quorum("0");

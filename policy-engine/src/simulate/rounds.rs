@@ -133,7 +133,7 @@ impl Run {
         bounds: &Bounds,
         observe: &mut dyn FnMut(Turn<'_, '_>),
     ) -> (Simulation, Membership) {
-        let (ending, after) = match injected {
+        let (ending, mut after) = match injected {
             Err(error) => (Ending::Invalid(error.to_string()), before.clone()),
             Ok(()) => loop {
                 self.membership.update(&mut self.working);
@@ -142,6 +142,10 @@ impl Run {
                 }
             },
         };
+        if self.membership.is_reset {
+            // The status still shows the resources of remote nodes, which the members may stop before their reset.
+            after.running.values_mut().for_each(Vec::clear);
+        }
         let Run { rounds, skipped, working, membership, .. } = self;
         (
             Simulation { rounds, ending, before, after, skipped, cib: working.into_document() },
