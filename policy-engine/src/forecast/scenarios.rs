@@ -52,7 +52,8 @@ impl Scenario {
                         node: node.clone(),
                         exit_code: GENERIC_ERROR,
                     },
-                ]),
+                ])
+                .and_then(without_fenced_nodes),
             Scenario::Unnoticed(Fault::Resource { shown, node, .. }) => {
                 let mut state = start.then_unexplained(&[])?;
                 state.after.running.entry(shown.clone()).or_default().retain(|it| it.node != *node);
@@ -61,6 +62,16 @@ impl Scenario {
             _ => start.then_unexplained(&Vec::from_iter(nodes.cloned().map(Event::NodeFails))),
         }
     }
+}
+
+/// The scheduler reconnects to a fenced remote node at once, but it may stay off like any other node.
+fn without_fenced_nodes(state: Forecast) -> Result<Forecast, Error> {
+    let back = state.after.up.iter().filter(|node| state.fenced.contains(node));
+    let events = Vec::from_iter(back.cloned().map(Event::NodeFails));
+    if events.is_empty() {
+        return Ok(state);
+    }
+    Ok(Forecast { basis: state.basis.clone(), ..state.then_unexplained(&events)? })
 }
 
 /// A clause that can follow "when".
