@@ -39,7 +39,7 @@ impl Scenario {
     /// `cluster` is the final state of `start`.
     pub fn play(&self, start: &Forecast, cluster: &Cluster<'_>) -> Result<Forecast, Error> {
         let nodes = self.faults().iter().flat_map(Fault::nodes);
-        match self {
+        let mut state = match self {
             Scenario::Split(_) => {
                 split::forecast(start, cluster, &Vec::from_iter(nodes.map(String::as_str)))
             }
@@ -54,13 +54,14 @@ impl Scenario {
                     },
                 ])
                 .and_then(without_fenced_nodes),
-            Scenario::Unnoticed(Fault::Resource { shown, node, .. }) => {
-                let mut state = start.then_unexplained(&[])?;
-                state.after.running.entry(shown.clone()).or_default().retain(|it| it.node != *node);
-                Ok(state)
-            }
+
             _ => start.then_unexplained(&Vec::from_iter(nodes.cloned().map(Event::NodeFails))),
+        }?;
+        // The status shows a failed resource as active until it is stopped.
+        if let [Fault::Resource { shown, node, .. }] = self.faults() {
+            state.after.running.entry(shown.clone()).or_default().retain(|it| it.node != *node);
         }
+        Ok(state)
     }
 }
 
