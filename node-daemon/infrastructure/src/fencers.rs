@@ -33,6 +33,7 @@ const TIMEOUT: Seconds = Seconds(60);
 #[derive(Debug)]
 pub struct Fencers {
     nodes: Vec<String>,
+    remote_nodes: Vec<String>,
     /// Each device with the nodes that may use it; several times if its parameters depend on the node.
     devices: Vec<(Device, BTreeSet<String>)>,
     /// Without devices.
@@ -85,7 +86,11 @@ impl Fencers {
         {
             common.watchdog_timeout = None;
         }
+        let connections = cib
+            .elements()
+            .filter(|it| it.name() == "primitive" && it.attribute("type") == Some("remote"));
         Fencers {
+            remote_nodes: connections.filter_map(|it| it.xml_id().map(str::to_owned)).collect(),
             nodes: nodes.into_iter().map(str::to_owned).collect(),
             devices: devices
                 .into_values()
@@ -258,7 +263,7 @@ impl Fencers {
 
     /// A wrong board or plug answers like the right one, and leaves the target running.
     fn find_misdirected(&self) -> BTreeMap<NodeName, String> {
-        // A host list may have a node under several names, so only a device's sole host counts as a remote node.
+        // A host list may have a node under several names, so only a device's sole host counts as a further node.
         let sole = self
             .devices
             .iter()
@@ -266,6 +271,7 @@ impl Fencers {
         let targets: BTreeSet<NodeName> = self
             .nodes
             .iter()
+            .chain(&self.remote_nodes)
             .chain(sole.flatten())
             .filter_map(|it| NodeName::new(it).ok())
             .collect();
