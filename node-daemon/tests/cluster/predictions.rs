@@ -18,8 +18,8 @@ use crate::{chronicle, variable};
 /// Longer than a monitor interval, a fencing delay and the watchdog's timeout together.
 const STEADY: Duration = Duration::from_secs(25);
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(90);
-/// No monitor, a tie for promotion, a watchdog with `two_node`, and no plug.
-const REGRESSIONS: [u64; 4] = [267, 327, 407, 413];
+/// Each was a false "holds" for a different reason.
+const REGRESSIONS: [u64; 9] = [267, 327, 407, 413, 575, 588, 615, 743, 831];
 
 fn verdict(checked: &Checked) -> Verdict {
     let verdict = Verdict::of(matches!(checked.status, Status::Broken { .. }), !checked.holds());
@@ -123,10 +123,7 @@ fn what_is_predicted_to_survive_does() {
         }
         let survived = survives(&case, world, &nodes, resource);
         if predicted == Verdict::Broken && survived {
-            let is_fatal =
-                |nodes: &&Vec<_>| !survives(&case, start(&case, &policy), nodes, case.services[0]);
-            let fatal = case.scenarios.iter().find(is_fatal);
-            println!("false \"broken\": {case}; fatal instead: {fatal:?}; {:?}", checked.status);
+            println!("false \"broken\": {case}: {:?}", checked.status);
         } else if predicted == Verdict::Holds && !survived {
             println!("false \"holds\": {case} on {nodes:?}");
         }

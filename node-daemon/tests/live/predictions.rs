@@ -56,6 +56,11 @@ fn is_service(case: &Case, id: &Value) -> bool {
     case.services.iter().any(|service| id == service)
 }
 
+/// Whether a remark warns that fencing would report success and miss its target.
+fn is_harmful(remark: &Value) -> bool {
+    remark.as_str().is_some_and(|it| it.contains("switch off") || it.contains("that leaves"))
+}
+
 /// The verdict of `verify` or `plan`, and its counterexample.
 fn expected(node: &Machine, command: &str) -> (Verdict, String) {
     let checked = &ask(node, &format!("{command} --no-agents /run/policy.toml"))["expectations"][0];
@@ -71,7 +76,10 @@ fn surveyed(case: &Case, node: &Machine, lost: &[String]) -> Option<Verdict> {
     let outcome = items(&survey["outcomes"]).find(|it| it["scenario"]["faults"] == faults)?;
     let mut down = items(&outcome["lost"]).chain(items(&outcome["unpromoted"]));
     let is_unknown = survey["not_checked"][lost.join(" + ")].is_string();
-    Some(Verdict::of(down.any(|id| is_service(case, id)), is_unknown))
+    Some(Verdict::of(
+        is_harmful(&survey["unfenced"][lost.join(" + ")]) || down.any(|id| is_service(case, id)),
+        is_unknown,
+    ))
 }
 
 fn shown(case: &Case, node: &Machine, lost: &[String]) -> Option<Verdict> {
@@ -83,7 +91,10 @@ fn shown(case: &Case, node: &Machine, lost: &[String]) -> Option<Verdict> {
     let failure = items(&survival["failures"]).find(|it| it["nodes"] == json!(lost))?;
     let mut down = items(&failure["lost"]["first"]).chain(items(&failure["unpromoted"]["first"]));
     let is_unknown = failure["unsettled"].as_str().is_some_and(|it| it.starts_with("not checked"));
-    Some(Verdict::of(down.any(|id| is_service(case, id)), is_unknown))
+    Some(Verdict::of(
+        is_harmful(&failure["unsettled"]) || down.any(|id| is_service(case, id)),
+        is_unknown,
+    ))
 }
 
 /// A drill asks the devices, so it may know what the other tools do not. It also judges other resources, and the
