@@ -82,7 +82,7 @@ pub fn check_start(node: &NodeSettings, environment: &Environment) -> Findings {
     findings
 }
 
-/// The warnings about votes and the watchdog that a change of the settings would add.
+/// The findings about votes and the watchdog that a change of the settings would add.
 pub fn new_warnings(
     old: &NodeSettings,
     new: &NodeSettings,
@@ -91,7 +91,7 @@ pub fn new_warnings(
     let warnings = |node| {
         let mut findings = Findings { warnings: quorum_warnings(node), ..Findings::default() };
         watchdog::check(node, environment, &mut findings);
-        findings.warnings
+        [findings.errors, findings.warnings].concat()
     };
     // A warning may begin with a line number, which an edit shifts.
     let place = format!("{}:", old.map.file());

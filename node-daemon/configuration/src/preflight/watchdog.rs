@@ -120,13 +120,18 @@ fn check_sbd_settings(node: &NodeSettings, sbd: &Sbd, findings: &mut Findings) {
             "sbd knows this node as {name}, the cluster as {own}: add `-n {own}` to SBD_OPTS"
         ));
     }
-    let timeout = sbd.watchdog().timeout;
+    // sbd compares whole seconds.
+    let timeout = sbd.watchdog().timeout.as_secs();
     let device = node.votes().ok().and_then(|(votes, _)| votes.device);
-    if sbd.disks().is_empty() && device.is_some_and(|device| device.sync_timeout > timeout) {
-        findings.warning(
-            "SBD_WATCHDOG_TIMEOUT is less than the quorum device's sync_timeout: sbd may reset \
-             this host while it waits for the device's vote",
-        );
+    let sync = device.map_or(0, |device| device.sync_timeout.as_secs());
+    if sbd.disks().is_empty() && sbd.watches_node() && sync > timeout {
+        findings.error(format!(
+            "without a disk, sbd needs SBD_WATCHDOG_TIMEOUT ({timeout} s) to be at least \
+             quorum.device.sync_timeout ({sync} s): otherwise it distrusts quorum, and never \
+             finishes starting. Next step: set SBD_WATCHDOG_TIMEOUT={} on every node, and \
+             stonith-watchdog-timeout to twice that.",
+            sync + 5
+        ));
     }
 }
 
@@ -354,6 +359,23 @@ mod tests {
         typos.expect(&[], &[], &["SBD_DEVICES", unguarded, "-n n1"]);
         let classic = soft("").without("etc/understudy/unit-aliases/corosync.service");
         classic.expect(&[], &["would not start it"], &[unguarded]);
+    }
+
+    #[test]
+    fn without_a_disk_the_watchdog_must_outlast_the_quorum_device() {
+        let device =
+            "device {\n model: net\n votes: 1\n net {\n host: 127.0.0.3\n }\n }\n provider";
+        let second = "nodelist {\n node {\n nodeid: 2\n name: n2\n ring0_addr: 127.0.0.2\n }";
+        let file = CONFIGURATION.replace("provider", device).replace("nodelist {", second);
+        for (setting, errors) in [
+            ("SBD_WATCHDOG_TIMEOUT=29", &["at least quorum.device.sync_timeout (30 s)"][..]),
+            ("SBD_WATCHDOG_TIMEOUT=30", &[]),
+            ("SBD_DEVICE=/a", &[]),
+        ] {
+            let host = Host::new(&format!("{PACKAGED}SBD_WATCHDOG_DEV=/dev/null\n{setting}"));
+            let host = host.with(ENABLED, "").with("a", "").with("corosync.conf", &file);
+            host.expect(&[], errors, &["no watchdog device"]);
+        }
     }
 
     #[test]
