@@ -22,8 +22,9 @@ pub fn next_step(error: &SettingsError) -> Option<String> {
             let program = program::name();
             let directory = path.parent().unwrap_or(path).display();
             Some(format!(
-                "every node needs the same corosync.conf in {directory}; `{program} check --example` \
-                 prints one to start from"
+                "create a cluster with `{program} init`, or add this host to one with `{program} join`; or \
+                 write the same corosync.conf in {directory} on every node, starting from \
+                 `{program} check --example`"
             ))
         }
         SettingsError::Read { source, .. } if source.kind() == ErrorKind::PermissionDenied => {
