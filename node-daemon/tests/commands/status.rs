@@ -3,9 +3,6 @@
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
-use std::time::{Duration, Instant};
-
-use crate::live::LiveNode;
 
 const SHOP: &str = include_str!("../../examples/shop.xml");
 
@@ -111,70 +108,5 @@ fn under_its_link_the_binary_calls_itself_understudy() {
     ] {
         let (_, text) = run(SHOP, &words.split(' ').collect::<Vec<_>>());
         assert!(text.contains("understudy") && !text.contains("node-daemon"), "{words}: {text}");
-    }
-}
-
-#[test]
-#[ignore = "runs a node"]
-fn each_suggested_command_removes_its_finding_on_a_running_node() {
-    let home = tempfile::tempdir().unwrap();
-    let node = LiveNode::start(home.path());
-    let shell = |line: &str| {
-        let words: Vec<&str> = line.split(' ').collect();
-        let (code, text) = result(node.tool(words[0]).args(&words[1..]).output().unwrap());
-        assert_eq!(code, 0, "{line}: {text}");
-    };
-    // Waits for exactly these findings, and returns the last command.
-    let expect = |exit: i32, codes: &[&str]| {
-        let deadline = Instant::now() + Duration::from_secs(60);
-        loop {
-            let mut status = node.tool("understudy");
-            status.env("OCF_ROOT", home.path().join("ocf"));
-            status.args(["status", "--json", "--config"]).arg(home.path()).arg("--state");
-            let (code, text) = result(status.arg(home.path().join("state")).output().unwrap());
-            let json: serde_json::Value = serde_json::from_str(&text).unwrap();
-            let mut findings = json["findings"].as_array().unwrap().clone();
-            findings.retain(|finding| finding["code"] != "fencing-disabled");
-            if code == exit && findings.iter().map(|finding| &finding["code"]).eq(codes.iter()) {
-                assert_eq!(json["not_checked"], serde_json::json!([]));
-                let mut commands = findings.iter().filter_map(|it| it["fix"]["command"].as_str());
-                return commands.next_back().map(str::to_owned);
-            }
-            assert!(Instant::now() < deadline, "expected {codes:?}: {text}");
-            std::thread::sleep(Duration::from_millis(100));
-        }
-    };
-    expect(2, &["no-fencing"]);
-    shell("crm_attribute --name stonith-enabled --update false");
-    let resource = home.path().join("web.xml");
-    std::fs::write(
-        &resource,
-        r#"<primitive id="web" class="ocf" provider="understudy" type="Demo">
-           <operations><op id="web-monitor" name="monitor" interval="10s"/></operations></primitive>"#,
-    )
-    .unwrap();
-    shell(&format!("cibadmin --create --scope resources --xml-file {}", resource.display()));
-    expect(0, &[]);
-    let cases: [(&str, i32, &[&str]); 7] = [
-        (
-            "crm_resource --ban -r web --node node1",
-            2,
-            &["resource-stopped", "leftover-constraint", "no-node"],
-        ),
-        ("crm_standby --node node1 --update on", 2, &["resource-stopped", "node-standby"]),
-        (
-            "crm_standby --node node1 --update on --lifetime reboot",
-            2,
-            &["resource-stopped", "node-standby"],
-        ),
-        ("crm_attribute --name maintenance-mode --update true", 1, &["maintenance"]),
-        ("crm_resource -r web --meta -p is-managed -v false", 1, &["resource-unmanaged"]),
-        ("crm_resource -r web --meta -p target-role -v Stopped", 0, &["resource-disabled"]),
-        ("crm_resource --fail -r web --node node1", 1, &["operation-failed"]),
-    ];
-    for (cause, exit, codes) in cases {
-        shell(cause);
-        shell(&expect(exit, codes).unwrap());
-        expect(0, &[]);
     }
 }

@@ -9,6 +9,7 @@ mod adopt;
 mod arbiter;
 mod drill;
 mod package;
+mod remedies;
 mod ring;
 mod roll;
 mod tutorial;
