@@ -1,15 +1,16 @@
 //! This node: whether its daemons run, whether they answered, and whether a restart is due.
 
 use super::{JOURNAL, listed};
-use crate::Severity::{Critical, Unknown, Warning};
-use crate::{Code, Drift, Facts, Finding, Probe};
+use crate::Severity::{Critical, Note, Unknown, Warning};
+use crate::{Code, Drift, Facts, Finding, Host, Probe};
 
 pub(super) fn check(facts: &Facts) -> Vec<Finding> {
-    let mut out: Vec<Finding> = not_running(facts).into_iter().collect();
+    let mut out: Vec<Finding> = no_node(facts).or_else(|| not_running(facts)).into_iter().collect();
     out.extend(failed("CIB", &facts.cib));
     out.extend(failed("membership", &facts.membership));
     if facts.cib.known().is_some() {
-        out.extend(failed("fencing history", &facts.fencing));
+        let history = failed("fencing history", &facts.fencing);
+        out.extend(history.map(|finding| finding.fix("Read the log", &JOURNAL)));
         out.extend(failed("watchdog", &facts.watchdog));
     }
     out.extend(failed("binary", &facts.replaced_binary));
@@ -23,6 +24,39 @@ pub(super) fn check(facts: &Facts) -> Vec<Finding> {
     out
 }
 
+fn no_node(facts: &Facts) -> Option<Finding> {
+    let program = facts.program;
+    Some(match &facts.host {
+        Host::Node | Host::RejectsPeers => return None,
+        Host::Unconfigured => {
+            let reason = format!(
+                "Create a cluster with `{program} init`, or run the `{program} join` command that `{program} token` \
+                 prints on a node of one. On a remote node, start understudy-remote."
+            );
+            Finding::new(
+                Critical,
+                Code::NotRunning,
+                "node",
+                "This host is not a cluster node",
+                reason,
+            )
+            .fix("Show how to create a cluster", &[program, "init", "--help"])
+        }
+        Host::Arbiter(Probe::Known(())) => {
+            let (title, reason) =
+                ("This host is a running arbiter", "Check its clusters on their nodes.");
+            Finding::new(Note, Code::NotRunning, "node", title, reason)
+                .fix("Show which nodes have its vote", &[program, "arbiter", "status"])
+        }
+        Host::Arbiter(Probe::Failed(reason)) => unknown("arbiter", reason),
+        Host::Arbiter(_) => {
+            let (title, reason) = ("The arbiter is not running", "Its clusters lack its vote.");
+            Finding::new(Critical, Code::NotRunning, "arbiter", title, reason)
+                .fix("Start it", &["systemctl", "start", "understudy-arbiter"])
+        }
+    })
+}
+
 fn not_running(facts: &Facts) -> Option<Finding> {
     let stopped = |title, reason| {
         Finding::new(Critical, Code::NotRunning, "node", title, reason)
@@ -31,7 +65,7 @@ fn not_running(facts: &Facts) -> Option<Finding> {
     Some(match (&facts.cib, &facts.membership) {
         (Probe::NotRunning | Probe::Skipped, Probe::NotRunning) => stopped(
             "Understudy is not running on this node",
-            "Nothing is known here about the other nodes, which may be running. On an arbiter, use `understudy arbiter status`.",
+            "Nothing is known here about the other nodes, which may be running.",
         ),
         (Probe::NotRunning, _) => stopped(
             "The resource manager is not running on this node",
@@ -50,7 +84,7 @@ fn failed<T>(subject: &str, probe: &Probe<T>) -> Option<Finding> {
     match probe {
         Probe::Failed(reason) => Some(unknown(subject, reason)),
         Probe::NotRunning if !matches!(subject, "CIB" | "membership") => {
-            Some(unknown(subject, "Its daemon is not running.").fix("Read the log", &JOURNAL))
+            Some(unknown(subject, "Its daemon is not running."))
         }
         _ => None,
     }

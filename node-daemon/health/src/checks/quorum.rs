@@ -1,12 +1,15 @@
 //! Votes, the quorum device and links.
 
+use cluster_infrastructure::Votes;
+use policy_engine::forecast::infrastructure::Partition;
+
 use super::{Cluster, JOURNAL, counted, listed};
 use crate::Severity::{Critical, Note, Unknown, Warning};
-use crate::{Code, Finding, Link, Membership};
+use crate::{Code, Facts, Finding, Host, Link, Membership};
 
 pub(super) const VOTES: [&str; 2] = ["corosync-quorumtool", "-s"];
 
-pub(super) fn check(membership: &Membership, program: &str, out: &mut Vec<Finding>) {
+pub(super) fn check(membership: &Membership, facts: &Facts, out: &mut Vec<Finding>) {
     if membership.forming {
         let reason = "A node joined or was lost. Votes and members may be out of date.";
         let title = "A new membership is forming";
@@ -14,9 +17,11 @@ pub(super) fn check(membership: &Membership, program: &str, out: &mut Vec<Findin
         out.push(finding.fix("If this lasts, check the links", &["corosync-cfgtool", "-s"]));
     }
     out.extend(if membership.quorate {
-        at_risk(membership)
+        facts.environment.votes.as_ref().and_then(|votes| at_risk(membership, votes))
+    } else if facts.host == Host::RejectsPeers {
+        Some(wrong_key())
     } else {
-        Some(lost(membership, program))
+        Some(lost(membership, facts.program))
     });
     if membership.device.as_ref().is_some_and(|device| !device.casts) {
         let reason = "It is unreachable, its heuristics fail, or it has chosen another partition.";
@@ -41,6 +46,14 @@ pub(super) fn check_recorded(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
 
 fn no_quorum(reason: String) -> Finding {
     Finding::new(Critical, Code::NoQuorum, "quorum", "This partition has no quorum", reason)
+}
+
+/// The other nodes are probably running, so the steps to go on without them are left out.
+fn wrong_key() -> Finding {
+    let reason = "No node has answered since messaging started, and received packets fail authentication: this \
+                  node's key or encryption settings probably differ from the others'.";
+    let advice = "Copy the authkey and corosync.conf of a running node, and restart this one. Show the sender";
+    no_quorum(reason.to_owned()).fix(advice, &JOURNAL)
 }
 
 fn lost(membership: &Membership, program: &str) -> Finding {
@@ -81,34 +94,36 @@ fn without_absent(membership: &Membership, absent: &[&str], program: &str) -> Op
 }
 
 /// The loss of the only member is no matter of quorum, so it is not reported.
-fn at_risk(membership: &Membership) -> Option<Finding> {
-    let members = membership.nodes.iter().filter_map(|node| Some((&*node.name, node.votes?)));
-    let mut voters: Vec<(&str, u32)> = members.collect();
-    let is_complete = voters.len() == membership.nodes.len();
-    if voters.len() == 1 {
-        voters.clear();
+fn at_risk(membership: &Membership, votes: &Votes) -> Option<Finding> {
+    let nodes = &membership.nodes;
+    let members = nodes.iter().filter(|node| node.votes.is_some());
+    let before: Vec<String> = members.map(|node| node.name.clone()).collect();
+    let votes = votes.clone().known_as(&before);
+    let loses = |votes: &Votes, members: &[String]| {
+        let partition = Partition { before: &before, had_quorum: true, members, rivals: &[] };
+        !votes.quorum(&partition).decision.is_possible()
+    };
+    let mut voters = before.clone();
+    voters.retain(|lost| {
+        let rest: Vec<String> = before.iter().filter(|name| *name != lost).cloned().collect();
+        !rest.is_empty() && loses(&votes, &rest)
+    });
+    let casts = membership.device.as_ref().is_some_and(|device| device.casts);
+    if casts && loses(&votes.with_state(membership.expected, false), &before) {
+        voters.push("the quorum device".to_owned());
     }
-    let device = membership.device.iter().filter(|device| device.casts);
-    voters.extend(device.map(|device| ("the quorum device", device.votes)));
-    let left = |votes: u32| membership.votes.saturating_sub(votes);
-    voters.retain(|(_, votes)| *votes > 0 && left(*votes) < membership.needed);
     if voters.is_empty() {
         return None;
     }
-    let names = listed(&voters.iter().map(|(name, _)| name).collect::<Vec<_>>());
-    let is_tie = |votes: u32| u64::from(left(votes)) * 2 == u64::from(membership.expected);
-    let (severity, verb, exception) =
-        match membership.tie_breaker && voters.iter().all(|(_, votes)| is_tie(*votes)) {
-            true => (
-                if is_complete { Note } else { Warning },
-                "may lose",
-                ", unless the rest wins the tie-breaker",
-            ),
-            false => (Warning, "loses", ""),
-        };
+    let is_complete = before.len() == nodes.len();
+    // Among equal nodes, only the tie-breaker makes one of them essential, and the administrator has chosen that.
+    let is_intended =
+        membership.tie_breaker && nodes.iter().all(|node| node.votes == nodes[0].votes);
+    let severity = if is_intended { Note } else { Warning };
+    let verb = if voters.len() < before.len() { "may lose" } else { "loses" };
     let title = format!("The next failure {verb} quorum");
     let each = if voters.len() > 1 { "each of: " } else { "" };
-    let reason = format!("Quorum needs the votes of {each}{names}{exception}.");
+    let reason = format!("Quorum needs the votes of {each}{}.", listed(&voters));
     let advice = match is_complete && membership.device.is_none() {
         true => "Add a node or a quorum device; two nodes can use two_node. Show the votes",
         false => "Restore the missing votes before any maintenance. Show the votes",

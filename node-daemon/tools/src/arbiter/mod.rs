@@ -136,3 +136,9 @@ fn sign(store: &Store, path: &Path) -> Result<(), String> {
     }
     Ok(())
 }
+
+/// Whether the server of the systemd unit runs; `None` if this host is no arbiter.
+pub(crate) fn is_running() -> Option<Result<bool, String>> {
+    let store = Store::new(Path::new(store::DEFAULT));
+    store.has_authority().then(|| control::status(&store).map(|report| report.is_some()))
+}
