@@ -37,6 +37,8 @@ pub struct Facts {
     pub now: DateTime,
     /// The name of this program in suggested commands.
     pub program: &'static str,
+    /// The role of this host.
+    pub host: Host,
     /// The CIB, in the current schema.
     pub cib: Probe<Document>,
     /// Members, links and votes.
@@ -67,6 +69,7 @@ impl Facts {
         Facts {
             now,
             program,
+            host: Host::Node,
             cib,
             membership: Probe::Skipped,
             fencing: Probe::Skipped,
@@ -80,6 +83,19 @@ impl Facts {
             suppressions: Vec::new(),
         }
     }
+}
+
+/// The role of a host, as far as it explains why no cluster is seen from there.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Host {
+    /// A node, or a host that was not examined.
+    Node,
+    /// A node that has rejected packets, and has had no answer from any peer.
+    RejectsPeers,
+    /// Only an arbiter, and whether that answers.
+    Arbiter(Probe<()>),
+    /// Neither a cluster node nor an arbiter.
+    Unconfigured,
 }
 
 /// The state of messaging and quorum on one node.

@@ -16,7 +16,7 @@ mod tests;
 pub use assessment::{Assessment, Finding, Fix, Health, Severity, Summary};
 pub use checks::{ROLL_SUMMARY, assess};
 pub use facts::{
-    Drift, Facts, FenceOperation, FenceState, Link, Membership, Probe, QuorumDevice, Voter,
+    Drift, Facts, FenceOperation, FenceState, Host, Link, Membership, Probe, QuorumDevice, Voter,
     Watchdog,
 };
 pub use policy_engine::lint::Code;

@@ -217,8 +217,27 @@ impl Case {
         if self.facts.cib.known().is_some() {
             self.facts.cib = Probe::Known(self.cib());
         }
+        self.facts.environment.votes = self.facts.membership.known().map(votes);
         assess(&self.facts)
     }
+}
+
+/// The settings under which messaging would report this membership.
+fn votes(ring: &Membership) -> cluster_infrastructure::Votes {
+    let keys = [
+        (ring.needed == 1, ("quorum.two_node", "1")),
+        (ring.tie_breaker, ("quorum.auto_tie_breaker", "1")),
+        (ring.device.is_some(), ("quorum.device.model", "net")),
+        (ring.device.is_some(), ("quorum.device.votes", "1")),
+    ];
+    let keys = keys.into_iter().filter_map(|(is_set, key)| is_set.then_some(key));
+    let voters = ring.nodes.iter().zip(1..).map(|(node, id)| cluster_infrastructure::Voter {
+        id: quorum::NodeId::new(id).unwrap(),
+        name: Some(node.name.clone()).filter(|name| *name != id.to_string()),
+        votes: node.votes.unwrap_or(1),
+    });
+    let votes = cluster_infrastructure::Votes::new("the test", keys, voters.collect()).unwrap();
+    votes.with_state(ring.expected, ring.device.as_ref().is_some_and(|device| device.casts))
 }
 
 fn fenced(target: &str, state: FenceState) -> FenceOperation {
@@ -334,7 +353,12 @@ fn nodes_votes_and_links() {
             &["wait_for_all", "run `understudy ring cancel-wait-for-all`, then `stonith_admin --confirm bert`."]),
         ("two nodes", |c| { c.pair(); }, &[(Warning, QuorumAtRisk)], &[]),
         ("two_node", |c| c.pair().needed = 1, &[], &[]),
-        ("tie-breaker", |c| c.pair().tie_breaker = true, &[], &["may lose quorum"]),
+        ("tie-breaker", |c| c.pair().tie_breaker = true, &[], &["may lose quorum", "the votes of anna."]),
+        ("nameless", |c| c.pair().nodes[1].name = "2".into(), &[(Warning, QuorumAtRisk)], &["each of: anna, 2."]),
+        ("alone with the device", |c| {
+            let r = c.pair();
+            (r.nodes[1].votes, r.expected, r.device) = (None, 3, Some(crate::QuorumDevice { votes: 1, casts: true }));
+        }, &[(Warning, NodeOffline), (Warning, QuorumAtRisk)], &["the votes of the quorum device."]),
         ("device", |c| { let r = c.pair(); (r.votes, r.expected, r.device) = (3, 3, Some(crate::QuorumDevice { votes: 1, casts: true })) },
             &[], &[]),
         ("silent device", |c| { let r = c.pair(); (r.expected, r.device) = (3, Some(crate::QuorumDevice { votes: 1, casts: false })) },

@@ -160,6 +160,17 @@ impl Votes {
         self
     }
 
+    /// Names the nodes that are not among `names` by their ids, as messaging does for a node without a `name`.
+    #[must_use]
+    pub fn known_as(mut self, names: &[String]) -> Votes {
+        for voter in &mut self.voters {
+            if !names.iter().any(|name| voter.is(name)) {
+                voter.name = Some(voter.id.to_string());
+            }
+        }
+        self
+    }
+
     /// Whether the CIB has exactly these nodes.
     pub fn are_of(&self, cib: &Document) -> bool {
         let configured = voters_of(cib);

@@ -37,7 +37,7 @@ pub fn assess(facts: &Facts) -> Assessment {
         Cluster { facts, cib, status, typed }
     });
     if let Some(membership) = facts.membership.known() {
-        quorum::check(membership, facts.program, &mut findings);
+        quorum::check(membership, facts, &mut findings);
     }
     // The status section is only maintained by a DC.
     let current =

@@ -22,8 +22,8 @@ use cluster_messaging::{RingReport, report_socket};
 use nix::sys::socket::{getsockopt, sockopt};
 use policy_engine::lint::Agents;
 
-use super::{Arguments, processes};
 use crate::crm_verify::InstalledAgents;
+use super::{Arguments, host, processes};
 use crate::fencing_events::{self, State};
 use crate::source;
 
@@ -112,8 +112,14 @@ fn of_node(arguments: &Arguments, cib: Option<Document>) -> Facts {
     let (report, pid) = match messaging() {
         Probe::Known(answer) => answer,
         Probe::Failed(reason) => return Facts { membership: Probe::Failed(reason), ..facts },
-        _ => return Facts { membership: Probe::NotRunning, ..facts },
+        _ => {
+            if matches!(facts.cib, Probe::NotRunning | Probe::Skipped) {
+                facts.host = host::without_daemons(&arguments.config, timeout);
+            }
+            return Facts { membership: Probe::NotRunning, ..facts };
+        }
     };
+    facts.host = host::of_report(&report);
     facts.membership = membership(&report)
         .map_or_else(|| Probe::Failed("Messaging reports no votes.".to_owned()), Probe::Known);
     facts.environment.votes = crate::votes::of_report(&report);
@@ -136,7 +142,7 @@ fn probe<T>(result: io::Result<T>) -> Probe<T> {
 }
 
 /// Starts a probe, and returns a function that waits for it. A daemon that hangs then delays no other probe.
-fn in_background<T: Send + 'static>(
+pub(super) fn in_background<T: Send + 'static>(
     timeout: Duration,
     probe: impl FnOnce() -> Probe<T> + Send + 'static,
 ) -> impl FnOnce() -> Probe<T> {

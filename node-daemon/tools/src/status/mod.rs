@@ -1,6 +1,7 @@
 //! `status`: the health of the cluster on one screen, for people and for monitoring.
 
 mod collect;
+mod host;
 pub(crate) mod processes;
 mod screen;
 
