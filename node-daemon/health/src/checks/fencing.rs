@@ -6,9 +6,11 @@ use cib_model::scalar::{is_true, parse_interval_ms};
 use cluster_client::leaves;
 use policy_engine::report::snapshot::PrimitiveStatus;
 
-use super::{Cluster, JOURNAL, counted, value_of};
+use super::{Cluster, counted, value_of};
 use crate::Severity::{Critical, Note, Warning};
 use crate::{Code, FenceState, Finding, Watchdog};
+
+const WATCHDOG_TIMEOUT: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];
 
 pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     out.extend(failed_operations(cluster));
@@ -44,8 +46,7 @@ pub(super) fn disabled(cluster: &Cluster<'_>) -> Finding {
 
 /// The timeout for watchdog fencing, if that is switched on.
 fn watchdog_timeout<'c>(cluster: &Cluster<'c>) -> Option<&'c str> {
-    let names = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];
-    let timeout = names.into_iter().find_map(|name| cluster.option(name))?;
+    let timeout = WATCHDOG_TIMEOUT.into_iter().find_map(|name| cluster.option(name))?;
     parse_interval_ms(timeout.trim_start_matches('-')).is_ok_and(|ms| ms > 0).then_some(timeout)
 }
 
@@ -68,7 +69,10 @@ fn watchdog(cluster: &Cluster<'_>) -> Option<Finding> {
         _ => return None,
     };
     let finding = Finding::new(severity, Code::Watchdog, "watchdog", title, reason);
-    Some(finding.fix("Check sbd or SBD_WATCHDOG_DEV, and read the log", &JOURNAL))
+    let name = WATCHDOG_TIMEOUT.into_iter().find(|name| cluster.option(name).is_some())?;
+    let advice =
+        "Enable sbd or set SBD_WATCHDOG_DEV, and restart the node. Or turn watchdog fencing off";
+    Some(finding.fix(advice, &["crm_attribute", "--name", name, "--update", "0"]))
 }
 
 /// A `fence_watchdog` device can limit watchdog fencing to some nodes.

@@ -56,6 +56,7 @@ fn membership(cluster: &Cluster<'_>, node: &Node, is_leaving: bool) -> Option<Fi
         NodeState::Pending => pending("joining", "The DC has not admitted it yet."),
         NodeState::Online if is_leaving => {
             pending("shutting down", "It leaves once its resources have stopped.")
+                .fix("If this lasts, see which are left", &["crm_mon", "-1", "--inactive"])
         }
         NodeState::Online => return None,
         _ if node.kind == NodeKind::Remote => {

@@ -90,6 +90,12 @@ impl Checker<'_> {
             let severity = if is_minor { Warning } else { Critical };
             let title = format!("{} {id} {state}{on}", noun(primitive));
             let finding = Finding::new(severity, code, id, title, reason);
+            // A cleanup skips a resource without failures, so nothing would be probed again.
+            if code != Code::ResourceFailed && nodes.len() > 1 {
+                let advice = "If this lasts, stop it by hand on all nodes but one, then";
+                let refresh = ["crm_resource", "--refresh", "--resource", id];
+                return Some((finding.fix(advice, &refresh), *primitive));
+            }
             let advice = match code {
                 Code::ResourceBlocked => "Stop it there by hand and fix the cause, then",
                 _ => "Once the cause is fixed",
