@@ -29,6 +29,7 @@
 
 mod actions;
 mod cluster;
+mod estimate;
 pub mod expect;
 pub mod explain;
 pub mod fence_devices;

@@ -1,7 +1,8 @@
 //! The result of an assessment. Its JSON form is the output of `status --json`.
 
-use policy_engine::lint::Code;
 use serde::Serialize;
+
+use crate::Code;
 
 /// The health of a cluster, and the findings that determine it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -106,7 +107,15 @@ impl Finding {
         reason: impl Into<String>,
     ) -> Finding {
         let (subject, title, reason) = (subject.to_owned(), title.into(), reason.into());
-        Finding { severity, code, subject, title, reason, remedy: code.remedy(), fix: None }
+        Finding {
+            severity,
+            code,
+            subject,
+            title,
+            reason,
+            remedy: code.in_catalogue().remedy(),
+            fix: None,
+        }
     }
 
     pub(crate) fn fix(self, advice: impl Into<String>, words: &[&str]) -> Finding {

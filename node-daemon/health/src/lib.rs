@@ -8,6 +8,7 @@
 
 mod assessment;
 mod checks;
+mod code;
 mod facts;
 pub mod serving;
 #[cfg(test)]
@@ -15,8 +16,8 @@ mod tests;
 
 pub use assessment::{Assessment, Finding, Fix, Health, Severity, Summary};
 pub use checks::{ROLL_SUMMARY, assess};
+pub use code::Code;
 pub use facts::{
     Drift, Facts, FenceOperation, FenceState, Host, Link, Membership, Probe, QuorumDevice, Voter,
     Watchdog,
 };
-pub use policy_engine::lint::Code;

@@ -10,6 +10,7 @@ use policy_engine::lint::{self, Code, lint_all};
 use serde::Serialize;
 
 use crate::policy::for_scheduler;
+use crate::verify::lost_in_upgrade;
 use crate::{Context, Error, Finding, Policy, Verification, checks};
 
 /// The effects of applying a policy to one version of a cluster's configuration.
@@ -116,7 +117,9 @@ impl Plan {
         self.existing_findings = std::mem::take(&mut self.verification.findings);
         if self.has_changes() {
             let assumptions = policy.assumptions(after, context)?;
-            let known = lint_all(before, context.now, &assumptions, context.agents, &context.ring);
+            let mut known =
+                lint_all(before, context.now, &assumptions, context.agents, &context.ring);
+            known.extend(lost_in_upgrade(&self.current));
             let is_new = |Finding { lint: new, .. }: &mut Finding| {
                 !known.iter().any(|old| {
                     (old.code, &old.subject, &old.message) == (new.code, &new.subject, &new.message)

@@ -151,6 +151,10 @@ impl Policy {
         }
     }
 
+    pub(crate) fn xml(&self) -> Option<&Document> {
+        if let Source::Xml(cib) = &self.source { Some(cib) } else { None }
+    }
+
     /// The CIB for checks without a cluster, and how it was made unless it was given as XML.
     pub(crate) fn offline(
         &self,

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use cib_model::Document;
 use cib_model::configuration::{Position, Rendered};
+use cib_model::{Document, schema};
 use policy_engine::expect::{Checked, check};
 use policy_engine::forecast::settle;
 use policy_engine::lint::{self, Severity, Suppression, lint_all};
@@ -72,6 +72,8 @@ impl Verification {
         let unstored = policy.unstored_suppressions()?;
         let assumptions = policy.assumptions(cib, context)?;
         findings.extend(lint_all(cib, context.now, &assumptions, context.agents, &context.ring));
+        let source = rendered.map(|it| &it.cib).or(policy.xml());
+        findings.extend(source.into_iter().flat_map(lost_in_upgrade));
         // Only a warning, because a program may override a base configuration on purpose.
         findings.extend(rendered.iter().flat_map(|rendered| &rendered.replaced).map(|path| {
             let message = format!("{path} is set more than once; only the last value is used");
@@ -117,6 +119,20 @@ impl Verification {
             notes: policy.notes.iter().cloned().chain(notes).collect(),
         })
     }
+}
+
+/// The lint reads the upgraded CIB, and so cannot see what the upgrade has dropped.
+pub(crate) fn lost_in_upgrade(cib: &Document) -> Vec<lint::Finding> {
+    let notes = schema::upgrade(&mut cib.clone()).into_iter().flat_map(|report| report.notes);
+    let finding = |note| {
+        let message = format!("in the upgrade to the current schema, {note}");
+        lint::Finding::new(lint::Code::IneffectiveSetting, "schema", message)
+    };
+    // The other notes are about rewrites that keep the meaning.
+    notes
+        .filter(|note| note.contains(" is dropped") || note.contains(" is disabled"))
+        .map(finding)
+        .collect()
 }
 
 /// Lints a policy and checks its expectations. All nodes are assumed to be up, unless the policy is a CIB with a status

@@ -1,13 +1,15 @@
 //! Runs the scenarios and evaluates the expectations in each.
 
 use super::condition::{Condition, Evidence};
+use super::scenarios::{self, Scenario};
 use super::{Checked, Expectation, Failures, Status};
 use crate::cluster::Cluster;
 use crate::cluster::input::generate;
-use crate::forecast::scenarios::{self, Scenario};
+use crate::explain::tie_for_promotion;
 use crate::forecast::{Error, Forecast, times};
 use crate::simulate::read;
 use cib_model::DateTime;
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Checks expectations against the final state of a forecast. Returns one result per expectation, in order.
@@ -80,13 +82,14 @@ fn play(
         }
     }
     checks.iter_mut().for_each(|check| check.observe(None, time, start));
+    let tie = OnceCell::new();
     for (done, (scenario, kinds)) in all.values().enumerate() {
         let mut result = None;
         for check in checks
             .iter_mut()
             .filter(|it| it.state.is_ok() && kinds.contains(&&it.expectation.failures))
         {
-            match result.get_or_insert_with(|| outcome(scenario, start, cluster)) {
+            match result.get_or_insert_with(|| outcome(scenario, start, cluster, &tie)) {
                 Ok(state) => check.observe(Some(scenario), time, state),
                 Err(error) => check.abandon(&error.to_string()),
             }
@@ -101,16 +104,18 @@ fn outcome(
     scenario: &Scenario,
     start: &Forecast,
     cluster: &Cluster<'_>,
+    tie: &OnceCell<Option<String>>,
 ) -> Result<Forecast, Error> {
     let mut state = scenario.play(start, cluster)?;
     let basis = &mut state.basis;
-    if start.state.is_presumed && (basis.quorum_lost.is_some() || basis.unfenced.is_some()) {
-        let clones =
-            cluster.order.iter().map(|r| cluster.resource(*r)).filter(|r| r.flags.promotable);
-        let is_tied = |id: &&str| start.reason(id).is_some_and(|it| it.contains(" ties with "));
-        if let Some(id) = clones.map(|r| &*r.id).find(is_tied) {
-            basis.unknown.get_or_insert(format!("nothing is recovered when {scenario}, and {id} may be promoted on any of several nodes"));
-        }
+    let is_stuck = basis.quorum_lost.is_some() || basis.unfenced.is_some();
+    if start.state.is_presumed
+        && is_stuck
+        && let Some(id) = tie.get_or_init(|| tie_for_promotion(start.cib(), start.state.now))
+    {
+        basis.unknown.get_or_insert(format!(
+            "nothing is recovered when {scenario}, and {id} may be promoted on any of several nodes"
+        ));
     }
     Ok(state)
 }
@@ -200,7 +205,8 @@ fn reason(state: &Forecast, resources: &[&str]) -> Option<String> {
     let quorum = state.basis.quorum_lost.iter().map(|reason| format!("Quorum is lost: {reason}."));
     let sentences: Vec<String> = match &state.basis.unfenced {
         Some(sentence) => quorum.chain([sentence.clone()]).collect(),
-        None => quorum.chain(resources.iter().filter_map(|id| state.reason(id))).collect(),
+        None if state.basis.quorum_lost.is_some() => quorum.collect(),
+        None => resources.iter().filter_map(|id| state.reason(id)).collect(),
     };
     (!sentences.is_empty()).then(|| sentences.join(" "))
 }

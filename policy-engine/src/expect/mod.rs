@@ -27,6 +27,7 @@
 
 mod check;
 mod condition;
+mod scenarios;
 mod subject;
 
 pub use crate::survey::Fault;

@@ -87,6 +87,20 @@ impl Record {
     }
 }
 
+/// A clone that has an unpromoted instance with the same score as a promoted one.
+pub(crate) fn tie_for_promotion(document: &Document, now: DateTime) -> Option<String> {
+    with_graph(document, now, true, |graph| {
+        let choices = || graph.placement.trace.roles.iter().filter(|choice| choice.node.is_some());
+        let clone = |instance| graph.cluster.resource(instance).parent;
+        let winner = choices().filter(|it| it.outcome.is_ok()).find(|winner| {
+            let rivals = choices().filter(|it| it.outcome.is_err() && it.node != winner.node);
+            let mut equals = rivals.filter(|it| it.score == winner.score);
+            equals.any(|it| clone(it.instance) == clone(winner.instance))
+        })?;
+        Some(graph.cluster.resource(clone(winner.instance)?).id.to_string())
+    })
+}
+
 /// Schedules a CIB up to the settled graph; with `trace`, so that it can be explained.
 fn with_graph<T>(
     document: &Document,

@@ -30,8 +30,7 @@
 mod assume;
 mod changes;
 mod events;
-pub(crate) mod scenarios;
-mod split;
+pub(crate) mod split;
 pub(crate) mod times;
 
 #[doc(hidden)]
@@ -47,9 +46,9 @@ pub use events::Event;
 
 use crate::cluster::input::generate;
 use crate::cluster::presumed;
+use crate::estimate;
 use crate::explain::Record;
 use crate::model::infrastructure::{Basis, Delay, Model};
-use crate::simulate::estimate;
 use crate::simulate::{Bounds, Ending, Run, Simulation, Working, WorkingError, read};
 use changes::Log;
 use cib_model::{DateTime, Document};

@@ -6,7 +6,7 @@ use crate::model::role::Role;
 use crate::simulate::membership::{has_quorum, members};
 
 /// The outcome when the cluster nodes among `cut_off` lose contact with the others.
-pub(super) fn forecast(
+pub fn forecast(
     start: &Forecast,
     cluster: &Cluster<'_>,
     cut_off: &[&str],

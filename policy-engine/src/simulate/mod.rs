@@ -1,7 +1,6 @@
 //! Offline simulation, as in `crm_simulate`: injects events, runs the scheduler, and executes the transition on a copy
 //! of the CIB.
 
-pub(crate) mod estimate;
 mod execute;
 pub(crate) mod faults;
 mod inject;

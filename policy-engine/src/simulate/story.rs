@@ -1,10 +1,10 @@
 //! Simulates events and then transitions until the cluster is stable.
 
 use super::TicketChange;
-use super::estimate::{self, Estimate};
 use super::places::Places;
 use super::rounds::{Run, read};
 use super::working::Working;
+use crate::estimate::{self, Estimate};
 use crate::model::assumptions::Assumptions;
 use crate::model::infrastructure::{Basis, Model};
 use crate::report::step::Step;

@@ -58,6 +58,7 @@ pub struct Node {
 
 /// How a [`Node`] takes part in the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum NodeKind {
     /// It runs the whole stack.
     Cluster,
@@ -69,6 +70,7 @@ pub enum NodeKind {
 
 /// The membership of a [`Node`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum NodeState {
     /// It has joined.
     Online,
@@ -156,6 +158,7 @@ pub enum InstanceKind {
 /// An action that changes an instance's role or node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names of the agent's actions")]
+#[non_exhaustive]
 pub enum Action {
     Start,
     Stop,
@@ -166,6 +169,7 @@ pub enum Action {
 
 /// Whether a resource runs. Of interchangeable instances, the one with the first of these states counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
 pub enum State {
     /// Active on an online, clean node and not failed; also while it is being promoted, demoted or migrated.
     Running,

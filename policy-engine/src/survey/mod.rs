@@ -33,6 +33,7 @@
 //! # Ok::<(), cib_model::ParseError>(())
 //! ```
 
+pub(crate) mod faults;
 mod idle;
 mod outcome;
 pub(crate) mod scenario;
@@ -43,9 +44,10 @@ pub use scenario::{Depth, Fault, QuorumRule, Scenario, Survey, UnknownDomain};
 
 use crate::cluster::input::generate;
 use crate::cluster::presumed;
-use crate::forecast::{Assumptions, scenarios};
+use crate::estimate;
+use crate::model::assumptions::Assumptions;
 use crate::model::infrastructure::{Basis, Model};
-use crate::simulate::{Ending, Places, Round, Run, Simulation, Working, estimate, play, read};
+use crate::simulate::{Ending, Places, Round, Run, Simulation, Working, play, read};
 use cib_model::{DateTime, Document};
 use serde::Serialize;
 use std::sync::Arc;
@@ -106,9 +108,9 @@ impl Surveyor {
         let (baseline, _) = play(running, &[], now, &survey.bounds, Arc::clone(&model));
         let (cib, generated) = (Arc::clone(&baseline.cib), generate(&baseline.cib));
         let cluster = read(&cib, &generated, now).with_constraints();
-        let up = Vec::from_iter(scenarios::nodes_up(&cluster));
+        let up = Vec::from_iter(faults::nodes_up(&cluster));
         let devices = cluster.resources.iter().filter(|resource| resource.flags.fence_device);
-        let domains = survey.domains.iter().map(|name| scenarios::domains(&cluster, &up, name));
+        let domains = survey.domains.iter().map(|name| faults::domains(&cluster, &up, name));
         Surveyor {
             unknown_domains: domains.filter_map(Result::err).collect(),
             scenarios: scenario::all(&cluster, survey, &*model),

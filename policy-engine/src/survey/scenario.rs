@@ -1,7 +1,7 @@
 //! Failure scenarios.
 
+use super::faults::{domains, nodes_up, resource_faults};
 use crate::cluster::Cluster;
-use crate::forecast::scenarios::{domains, nodes_up, resource_faults};
 use crate::model::ids::NodeId;
 use crate::model::infrastructure::{Model, Partition};
 use crate::model::nearest::did_you_mean;

@@ -2,11 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-const LAYERS: [&str; 18] = [
+const LAYERS: [&str; 19] = [
     "model",
     "options",
     "cluster",
     "fence_devices",
+    "estimate",
     "start_rules",
     "status",
     "placement",

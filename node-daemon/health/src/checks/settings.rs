@@ -38,13 +38,13 @@ pub(super) fn configuration(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     let assumptions = facts.environment.clone().assumptions();
     let mut all = lint_all(cib, facts.now, &assumptions, agents, &facts.ring_addresses);
     // The lint counts a watchdog that the DC has not reported, or that has no timeout.
-    if fencing::has_no_means(cluster) && all.iter().all(|it| it.code != Code::NoFencing) {
+    if fencing::has_no_means(cluster) && all.iter().all(|it| it.code != lint::Code::NoFencing) {
         all.push(lint::Finding::no_fencing());
     }
     let (open, mut silenced) = Suppression::split(all, cib, &facts.suppressions);
     let moves = location::select(cib, None, None);
     out.extend(open.iter().map(|finding| adapt(cluster, finding, &moves)));
-    silenced.extend(open.into_iter().filter(|it| it.code == Code::NoFencing));
+    silenced.extend(open.into_iter().filter(|it| it.code == lint::Code::NoFencing));
     out.extend(errors(cluster, &silenced));
     if let Probe::Failed(_) = facts.agents {
         let (title, reason) =
@@ -62,8 +62,9 @@ fn adapt(cluster: &Cluster<'_>, finding: &lint::Finding, moves: &[Existing<'_>])
         Urgency::Unknown => Unknown,
         Urgency::Critical => Critical,
     };
-    let new = |title: &str, reason: &str| Finding::new(severity, *code, subject, title, reason);
-    match (code, moves.iter().find(|it| it.id == subject)) {
+    let new =
+        |title: &str, reason: &str| Finding::new(severity, Code::of(*code), subject, title, reason);
+    match (Code::of(*code), moves.iter().find(|it| it.id == subject)) {
         (Code::LeftoverConstraint, Some(constraint)) => leftover(cluster, constraint),
         (Code::FencingDisabled, _) => fencing::disabled(cluster),
         (Code::NoFencing, _) => new("No fence device is configured", message)

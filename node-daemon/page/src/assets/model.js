@@ -104,6 +104,7 @@ class Builder {
       [on.length > 1 && this.activeTwice.has(row.name), `Active on ${on.length} nodes`, "bad"],
       [RUNNING.includes(role), role, "ok"],
       [role !== "Stopped", role, "busy"],
+            [has("unknown"), "Unknown", ifStopped],
       [has("disabled"), "Disabled", "idle"],
     ];
     const [, state, tone] = states.find(([holds]) => holds) ?? [true, "Stopped", ifStopped];

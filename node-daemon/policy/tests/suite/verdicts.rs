@@ -160,6 +160,7 @@ fn fencing_mistakes_are_findings() {
             &[THREE, POWER, ALL, &level(1, "'powre'")],
             &["unfenceable-node", "invalid-fencing-level"],
         ),
+        (&[THREE, POWER, ALL, &level(10, "'power'")], &["ineffective-setting"]),
     ] {
         let policy = Policy::parse(policy(lines, "").as_bytes()).unwrap();
         let findings = verify(&policy, &Context::at(now())).unwrap().findings;

@@ -139,7 +139,7 @@ impl Call for Inspect {
 }
 
 pub fn is_code(text: &str) -> bool {
-    text.parse::<Code>().is_ok()
+    text.parse::<policy_engine::lint::Code>().is_ok()
 }
 
 fn concern(finding: &Finding) -> Option<Concern> {
@@ -151,12 +151,13 @@ fn concern(finding: &Finding) -> Option<Concern> {
             Kind::Fault
         }
         Code::Maintenance if finding.subject == "cluster" => Kind::Fault,
-        // A roll neither causes nor cures a mistake in the configuration, but without fencing no resource restarts.
-        code if !code.is_run_time() && code != Code::NoFencing => return None,
+        // A failed stop needs fencing. A roll neither causes nor cures other mistakes in the configuration.
+        Code::NoFencing | Code::UnfenceableNode | Code::WrongFenceTarget => Kind::Fault,
+        code if !code.in_catalogue().is_run_time() => return None,
         _ if is_severe => Kind::Fault,
         _ => return None,
     };
-    let code = finding.code.to_string();
+    let code = finding.code.in_catalogue().to_string();
     let text = format!("{}. {}", finding.title, finding.reason);
     Some(Concern { code, subject: finding.subject.clone(), text, kind })
 }

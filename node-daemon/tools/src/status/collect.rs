@@ -22,8 +22,8 @@ use cluster_messaging::{RingReport, report_socket};
 use nix::sys::socket::{getsockopt, sockopt};
 use policy_engine::lint::Agents;
 
-use crate::crm_verify::InstalledAgents;
 use super::{Arguments, host, processes};
+use crate::crm_verify::InstalledAgents;
 use crate::fencing_events::{self, State};
 use crate::source;
 

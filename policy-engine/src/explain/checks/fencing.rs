@@ -3,10 +3,10 @@
 use super::{Code, Finding, Severity};
 use crate::cluster::options::NoQuorumPolicy;
 use crate::cluster::{Cluster, presumed};
+use crate::estimate;
 use crate::model::assumptions::Assumptions;
 use crate::model::infrastructure::{Decision, FenceRequest, Model, Partition};
 use crate::model::nearest::nearest;
-use crate::simulate::estimate;
 use cib_model::Element;
 
 /// A cluster without any device or watchdog has an error of the scheduler instead.

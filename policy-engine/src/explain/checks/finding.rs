@@ -2,7 +2,6 @@
 
 use crate::model::nearest::{did_you_mean, nearest};
 use serde::{Serialize, Serializer};
-use std::cmp::Ordering;
 use std::fmt::{self, Display, Formatter};
 use std::str::FromStr;
 
@@ -55,7 +54,7 @@ macro_rules! codes {
     ($(#[doc = $doc:literal] $variant:ident = $name:literal, $severity:ident, $urgency:ident, $remedy:literal;)*) => {
         /// Identifies the check that produced a finding: one of `lint`, or one of a running cluster's health. Code names
         /// are stable across releases.
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[non_exhaustive]
         pub enum Code {
             $(#[doc = $doc] $variant,)*
@@ -211,7 +210,7 @@ codes! {
 
     // Run-time findings, causes before effects.
 
-    /// The node, or its resource manager, is not running.
+    /// The node, its resource manager or the arbiter is not running; a note on a host that runs only an arbiter.
     NotRunning = "not-running", Error, Critical,
         "Start the node.";
     /// A daemon did not answer, or a file could not be read.
@@ -317,31 +316,6 @@ impl Code {
     #[doc(hidden)]
     pub fn is_run_time(self) -> bool {
         (Code::NotRunning as u8..=Code::Transition as u8).contains(&(self as u8))
-    }
-
-    /// A configuration finding sorts behind the run-time finding that it is related to, or else last.
-    fn rank(self) -> (u8, bool, u8) {
-        let behind = match self {
-            _ if self.is_run_time() => self,
-            Code::NoFencing | Code::FencingDisabled => Code::LinkDown,
-            Code::UnfenceableNode | Code::WrongFenceTarget | Code::FenceRace => Code::FencingFailed,
-            Code::LeftoverConstraint => Code::ResourceUnmanaged,
-            _ => Code::Transition,
-        };
-        (behind as u8, behind != self, self as u8)
-    }
-}
-
-/// Causes come before their effects.
-impl Ord for Code {
-    fn cmp(&self, other: &Code) -> Ordering {
-        self.rank().cmp(&other.rank())
-    }
-}
-
-impl PartialOrd for Code {
-    fn partial_cmp(&self, other: &Code) -> Option<Ordering> {
-        Some(self.cmp(other))
     }
 }
 

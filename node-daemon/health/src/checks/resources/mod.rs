@@ -94,7 +94,7 @@ impl Checker<'_> {
             if code != Code::ResourceFailed && nodes.len() > 1 {
                 let advice = "If this lasts, stop it by hand on all nodes but one, then";
                 let refresh = ["crm_resource", "--refresh", "--resource", id];
-                return Some((finding.fix(advice, &refresh), *primitive));
+                return Some((finding.fix(advice, &refresh), primitive));
             }
             let advice = match code {
                 Code::ResourceBlocked => "Stop it there by hand and fix the cause, then",

@@ -1,14 +1,12 @@
-//! What can fail, and the scenarios that are made of it.
+//! The scenarios of an expectation.
 
-use super::{Error, Event, Forecast, split};
+use super::Failures;
 use crate::cluster::Cluster;
-use crate::cluster::situation::Situation;
-use crate::expect::Failures;
+use crate::forecast::{Error, Event, Forecast, split};
 use crate::model::ids::NodeId;
-use crate::model::nearest::nearest;
-use crate::simulate::faults::{GENERIC_ERROR, monitor_interval};
-use crate::survey::{Fault, UnknownDomain};
-use std::collections::BTreeMap;
+use crate::simulate::faults::GENERIC_ERROR;
+use crate::survey::Fault;
+use crate::survey::faults::{domains, nodes_up, resource_faults};
 use std::fmt;
 
 /// More scenarios would take hours.
@@ -54,7 +52,6 @@ impl Scenario {
                     },
                 ])
                 .and_then(without_fenced_nodes),
-
             _ => start.then_unexplained(&Vec::from_iter(nodes.cloned().map(Event::NodeFails))),
         }?;
         // The status shows a failed resource as active until it is stopped.
@@ -72,7 +69,9 @@ fn without_fenced_nodes(state: Forecast) -> Result<Forecast, Error> {
     if events.is_empty() {
         return Ok(state);
     }
-    Ok(Forecast { basis: state.basis.clone(), ..state.then_unexplained(&events)? })
+    let mut next = state.then_unexplained(&events)?;
+    next.basis = state.basis;
+    Ok(next)
 }
 
 /// A clause that can follow "when".
@@ -137,59 +136,6 @@ pub fn of(cluster: &Cluster<'_>, failures: &Failures) -> Result<Vec<Scenario>, S
             Ok(subsets.iter().map(|subset| scenario(subset.iter().map(fault).collect())).collect())
         }
     }
-}
-
-/// Cluster nodes and remote nodes that can fail. Guest nodes are resources, and fail with their hosts.
-pub fn nodes_up<'c>(cluster: &'c Cluster<'_>) -> impl Iterator<Item = NodeId> + 'c {
-    let is_up = |n: &NodeId| cluster.presence(*n).is_sound() && !cluster.is_guest(*n);
-    cluster.node_order.iter().copied().filter(is_up)
-}
-
-/// One fault for each value that an attribute has on these nodes.
-pub fn domains(
-    cluster: &Cluster<'_>,
-    nodes: &[NodeId],
-    attribute: &str,
-) -> Result<Vec<Fault>, UnknownDomain> {
-    let nodes = || nodes.iter().map(|node| cluster.node(*node));
-    let mut domains: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for node in nodes() {
-        if let Some(value) = node.attributes.get(attribute) {
-            domains.entry(value.to_string()).or_default().push(node.name.to_string());
-        }
-    }
-    if domains.is_empty() {
-        let known = nodes().flat_map(|node| node.attributes.keys()).map(|name| &**name);
-        let nearest = nearest(attribute, known).map(str::to_owned);
-        return Err(UnknownDomain { attribute: attribute.to_owned(), nearest });
-    }
-    let domain = |(value, nodes)| Fault::Domain { attribute: attribute.to_owned(), value, nodes };
-    Ok(domains.into_iter().map(domain).collect())
-}
-
-/// One fault per active instance.
-pub fn resource_faults(cluster: &Cluster<'_>) -> Vec<Fault> {
-    let mut out = Vec::new();
-    for top in &cluster.order {
-        for leaf in cluster.leaves(*top) {
-            let r = cluster.resource(leaf);
-            if r.flags.removed || !r.flags.managed {
-                continue;
-            }
-            for node in &r.active_on {
-                let n = cluster.node(*node);
-                if n.online && !n.unclean {
-                    out.push(Fault::Resource {
-                        resource: r.history_name().to_owned(),
-                        shown: r.printable_id().to_owned(),
-                        node: n.name.to_string(),
-                        interval_ms: monitor_interval(cluster, leaf),
-                    });
-                }
-            }
-        }
-    }
-    out
 }
 
 /// The non-empty subsets of `0..count` with up to `most` elements, by size; none if there are too many.

@@ -1,0 +1,59 @@
+//! The codes of the policy engine's catalogue, in the order in which `status` lists them.
+
+use policy_engine::lint;
+use serde::{Deserialize, Serialize};
+
+macro_rules! codes {
+    ($($name:ident)*) => {
+        /// The kind of a finding, causes before effects. [`lint::Code`] describes each.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        #[serde(rename_all = "kebab-case")]
+        #[non_exhaustive]
+        #[allow(missing_docs, reason = "the catalogue describes them")]
+        pub enum Code {
+            $($name,)*
+        }
+
+        impl Code {
+            /// The catalogue's entry, which has the name and the remedy.
+            pub fn in_catalogue(self) -> lint::Code {
+                match self {
+                    $(Code::$name => lint::Code::$name,)*
+                }
+            }
+
+            pub(crate) fn of(code: lint::Code) -> Code {
+                match code {
+                    $(lint::Code::$name => Code::$name,)*
+                    _ => Code::ConfigurationError,
+                }
+            }
+        }
+    };
+}
+
+// Discriminants are public, so new codes go last.
+codes! {
+    NotRunning CheckFailed MembershipForming NoQuorum NoDc NodeUnclean NodeOffline NodePending QuorumDevice
+    QuorumAtRisk LinkDown NoFencing FencingDisabled FencingFailed UnfenceableNode Watchdog FenceDevice DrillAlarm
+    RollUnfinished Maintenance NodeStandby NodeUnhealthy StopAllResources ResourceBlocked ResourceMultipleActive
+    ResourceFailed ResourceStopped ResourceNotPromoted ResourceDegraded OperationFailed ResourceUnmanaged
+    LeftoverConstraint ConfigurationError RestartDue ReloadDue ResourceDisabled Transition UnknownOption
+    UnknownMetaAttribute UnknownAgent UnknownParameter UnknownOperation UnknownNode UnknownAttribute InvalidValue
+    MissingParameter DuplicateResource DuplicateSetting IneffectiveSetting FormerName ShortTimeout
+    DuplicateOperation InvalidFencingLevel NoMonitor IneffectiveConstraint Contradiction DependencyCycle
+    OrderWithoutColocation NotPromotable NoNode QuorumIgnored Scheduler WrongFenceTarget FenceRace AnyInstance
+    NoNotify MisreadNumber InvalidCalendar ParameterType UnexpandedVariable RingAddress OtherCluster
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Code, lint};
+
+    #[test]
+    fn the_whole_catalogue_is_listed() {
+        for code in lint::Code::ALL {
+            assert_eq!(Code::of(*code).in_catalogue(), *code);
+        }
+    }
+}
