@@ -217,27 +217,8 @@ impl Case {
         if self.facts.cib.known().is_some() {
             self.facts.cib = Probe::Known(self.cib());
         }
-        self.facts.environment.votes = self.facts.membership.known().map(votes);
         assess(&self.facts)
     }
-}
-
-/// The settings under which messaging would report this membership.
-fn votes(ring: &Membership) -> cluster_infrastructure::Votes {
-    let keys = [
-        (ring.needed == 1, ("quorum.two_node", "1")),
-        (ring.tie_breaker, ("quorum.auto_tie_breaker", "1")),
-        (ring.device.is_some(), ("quorum.device.model", "net")),
-        (ring.device.is_some(), ("quorum.device.votes", "1")),
-    ];
-    let keys = keys.into_iter().filter_map(|(is_set, key)| is_set.then_some(key));
-    let voters = ring.nodes.iter().zip(1..).map(|(node, id)| cluster_infrastructure::Voter {
-        id: quorum::NodeId::new(id).unwrap(),
-        name: Some(node.name.clone()).filter(|name| *name != id.to_string()),
-        votes: node.votes.unwrap_or(1),
-    });
-    let votes = cluster_infrastructure::Votes::new("the test", keys, voters.collect()).unwrap();
-    votes.with_state(ring.expected, ring.device.as_ref().is_some_and(|device| device.casts))
 }
 
 fn fenced(target: &str, state: FenceState) -> FenceOperation {

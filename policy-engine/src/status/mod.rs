@@ -188,7 +188,7 @@ pub enum State {
 }
 
 impl Status {
-    /// Whether a DC maintains this status. If not, as on a node that is starting, all states are unknown.
+    /// Whether a DC has written this status. If not, as on a node that is starting, all states are unknown.
     pub fn is_known(&self) -> bool {
         self.is_known
     }

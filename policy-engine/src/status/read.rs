@@ -94,7 +94,13 @@ impl<'c, 'd> Reader<'c, 'd> {
         let root = cluster.document.root();
         let may_see_dc = root.attribute("epoch").or(root.attribute("have-quorum")).is_some();
         let is_known = match needs_dc && may_see_dc {
-            true => cluster.dc.is_some_and(|dc| cluster.node(dc).seen),
+            // Only a DC admits a node, so a CIB that was put together by hand need not name it.
+            true => match cluster.dc {
+                Some(dc) => cluster.node(dc).seen,
+                None => node_states(cluster.document)
+                    .into_iter()
+                    .any(|it| it.attribute("join") == Some("member")),
+            },
             false => cluster.nodes.iter().any(|node| node.seen),
         };
         let states = node_states(cluster.document).into_iter().map(elements::NodeState);

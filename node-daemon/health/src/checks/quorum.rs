@@ -1,6 +1,6 @@
 //! Votes, the quorum device and links.
 
-use cluster_infrastructure::Votes;
+use cluster_infrastructure::{Voter, Votes};
 use policy_engine::forecast::infrastructure::Partition;
 
 use super::{Cluster, JOURNAL, counted, listed};
@@ -17,7 +17,8 @@ pub(super) fn check(membership: &Membership, facts: &Facts, out: &mut Vec<Findin
         out.push(finding.fix("If this lasts, check the links", &["corosync-cfgtool", "-s"]));
     }
     out.extend(if membership.quorate {
-        facts.environment.votes.as_ref().and_then(|votes| at_risk(membership, votes))
+        let votes = facts.environment.votes.clone().or_else(|| implied_votes(membership));
+        votes.and_then(|votes| at_risk(membership, &votes))
     } else if facts.host == Host::RejectsPeers {
         Some(wrong_key())
     } else {
@@ -91,6 +92,27 @@ fn without_absent(membership: &Membership, absent: &[&str], program: &str) -> Op
         " To go on without the absent nodes, verify that they are powered off and run {steps}, then \
          `stonith_admin --confirm {node}`{each}."
     ))
+}
+
+/// The settings under which messaging would report this membership, for a caller that passes none.
+fn implied_votes(ring: &Membership) -> Option<Votes> {
+    let device = ring.device.as_ref();
+    let device_votes = device.map_or(0, |it| it.votes).to_string();
+    let keys = [
+        (ring.needed == 1 && ring.expected == 2, ("quorum.two_node", "1")),
+        (ring.tie_breaker, ("quorum.auto_tie_breaker", "1")),
+        (device.is_some(), ("quorum.device.model", "net")),
+        (device.is_some(), ("quorum.device.votes", &*device_votes)),
+        (device.is_some_and(|it| it.votes > 1), ("quorum.device.net.algorithm", "lms")),
+    ];
+    let keys = keys.into_iter().filter_map(|(is_set, key)| is_set.then_some(key));
+    let voters = ring.nodes.iter().zip(1_u32..).filter_map(|(node, id)| {
+        // A node without a name is shown by its id.
+        let name = Some(node.name.clone()).filter(|name| *name != id.to_string());
+        Some(Voter { id: quorum::NodeId::new(id)?, name, votes: node.votes.unwrap_or(1) })
+    });
+    let votes = Votes::new("the membership", keys, voters.collect()).ok()?;
+    Some(votes.with_state(ring.expected, device.is_some_and(|it| it.casts)))
 }
 
 /// The loss of the only member is no matter of quorum, so it is not reported.
