@@ -60,7 +60,8 @@ fn of_resources() -> Vec<Case> {
             .first("agent web stop").then("meta web multiple-active stop_start; healthy"),
         case("resource-degraded dbs", "--explain", "exclude dbs n1; settle").shows("not-n1").then("delete not-n1"),
         case("resource-not-promoted dbs", "--explain", "meta dbs promotable true; settle")
-            .shows("promotion score").then("meta dbs promotable false; settle"),
+            .shows("promotion score").then("meta dbs promotable false; meta dbs target-role Stopped; settle"),
+        // Nothing may run on n1 now: without its agent it could not be stopped, and n1 would be fenced.
         case("drill-alarm cluster", "drill", "rm /usr/lib/ocf/resource.d/lab/App; ! understudy drill")
             .first("cp /share/ocf/resource.d/lab/App /usr/lib/ocf/resource.d/lab; crm_resource --cleanup; settle").then("healthy"),
         case("roll-unfinished cluster", "roll", "! understudy roll --node n1 -- 'exit 3'")
