@@ -12,7 +12,12 @@
       <node id="3" uname="cleo"/>
     </nodes>
     <resources>
-      <primitive id="fence-power" class="stonith" type="fence_ipmilan">
+      <primitive id="fence-power" class="stonith" type="fence_virsh">
+        <instance_attributes id="fence-power-params">
+          <nvpair id="fence-power-ip" name="ip" value="192.0.2.100"/>
+          <nvpair id="fence-power-pcmk_host_list" name="pcmk_host_list" value="anna bert cleo"/>
+          <nvpair id="fence-power-username" name="username" value="root"/>
+        </instance_attributes>
         <operations>
           <op id="fence-power-monitor-60s" name="monitor" interval="60s"/>
         </operations>
@@ -53,9 +58,9 @@
     <node_state id="1" uname="anna" in_ccm="true" crmd="online" join="member" expected="member" crm-debug-origin="crm_simulate">
       <lrm id="1">
         <lrm_resources>
-          <lrm_resource id="fence-power" class="stonith" type="fence_ipmilan">
-            <lrm_rsc_op id="fence-power_last_0" operation_key="fence-power_start_0" operation="start" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="anna" call-id="2" rc-code="0" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="f2317cad3d54cec5d7d7aa7d0bf35cf8"/>
-            <lrm_rsc_op id="fence-power_monitor_60000" operation_key="fence-power_monitor_60000" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="anna" call-id="3" rc-code="0" op-status="0" interval="60000" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="4811cef7f7f94e3a35a70be7916cb2fd"/>
+          <lrm_resource id="fence-power" class="stonith" type="fence_virsh">
+            <lrm_rsc_op id="fence-power_last_0" operation_key="fence-power_start_0" operation="start" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="anna" call-id="2" rc-code="0" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="135b3bd0d1ff1e9ed53e97f71cb45fe3"/>
+            <lrm_rsc_op id="fence-power_monitor_60000" operation_key="fence-power_monitor_60000" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="anna" call-id="3" rc-code="0" op-status="0" interval="60000" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="3d14a6fdbaaa8d9b939ab241c3681b4b"/>
           </lrm_resource>
           <lrm_resource id="shop-ip" class="ocf" provider="heartbeat" type="IPaddr2">
             <lrm_rsc_op id="shop-ip_last_0" operation_key="shop-ip_monitor_0" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="1:-1:7:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:7;1:-1:7:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="anna" call-id="1" rc-code="7" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="00b33024faa29667a75591f76303da03"/>
@@ -73,8 +78,8 @@
     <node_state id="2" uname="bert" in_ccm="true" crmd="online" join="member" expected="member" crm-debug-origin="crm_simulate">
       <lrm id="2">
         <lrm_resources>
-          <lrm_resource id="fence-power" class="stonith" type="fence_ipmilan">
-            <lrm_rsc_op id="fence-power_last_0" operation_key="fence-power_monitor_0" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="1:-1:7:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:7;1:-1:7:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="bert" call-id="1" rc-code="7" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="f2317cad3d54cec5d7d7aa7d0bf35cf8"/>
+          <lrm_resource id="fence-power" class="stonith" type="fence_virsh">
+            <lrm_rsc_op id="fence-power_last_0" operation_key="fence-power_monitor_0" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="1:-1:7:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:7;1:-1:7:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="bert" call-id="1" rc-code="7" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="135b3bd0d1ff1e9ed53e97f71cb45fe3"/>
           </lrm_resource>
           <lrm_resource id="shop-ip" class="ocf" provider="heartbeat" type="IPaddr2">
             <lrm_rsc_op id="shop-ip_last_0" operation_key="shop-ip_start_0" operation="start" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="bert" call-id="2" rc-code="0" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="00b33024faa29667a75591f76303da03"/>
@@ -94,8 +99,8 @@
     <node_state id="3" uname="cleo" in_ccm="true" crmd="online" join="member" expected="member" crm-debug-origin="crm_simulate">
       <lrm id="3">
         <lrm_resources>
-          <lrm_resource id="fence-power" class="stonith" type="fence_ipmilan">
-            <lrm_rsc_op id="fence-power_last_0" operation_key="fence-power_monitor_0" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="1:-1:7:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:7;1:-1:7:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="cleo" call-id="1" rc-code="7" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="f2317cad3d54cec5d7d7aa7d0bf35cf8"/>
+          <lrm_resource id="fence-power" class="stonith" type="fence_virsh">
+            <lrm_rsc_op id="fence-power_last_0" operation_key="fence-power_monitor_0" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="1:-1:7:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:7;1:-1:7:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="cleo" call-id="1" rc-code="7" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="135b3bd0d1ff1e9ed53e97f71cb45fe3"/>
           </lrm_resource>
           <lrm_resource id="shop-ip" class="ocf" provider="heartbeat" type="IPaddr2">
             <lrm_rsc_op id="shop-ip_last_0" operation_key="shop-ip_monitor_0" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="1:-1:7:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:7;1:-1:7:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="cleo" call-id="1" rc-code="7" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="00b33024faa29667a75591f76303da03"/>

@@ -28,6 +28,9 @@ const SELECTORS: [&str; 4] = ["ipport", "systems_uri", "systems-uri", "target"];
 /// They do not tell two devices apart.
 const INCIDENTAL: [&str; 7] = ["delay", "login", "passwd", "password", "plug", "port", "username"];
 
+/// The standard actions that leave a node running.
+const HARMLESS: [&str; 6] = ["list", "metadata", "monitor", "on", "status", "validate-all"];
+
 /// Whether a device fences a target.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reach {
@@ -67,6 +70,9 @@ pub(crate) fn reach(device: &Device, target: &NodeName, tested: Option<&Reach>) 
             Reach::Works
         }
         (.., Some(_)) if board(device).is_some() => Reach::Absent,
+        _ if has_custom_action(device) => Reach::Unknown(format!(
+            "the pcmk_reboot_action or pcmk_off_action of {id} is not a standard action"
+        )),
         _ if lacks_plug(device) => Reach::Unknown(format!(
             "{id} gets no plug for {target}, because its pcmk_host_argument is none"
         )),
@@ -82,6 +88,12 @@ pub(crate) fn reach(device: &Device, target: &NodeName, tested: Option<&Reach>) 
     }
 }
 
+fn has_custom_action(device: &Device) -> bool {
+    let names = ["pcmk_reboot_action", "pcmk_off_action"].iter();
+    let mut actions = names.filter_map(|name| device.definition.parameters.get(name));
+    actions.any(|action| !matches!(action, "off" | "reboot") && !HARMLESS.contains(&action))
+}
+
 /// Only a few agents for several hosts find the target by `nodename`.
 fn lacks_plug(device: &Device) -> bool {
     let parameter = |name| device.definition.parameters.get(name);
@@ -94,17 +106,14 @@ fn lacks_plug(device: &Device) -> bool {
 /// The fencer extends the timeout by its own delays, but not by the agent's.
 pub(crate) fn timed_out(device: &Device, run: &AgentRun) -> Option<Reach> {
     let (id, delay, timeout) = (device.id(), own_delay(device)?, run.timeout.0);
-    (delay >= timeout).then(|| {
-        Reach::Fails(format!("{id} times out after {timeout} s, within its delay of {delay} s"))
-    })
+    (delay >= timeout)
+        .then(|| Reach::Fails(format!("{id} times out within its delay of {delay} s")))
 }
 
-/// `pcmk_reboot_action` and `pcmk_off_action` can name any action.
-pub(crate) fn has_effect(run: &AgentRun) -> bool {
-    !matches!(
-        run.parameters.get("action"),
-        Some("list" | "metadata" | "monitor" | "on" | "status" | "validate-all")
-    )
+/// `pcmk_reboot_action` and `pcmk_off_action` can name any action. A heuristic only guards the other devices of its level.
+pub(crate) fn has_effect(device: &Device, run: &AgentRun) -> bool {
+    !device.definition.agent.as_str().starts_with("fence_heuristics_")
+        && run.parameters.get("action").is_none_or(|action| !HARMLESS.contains(&action))
 }
 
 fn own_delay(device: &Device) -> Option<u32> {

@@ -136,7 +136,7 @@ impl Fencers {
             return refused(Decision::No(self.obstacle(request, &target, &played)));
         }
         if let Some(id) = played.used().next().filter(|_| !played.has_effect).map(Device::id) {
-            let reason = format!("{id} is set to an action that leaves {target} running");
+            let reason = format!("{id} runs an action that leaves {target} running");
             return refused(Decision::Harmful(reason));
         }
         if let Some(reason) = self.misdirected.get_or_init(|| self.find_misdirected()).get(&target)
@@ -150,7 +150,9 @@ impl Fencers {
         let unknown = unknown.filter(|_| !self.play(request, &target, false).is_fenced);
         let used: Vec<&Device> = played.used().collect();
         let assumed = match used.is_empty() {
-            true => "a lost node's watchdog resets it",
+            true => {
+                "a lost node's watchdog resets it in time (`check` compares the timeouts on a node)"
+            }
             false => "the fence devices work (`drill` tests them)",
         };
         let delays = played.tried.iter().map(|(device, _)| agents::delay(device, &target));

@@ -116,7 +116,7 @@ impl<'d> Played<'d> {
         }
         let timed_out = agents::timed_out(device, run);
         let reach = timed_out.as_ref().unwrap_or(reach);
-        self.has_effect |= !matches!(reach, Reach::Fails(_)) && agents::has_effect(run);
+        self.has_effect |= !matches!(reach, Reach::Fails(_)) && agents::has_effect(device, run);
         if !self.tried.iter().any(|(known, before)| known.id() == device.id() && before == reach) {
             self.tried.push((device, reach.clone()));
         }

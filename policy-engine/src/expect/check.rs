@@ -202,11 +202,13 @@ impl<'e> Check<'e> {
 /// The scheduler expects fencing to succeed, and does not know why quorum is lost.
 fn reason(state: &Forecast, resources: &[&str]) -> Option<String> {
     resources.first()?;
-    let quorum = state.basis.quorum_lost.iter().map(|reason| format!("Quorum is lost: {reason}."));
-    let sentences: Vec<String> = match &state.basis.unfenced {
-        Some(sentence) => quorum.chain([sentence.clone()]).collect(),
-        None if state.basis.quorum_lost.is_some() => quorum.collect(),
-        None => resources.iter().filter_map(|id| state.reason(id)).collect(),
-    };
+    let quorum =
+        state.basis.quorum_lost.iter().map(|reason| format!("There is no quorum: {reason}."));
+    let sentences: Vec<String> =
+        match state.basis.unfenced.as_ref().or(state.basis.unrecovered.as_ref()) {
+            Some(sentence) => quorum.chain([sentence.clone()]).collect(),
+            None if state.basis.quorum_lost.is_some() => quorum.collect(),
+            None => resources.iter().filter_map(|id| state.reason(id)).collect(),
+        };
     (!sentences.is_empty()).then(|| sentences.join(" "))
 }

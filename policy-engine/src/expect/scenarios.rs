@@ -56,7 +56,12 @@ impl Scenario {
         }?;
         // The status shows a failed resource as active until it is stopped.
         if let [Fault::Resource { shown, node, .. }] = self.faults() {
-            state.after.running.entry(shown.clone()).or_default().retain(|it| it.node != *node);
+            let places = state.after.running.entry(shown.clone()).or_default();
+            if places.extract_if(.., |it| it.node == *node).count() > 0 {
+                state.basis.unrecovered = Some(format!(
+                    "{shown} stays on {node}; fencing, on-fail, migration-threshold and start-failure-is-fatal decide whether it moves."
+                ));
+            }
         }
         Ok(state)
     }

@@ -100,6 +100,8 @@ pub struct Basis {
     pub quorum_lost: Option<String>,
     /// A sentence on a node that could not be fenced.
     pub unfenced: Option<String>,
+    /// A sentence on a failed resource that is left where it is.
+    pub(crate) unrecovered: Option<String>,
 }
 
 impl Basis {

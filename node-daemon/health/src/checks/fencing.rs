@@ -96,7 +96,7 @@ fn failed_operations(cluster: &Cluster<'_>) -> Vec<Finding> {
         let FenceState::Failed(reason) = &operation.state else { return None };
         let (node, action) = (operation.target.as_str(), &operation.action);
         let title = format!("The last attempt to fence {node} ({action}) failed");
-        let reason = reason.as_deref().unwrap_or("No reason is recorded.");
+        let reason = reason.as_deref().unwrap_or("`why` shows the fence agent's error.");
         let finding = Finding::new(Warning, Code::FencingFailed, node, title, reason);
         Some(
             finding

@@ -87,7 +87,9 @@ fn unclean(cluster: &Cluster<'_>, name: &str) -> Finding {
         Some(FenceState::Failed(Some(cause))) => {
             Some(format!(" The last attempt failed: {cause}."))
         }
-        Some(FenceState::Failed(None)) => Some(" The last attempt failed.".to_owned()),
+        Some(FenceState::Failed(None)) => {
+            Some(" The last attempt failed. `why` shows the fence agent's error.".to_owned())
+        }
         _ => None,
     };
     // The CIB may still have the quorum of an earlier membership.

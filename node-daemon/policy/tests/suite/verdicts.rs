@@ -65,6 +65,11 @@ fn the_fencer_decides_who_is_fenced() {
     check("", &[THREE, POWER, "resource.power.meta.target-role = 'Stopped'"], "broken");
     check("", &[THREE, POWER, ALL, "resource.power.avoids = ['a', 'c']"], "broken: may use power");
     check("", &[THREE, POWER, ALL, &level(1, "'powre'")], "broken: level 1 needs powre");
+    let action = |name| format!("resource.power.params.pcmk_reboot_action = '{name}'");
+    check("", &[THREE, POWER, ALL, &action("of")], "not checked: not a standard action");
+    check("", &[THREE, POWER, ALL, &action("off")], "ok");
+    let ping = &KDUMP.replace("fence_kdump", "fence_heuristics_ping").replace("kdump", "ping");
+    check("", &[THREE, ping], "broken: leaves a running");
     check("", &[THREE, KDUMP], "broken: kernel crash");
     check("", &[THREE, POWER, ALL, KDUMP, &level(1, "'kdump'"), &level(2, "'power'")], "ok");
     check("", &[THREE, POWER, ALL, KDUMP, &level(1, "'kdump', 'power'")], "broken");

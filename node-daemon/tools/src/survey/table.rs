@@ -131,6 +131,9 @@ pub fn summary(findings: &Findings) -> String {
          need not move.\n",
         report.outcomes.len()
     );
+    if !findings.unfenced.is_empty() {
+        let _ = writeln!(out, "{} leave a node unfenced.", findings.unfenced.len());
+    }
     if !findings.not_checked.is_empty() {
         let _ = writeln!(out, "{} not checked.", findings.not_checked.len());
     }

@@ -117,7 +117,7 @@ codes! {
     /// A parameter that the agent requires is not set.
     MissingParameter = "missing-parameter", Error, Warning,
         "Set the parameter.";
-    /// Two resources have the same values for all parameters that must be unique.
+    /// Two resources have the same values for all parameters that must be unique, or a local file system is cloned.
     DuplicateResource = "duplicate-resource", Warning, Warning,
         "Give each resource its own value, or remove one of them.";
     /// A name is set twice in one block, to different values; or a builder call replaces an earlier value.
@@ -192,7 +192,7 @@ codes! {
     /// An integer, such as a utilization, has a unit or a fraction.
     MisreadNumber = "misread-number", Warning, Warning,
         "Write a whole number, in the same unit everywhere.";
-    /// A calendar field has a name, a list, a clock time, a reversed range or a number out of range.
+    /// A calendar field has a name, a list, a clock time, a reversed range or a number out of range; or a period ends before it starts.
     InvalidCalendar = "invalid-calendar", Error, Warning,
         "Write one number or one ascending range, and combine several tests with `or`.";
     /// A parameter does not have the type that its agent declares.

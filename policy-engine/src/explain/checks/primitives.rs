@@ -21,6 +21,8 @@ const FENCER_PARAMETERS: &[&str] = &["provides", "stonith-timeout", "priority"];
 /// Parameters that the fencer passes to a fence agent.
 const SUPPLIED: &[&str] = &["action", "nodename", "plug", "port"];
 
+const LOCAL_FILE_SYSTEMS: &[&str] = &["btrfs", "ext2", "ext3", "ext4", "xfs"];
+
 /// One instance of each `primitive` in the configuration.
 pub(super) fn configured(cluster: &Cluster<'_>) -> Vec<ResourceId> {
     let section = cluster.document.root().child("configuration").and_then(|c| c.child("resources"));
@@ -63,7 +65,10 @@ pub(super) fn check(cluster: &Cluster<'_>, agents: &Cache, ring: &[IpAddr]) -> V
             out.extend(primitive.duplicate(agent, &mut identities));
             out.extend(primitive.unpromotable(agent));
             out.extend(primitive.unnotified(agent));
+            out.extend(primitive.unknown_fence_actions(agent));
         }
+        out.extend(primitive.mounted_twice());
+
         out.extend(primitive.invalid_parameters(described, ring));
         out.extend(primitive.unknown_operations(described));
         out.extend(primitive.ineffective_operations());
@@ -210,6 +215,33 @@ impl<'c, 'd> Primitive<'c, 'd> {
         let other = seen.insert(identity, self.name())?;
         let text = format!("{} has the same {} as {other}", self.name(), identifying.name);
         Some(Finding::on(Code::DuplicateResource, self.name(), text))
+    }
+
+    fn mounted_twice(&self) -> Option<Finding> {
+        let values = self.cluster.definition(self.id).plain_parameters.as_ref()?;
+        let kind = values.get("fstype").filter(|it| LOCAL_FILE_SYSTEMS.contains(it))?;
+        let is_cloned = self.cluster.resource(self.cluster.top(self.id)).is_clone();
+        let text =
+            format!("{} is cloned, but only one node at a time may mount {kind}", self.name());
+        let remedy = "Do not clone it, or use a cluster file system.";
+        (self.resource.agent == "Filesystem" && is_cloned && values.get("force_clones").is_none())
+            .then(|| Finding { remedy, ..Finding::on(Code::DuplicateResource, self.name(), text) })
+    }
+
+    fn unknown_fence_actions(&self, agent: &Agent) -> Vec<Finding> {
+        let finding = |(name, pair): (&str, Element<'_>)| {
+            name.strip_prefix("pcmk_")?.strip_suffix("_action")?;
+            let action = pair.attribute("value").filter(|it| !agent.has_action(it))?;
+            let text = format!(
+                "{name} of {} is '{action}', which {} does not have",
+                self.name(),
+                self.agent
+            );
+            Some(Finding::new(Code::UnknownOperation, self.name(), text).at(pair.xml_id()))
+        };
+        // The metadata of a Linux-HA plugin lists no fencing actions.
+        let pairs = self.parameters_of(self.id).into_iter().filter(|_| agent.has_action("off"));
+        pairs.filter_map(finding).collect()
     }
 
     /// Members of a cloned group are left out: only one of them needs to have roles.

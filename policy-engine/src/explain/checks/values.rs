@@ -2,7 +2,7 @@
 
 use super::{Code, Finding, Severity, Urgency, pairs};
 use crate::cluster::Cluster;
-use cib_model::Element;
+use cib_model::{DateTime, Element};
 use std::net::IpAddr;
 
 /// The fields of a `date_spec`, with their lowest and highest values.
@@ -31,6 +31,7 @@ pub(super) fn check<'d>(cluster: &Cluster<'d>, configuration: Element<'d>) -> Ve
             "date_spec" => {
                 out.extend(CALENDAR.iter().filter_map(|field| calendar(element, *field)))
             }
+            "date_expression" => out.extend(reversed_period(element, cluster.now)),
             "duration" => {
                 let parts = element.attributes().filter(|(name, _)| *name != "id");
                 out.extend(parts.filter_map(|(name, value)| integer(element, name, value)));
@@ -96,6 +97,13 @@ fn integer(element: Element<'_>, what: &str, value: &str) -> Option<Finding> {
     let problem =
         format!("is '{value}', but must be a whole number without a unit, up to {}", i32::MAX);
     Some(finding(Code::MisreadNumber, element, what, &problem))
+}
+
+fn reversed_period(test: Element<'_>, now: DateTime) -> Option<Finding> {
+    let time = |name| Some(DateTime::parse(test.attribute(name)?, now).ok()?.epoch());
+    let is_range = test.attribute("operation").is_none_or(|it| it == "in_range");
+    (is_range && time("end")? < time("start")?)
+        .then(|| finding(Code::InvalidCalendar, test, "a period", "ends before it starts"))
 }
 
 fn calendar(spec: Element<'_>, (name, min, max): (&str, u32, u32)) -> Option<Finding> {

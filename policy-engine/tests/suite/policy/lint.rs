@@ -11,7 +11,8 @@ const REPLICA: &str = r#"<resource-agent><parameters>
 const BOARD: &str = "<resource-agent><parameters><parameter name='port_as_ip'/>
     <parameter name='ip' obsoletes='ipaddr'/><parameter name='ipaddr' deprecated='1'/>
     <parameter name='username' required='1' obsoletes='login'/><parameter name='login' required='1' deprecated='1'/>
-    <parameter name='plug' required='1'/><parameter name='action' required='1'/></parameters></resource-agent>";
+    <parameter name='plug' required='1'/><parameter name='action' required='1'/></parameters>
+    <actions><action name='off'/></actions></resource-agent>";
 
 struct Installed;
 
@@ -260,6 +261,36 @@ fn a_calendar_field_is_a_number_or_an_ascending_range() {
         };
         good.split(' ').for_each(|value| assert_eq!(with(value), "", "{value}"));
         bad.split(' ').for_each(|value| assert_eq!(with(value), "invalid-calendar", "{value}"));
+    }
+}
+
+#[test]
+fn a_period_starts_before_it_ends() {
+    for (end, wanted) in [("2030-04-01", ""), ("2030-02-01", "invalid-calendar")] {
+        let rule = format!(
+            "<rsc_location id='l' rsc='shop'><rule id='r' score='5'>
+             <date_expression id='d' operation='in_range' start='2030-03-01' end='{end}'/></rule></rsc_location>"
+        );
+        assert_eq!(codes(&cib(&[], &shop(""), &rule)), wanted);
+    }
+}
+
+#[test]
+fn a_parameter_that_the_agent_would_refuse_is_found() {
+    let (mount, board) =
+        ("'ocf' provider='test' type='Filesystem'", "'stonith' type='fence_board'");
+    for (agent, name, good, bad, code) in [
+        (mount, "fstype", "gfs2", "ext4", "duplicate-resource"),
+        (board, "pcmk_reboot_action", "off", "of", "unknown-operation"),
+    ] {
+        let is_found = |value| {
+            let clone = format!(
+                "<clone id='c'><primitive id='p' class={agent}><instance_attributes id='i'>
+                 <nvpair id='v' name='{name}' value='{value}'/></instance_attributes></primitive></clone>"
+            );
+            codes(&cib(&[], &clone, "")).contains(code)
+        };
+        assert!(is_found(bad) && !is_found(good), "{name}");
     }
 }
 

@@ -104,7 +104,7 @@ impl<'s> Session<'s> {
             && !is_known(command)
             && !self.device.definition.agent.is_plugin()
         {
-            Err(format!("the agent has no action {command}"))
+            Err(format!("the agent has no action '{command}'"))
         } else {
             Ok(())
         }
