@@ -149,6 +149,11 @@ impl Fencers {
         });
         let unknown = unknown.filter(|_| !self.play(request, &target, false).is_fenced);
         let used: Vec<&Device> = played.used().collect();
+        let unknown = unknown.or_else(|| {
+            (played.has_timeout && used.is_empty()).then(|| {
+                format!("the fencing of {target} may time out before it falls back on the watchdog")
+            })
+        });
         let assumed = match used.is_empty() {
             true => {
                 "a lost node's watchdog resets it in time (`check` compares the timeouts on a node)"

@@ -23,6 +23,9 @@ pub(crate) struct Played<'d> {
     pub is_fenced: bool,
     /// Whether an agent has succeeded with an action that can fence.
     pub has_effect: bool,
+    /// Whether an agent has timed out. No simulated time passes for that.
+    pub has_timeout: bool,
+
     /// The devices whose agents were asked to fence, in order.
     pub tried: Vec<(&'d Device, Reach)>,
 }
@@ -115,6 +118,7 @@ impl<'d> Played<'d> {
             return Outcome { output: plug.to_owned(), ..Outcome::ok() };
         }
         let timed_out = agents::timed_out(device, run);
+        self.has_timeout |= timed_out.is_some();
         let reach = timed_out.as_ref().unwrap_or(reach);
         self.has_effect |= !matches!(reach, Reach::Fails(_)) && agents::has_effect(device, run);
         if !self.tried.iter().any(|(known, before)| known.id() == device.id() && before == reach) {

@@ -19,7 +19,8 @@ use crate::{chronicle, variable};
 const STEADY: Duration = Duration::from_secs(25);
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(90);
 /// Each was a false "holds" for a different reason.
-const REGRESSIONS: [u64; 9] = [267, 327, 407, 413, 575, 588, 615, 743, 831];
+const REGRESSIONS: [u64; 15] =
+    [267, 327, 407, 413, 575, 588, 615, 743, 831, 1119, 1319, 1361, 2787, 2868, 3517];
 
 fn verdict(checked: &Checked) -> Verdict {
     let verdict = Verdict::of(matches!(checked.status, Status::Broken { .. }), !checked.holds());

@@ -4,6 +4,7 @@ use super::Failures;
 use crate::cluster::Cluster;
 use crate::forecast::{Error, Event, Forecast, split};
 use crate::model::ids::NodeId;
+use crate::model::role::Role;
 use crate::simulate::faults::GENERIC_ERROR;
 use crate::survey::Fault;
 use crate::survey::faults::{domains, nodes_up, resource_faults};
@@ -58,6 +59,12 @@ impl Scenario {
         if let [Fault::Resource { shown, node, .. }] = self.faults() {
             let places = state.after.running.entry(shown.clone()).or_default();
             if places.extract_if(.., |it| it.node == *node).count() > 0 {
+                let mut before = start.after.running.get(shown).into_iter().flatten();
+                if before.any(|it| it.node == *node && it.role == Role::Promoted.name()) {
+                    state.basis.unknown.get_or_insert(format!(
+                        "when {self}, no other instance is promoted unless its demotion succeeds"
+                    ));
+                }
                 state.basis.unrecovered = Some(format!(
                     "{shown} stays on {node}; fencing, on-fail, migration-threshold and start-failure-is-fatal decide whether it moves."
                 ));

@@ -2,6 +2,7 @@
 
 use super::{Error, Event, Forecast, Place, Places, State};
 use crate::cluster::Cluster;
+use crate::cluster::options::NoQuorumPolicy;
 use crate::model::role::Role;
 use crate::simulate::membership::{has_quorum, members};
 
@@ -25,7 +26,9 @@ pub fn forecast(
         (side.fencing_delay.is_none(), side.fencing_delay, !has_quorum(side.cib()))
     });
     let early = sides.iter().find_map(|side| taken_over_early(cluster, side)).map(str::to_owned);
+    let is_late = sides.iter().any(|side| acts_until_reset(cluster, side));
     let [mut winner, loser] = sides;
+
     let basis = &mut winner.basis;
     basis.assumed.insert("both sides of a split reach the fence devices".to_owned());
     basis.harm = basis.harm.take().or(loser.basis.harm);
@@ -49,6 +52,10 @@ pub fn forecast(
         }
         _ => {}
     }
+    if is_late {
+        basis.unknown =
+            Some("the side without quorum may act until its watchdogs reset it".to_owned());
+    }
     if let Some(id) = early {
         basis.unknown =
             Some(format!("{id} does not require fencing, so it may be active on both sides"));
@@ -64,6 +71,17 @@ pub fn forecast(
         basis.harm.get_or_insert(format!("{id} is active on both sides (split brain)"));
     }
     Ok(winner)
+}
+
+/// The simulation resets a node at once, and a watchdog only after its timeout.
+fn acts_until_reset(cluster: &Cluster<'_>, side: &Forecast) -> bool {
+    let mut services = cluster
+        .resources
+        .iter()
+        .filter(|r| r.is_primitive() && !(r.flags.fence_device || r.flags.remote_connection));
+    members(side.cib()).is_empty()
+        && (cluster.options.no_quorum_policy == NoQuorumPolicy::Ignore
+            || services.any(|r| !r.requires.quorum))
 }
 
 /// A resource that a side takes over from its rivals without waiting for their fencing.

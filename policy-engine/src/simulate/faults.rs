@@ -36,6 +36,14 @@ pub fn lose_remote_node(run: &mut Run, name: &str, now: DateTime) -> Result<bool
     let Some(connection) = node.and_then(|node| cluster.node(node).connection) else {
         return Ok(false);
     };
+    if let Some(node) = node.filter(|node| !cluster.is_guest(*node)) {
+        run.lost_remote_nodes.push(cluster.node(node).name.to_string());
+        let is_in_use = cluster.resources.iter().any(|it| it.active_on.contains(&node));
+        if is_in_use && !cluster.options.fencing_enabled {
+            let reason = format!("without fencing, resources may stay blocked on {name}");
+            run.membership.basis.unknown.get_or_insert(reason);
+        }
+    }
     if cluster.current_role(connection) != Role::Stopped {
         for host in &cluster.resource(connection).active_on {
             fail_monitor(run, cluster, connection, *host, GENERIC_ERROR)?;

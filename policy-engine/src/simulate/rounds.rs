@@ -48,6 +48,9 @@ pub struct Run {
     seen: HashMap<u64, usize>,
     /// Operations that fail whenever they are executed.
     fails: Vec<String>,
+    /// The status shows them as online for as long as no member takes over their connection.
+    pub lost_remote_nodes: Vec<String>,
+
     actions: usize,
     /// The last transition could not be completed, or only announced what is blocked.
     stalled: bool,
@@ -64,6 +67,8 @@ impl Run {
             skipped: Vec::new(),
             seen: HashMap::new(),
             fails: Vec::new(),
+            lost_remote_nodes: Vec::new(),
+
             actions: 0,
             stalled: false,
             now,
@@ -102,7 +107,10 @@ impl Run {
     fn injections(&mut self, event: &Event) -> Injections {
         let mut one = Injections::default();
         match event {
-            Event::NodeUp(node) => one.node_up.push(node.clone()),
+            Event::NodeUp(node) => {
+                self.lost_remote_nodes.retain(|it| it != node);
+                one.node_up.push(node.clone());
+            }
             Event::NodeDown(node) => one.node_down.push(node.clone()),
             Event::NodeFails(node) => one.node_fail.push(node.clone()),
             Event::Quorum(quorum) => {
@@ -142,6 +150,9 @@ impl Run {
                 }
             },
         };
+        for places in after.running.values_mut() {
+            places.retain(|place| !self.lost_remote_nodes.contains(&place.node));
+        }
         if self.membership.is_reset {
             // The status still shows the resources of remote nodes, which the members may stop before their reset.
             after.running.values_mut().for_each(Vec::clear);
