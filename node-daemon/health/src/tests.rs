@@ -319,7 +319,7 @@ fn nodes_votes_and_links() {
             c.leave(2, LOST);
             c.ring().quorate = false;
             c.facts.fencing = Probe::Known(vec![fenced("cleo", FenceState::Pending), fenced("cleo", FenceState::Failed(None))]);
-        }, &[(Critical, NoQuorum), (Critical, NodeUnclean)], &["attempt failed. $ corosync-quorumtool -s"]),
+        }, &[(Critical, NoQuorum), (Critical, NodeUnclean)], &["attempt failed. `why` shows the fence agent's error. $ corosync-quorumtool -s"]),
         ("controller lost without fencing", |c| {
             c.options.push(("stonith-enabled", "false"));
             c.states[2] = r#"in_ccm="true" crmd="offline" join="down" expected="member""#;

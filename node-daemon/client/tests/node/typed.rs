@@ -53,6 +53,9 @@ const SECTIONS: [(&str, &str); 4] = [
              <lrm_rsc_op id='my_web_last_failure_0' operation_key='my_web_monitor_10000' operation='monitor'
                call-id='2' rc-code='1' op-status='2' interval='10000' transition-key='2:1:0:x'
                transition-magic='2:1;2:1:0:x' last-rc-change='1700000000'/>
+                      </lrm_resource><lrm_resource id='disk' class='lsb' type='disk'>
+             <lrm_rsc_op id='disk_last_0' operation_key='disk_monitor_0' operation='monitor' call-id='3'
+               rc-code='7' op-status='0' interval='0' transition-key='3:1:7:x' transition-magic='0:7;3:1:7:x'/>
            </lrm_resource></lrm_resources></lrm>
          </node_state></status>",
     ),
