@@ -149,6 +149,13 @@ impl Fencers {
         });
         let unknown = unknown.filter(|_| !self.play(request, &target, false).is_fenced);
         let used: Vec<&Device> = played.used().collect();
+        let may_share_quorum = self.environment.votes.is_none() && self.nodes.len() == 2;
+        let unknown = unknown.or_else(|| {
+            (may_share_quorum && used.is_empty()).then(|| {
+                "the votes are not known, and a watchdog alone cannot fence with two_node"
+                    .to_owned()
+            })
+        });
         let unknown = unknown.or_else(|| {
             (played.has_timeout && used.is_empty()).then(|| {
                 format!("the fencing of {target} may time out before it falls back on the watchdog")

@@ -25,7 +25,6 @@ pub(crate) struct Played<'d> {
     pub has_effect: bool,
     /// Whether an agent has timed out. No simulated time passes for that.
     pub has_timeout: bool,
-
     /// The devices whose agents were asked to fence, in order.
     pub tried: Vec<(&'d Device, Reach)>,
 }

@@ -19,8 +19,10 @@ use crate::{chronicle, variable};
 const STEADY: Duration = Duration::from_secs(25);
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(90);
 /// Each was a false "holds" for a different reason.
-const REGRESSIONS: [u64; 15] =
-    [267, 327, 407, 413, 575, 588, 615, 743, 831, 1119, 1319, 1361, 2787, 2868, 3517];
+const REGRESSIONS: [u64; 19] = [
+    267, 327, 407, 413, 575, 588, 615, 743, 831, 1119, 1319, 1361, 2787, 2868, 3517, 4220, 4619,
+    4897, 5659,
+];
 
 fn verdict(checked: &Checked) -> Verdict {
     let verdict = Verdict::of(matches!(checked.status, Status::Broken { .. }), !checked.holds());

@@ -56,6 +56,14 @@ pub fn forecast(
         basis.unknown =
             Some("the side without quorum may act until its watchdogs reset it".to_owned());
     }
+    let is_contested = loser.fencing_delay.is_some()
+        || winner.state.rivals.iter().any(|node| !winner.fenced.contains(node));
+    let mut used = cluster.resources.iter().flat_map(|r| &r.active_on);
+    let remote = used.find(|n| cluster.node(**n).is_pacemaker_remote() && !cluster.is_guest(**n));
+    if let Some(node) = remote.filter(|_| is_contested) {
+        let name = &cluster.node(*node).name;
+        basis.unknown.get_or_insert(format!("both sides may act on the remote node {name}"));
+    }
     if let Some(id) = early {
         basis.unknown =
             Some(format!("{id} does not require fencing, so it may be active on both sides"));

@@ -12,7 +12,7 @@ pub struct Membership {
     pub model: Arc<dyn Model>,
     /// An event has set quorum, so it is not recalculated.
     pub has_fixed_quorum: bool,
-    /// Whether watchdogs have reset all remaining members.
+    /// Whether all remaining members were reset or fenced for lack of quorum.
     pub is_reset: bool,
     /// The nodes on the other side of a network split.
     pub rivals: Vec<String>,
@@ -60,6 +60,7 @@ impl Membership {
     pub fn update(&mut self, working: &mut Working) -> bool {
         let before = std::mem::replace(&mut self.members, members(working.document()));
         let had_quorum = has_quorum(working.document());
+        self.is_reset |= !had_quorum && !before.is_empty() && self.members.is_empty();
         let (from, to) =
             if had_quorum { (&before, &self.members) } else { (&self.members, &before) };
         if self.has_fixed_quorum || from.iter().all(|node| to.contains(node)) {
@@ -91,7 +92,7 @@ impl Membership {
             self.is_reset = self.members.is_empty();
             reason += &format!(", so the watchdog resets {}", reset.join(", "));
         }
-        working.set_quorum("0");
+        working.lose_quorum();
         self.basis.quorum_lost = Some(reason);
     }
 

@@ -50,7 +50,6 @@ pub struct Run {
     fails: Vec<String>,
     /// The status shows them as online for as long as no member takes over their connection.
     pub lost_remote_nodes: Vec<String>,
-
     actions: usize,
     /// The last transition could not be completed, or only announced what is blocked.
     stalled: bool,
@@ -68,7 +67,6 @@ impl Run {
             seen: HashMap::new(),
             fails: Vec::new(),
             lost_remote_nodes: Vec::new(),
-
             actions: 0,
             stalled: false,
             now,

@@ -68,7 +68,6 @@ pub(super) fn check(cluster: &Cluster<'_>, agents: &Cache, ring: &[IpAddr]) -> V
             out.extend(primitive.unknown_fence_actions(agent));
         }
         out.extend(primitive.mounted_twice());
-
         out.extend(primitive.invalid_parameters(described, ring));
         out.extend(primitive.unknown_operations(described));
         out.extend(primitive.ineffective_operations());

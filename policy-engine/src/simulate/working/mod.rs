@@ -201,6 +201,12 @@ impl Working {
         self.edit().set_attribute(root, name, value);
     }
 
+    /// Records a loss of quorum as the DC does. `no-quorum-policy=fence` applies only after one.
+    pub fn lose_quorum(&mut self) {
+        self.set(self.document.root_id(), "no-quorum-panic", "1");
+        self.set_quorum("0");
+    }
+
     /// Sets `have-quorum`.
     pub fn set_quorum(&mut self, quorum: &str) {
         self.set(self.document.root_id(), "have-quorum", quorum);
