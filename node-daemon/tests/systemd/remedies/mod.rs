@@ -149,6 +149,8 @@ fn cluster(names: &[&str]) -> Lab {
 fn for_resources_and_settings() {
     let lab = cluster(&["n1", "n2"]);
     perform(&lab, DB);
+    // A drill reports a node that would not rejoin after a reboot.
+    perform(&lab, "systemctl enable understudy; @n2 systemctl enable understudy");
     check_all(&lab, &of_resources());
 }
 
