@@ -8,7 +8,7 @@ use cib_model::{Document, Element};
 use cluster_mailbox::mutation::{Mistake, Mutation, planted};
 use cluster_mailbox::{CibChanged, HistoryRecord};
 use policy_engine::transition::GraphAction;
-use policy_engine::transition::executor::{CompletionAction, INFINITY};
+use policy_engine::transition::executor::CompletionAction;
 
 use super::{Leader, Timer};
 use crate::attributes;
@@ -200,14 +200,8 @@ impl Leader {
                 None => self.restart_transition(cx, "Resource operation removal"),
             }
         } else if last.starts_with("lrm_resource[") {
-            // The resource needs a probe. Priority 0 lets a transition complete that was already cut short for it, or
-            // whose starts the next one could not make for lack of quorum.
-            let completes = self
-                .run
-                .as_ref()
-                .is_some_and(|run| run.is_followed || matches!(run.rules, Some((_, false))));
-            let priority = if completes { 0 } else { INFINITY };
-            self.abort(cx, priority, CompletionAction::Restart, "Resource history removal");
+            // The resource needs a probe. Priority 0 lets this transition complete first.
+            self.abort(cx, 0, CompletionAction::Restart, "Resource history removal");
         } else if last.starts_with("lrm[") || last == "lrm" || last.starts_with("node_state") {
             // What this controller removes itself, at a join or after fencing, it has planned for. Not so
             // the history of a Pacemaker Remote node that is connected again: it has to be probed first.
