@@ -18,9 +18,22 @@ const STACK_STEP: usize = 4 * 1024 * 1024;
 
 /// Applies the orderings of every action to its flags, newest action first.
 pub fn propagate(graph: &mut Graph<'_, '_>) {
-    for id in graph.actions.ids().rev() {
-        update(graph, id);
+    let mut promotions = live_promotions(graph);
+    loop {
+        for id in graph.actions.ids().rev() {
+            update(graph, id);
+        }
+        // A clone takes its flags from its instances without updating the actions that wait for it.
+        if std::mem::replace(&mut promotions, live_promotions(graph)) >= promotions {
+            return;
+        }
     }
+}
+
+/// The number of required promotions; 0 where the result has to be Pacemaker's.
+fn live_promotions(graph: &Graph<'_, '_>) -> usize {
+    let actions = graph.actions.ids().take_while(|_| graph.cluster.switches.live);
+    actions.map(|id| &graph.actions[id]).filter(|a| a.task == Task::Promote && a.required()).count()
 }
 
 /// Applies the orderings between `then` and each action before it. If `then` changes, the actions ordered after it are

@@ -105,7 +105,7 @@ pub fn plan(document: &Document, now: DateTime, options: &Options) -> Plan {
     schedule(document, now, options, false)
 }
 
-/// Like [`plan`], with hints for the executor among the actions' attributes.
+/// Like [`plan`], with hints for the executor, and without the faults that only serve to match Pacemaker's output.
 #[doc(hidden)]
 pub fn plan_live(document: &Document, now: DateTime, options: &Options) -> Plan {
     schedule(document, now, options, true)

@@ -170,7 +170,8 @@ impl Run {
     ) -> Option<(Ending, Places)> {
         let snapshot = self.working.snapshot();
         let generated = generate(&snapshot);
-        let switches = Switches { trace: self.trace, ..Switches::for_document(&snapshot) };
+        let (trace, live) = (self.trace, self.working.is_live());
+        let switches = Switches { trace, live, ..Switches::for_document(&snapshot) };
         let cluster = Cluster::read(&snapshot, &generated, self.now, switches);
         let places = Places::of(&cluster);
         let cluster = cluster.for_planning();

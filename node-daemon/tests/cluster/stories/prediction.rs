@@ -211,3 +211,24 @@ fn two_hundred_random_changes_do_what_was_predicted() {
     let kinds: BTreeSet<ChangeKind> = (1..=5).flat_map(|seed| run(seed, 40)).collect();
     assert_eq!(kinds, [Start, Stop, Restart, Move, Migrate, Promote, Demote].into());
 }
+
+#[test]
+fn a_primary_that_an_ordering_restarts_is_promoted_before_its_dependents_start() {
+    let bed = |state: &str| {
+        let mut bed = Policy([("state p".to_owned(), state.to_owned())].into()).bed();
+        bed.constraints = "<rsc_order id='o' first='p' then='s-clone'/>\
+            <rsc_colocation id='with' rsc='q' with-rsc='s-clone' with-rsc-role='Promoted' score='INFINITY'/>\
+            <rsc_order id='o2' first='s-clone' first-action='promote' then='q' then-action='start'/>".to_owned();
+        bed
+    };
+    let mut scene = bed("1").settled(1);
+    let primary = scene.promoted();
+    let forecast =
+        apply(&mut scene, &Document::parse(&bed("2").xml()).unwrap(), &Assumptions::default());
+    assert!(forecast.changes.iter().any(|change| change.kind == ChangeKind::Promote));
+    assert_eq!(scene.did("s", "promote"), primary);
+    assert_eq!(scene.did("s", "start").len(), 3);
+    let changes = scene.changes();
+    let at = |call: &str| changes.iter().position(|it| it.starts_with(call)).expect(call);
+    assert!(at("stop q") < at("demote s") && at("promote s") < at("start q"), "{changes:?}");
+}

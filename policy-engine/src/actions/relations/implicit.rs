@@ -34,6 +34,14 @@ fn order(graph: &mut Graph<'_, '_>, f: (ResourceId, Task), t: (ResourceId, Task)
     graph.defer(End::of(f.0, f.1), End::of(t.0, t.1), flags);
 }
 
+/// `flags` if `r` is promoted and stays so in a live cluster. When an ordering restarts such an instance, Pacemaker
+/// demotes it but leaves out the promotion, so that its monitor fails.
+fn for_repromotion(graph: &Graph<'_, '_>, r: ResourceId, flags: Order) -> Order {
+    let stays = |leaf| [graph.current_role(leaf), graph.next_role(leaf)] == [Role::Promoted; 2];
+    let applies = graph.cluster.switches.live && graph.leaves(r).into_iter().any(stays);
+    if applies { flags } else { Order::empty() }
+}
+
 fn primitive(graph: &mut Graph<'_, '_>, r: ResourceId) {
     if !graph.resource(r).flags.managed {
         return;
@@ -44,7 +52,8 @@ fn primitive(graph: &mut Graph<'_, '_>, r: ResourceId) {
     let res = graph.resource(r);
     if graph.resource(top).flags.promotable || res.current_role > Role::Unpromoted {
         order(graph, (r, Task::Demote), (r, Task::Stop), Order::PROMOTED_THEN_REQ);
-        order(graph, (r, Task::Start), (r, Task::Promote), Order::FIRST_BLOCKS);
+        let flags = Order::FIRST_BLOCKS | for_repromotion(graph, r, Order::FIRST_REQ);
+        order(graph, (r, Task::Start), (r, Task::Promote), flags);
     }
     let cancels = Order::SAME_NODE | Order::THEN_CANCELS_FIRST;
     order(graph, (r, Task::LrmDelete), (r, Task::Monitor), cancels);
@@ -274,8 +283,10 @@ fn promotable_instances(
     let mut previous: Option<ResourceId> = None;
     for i in instances.iter().copied() {
         order(graph, (i, Task::Demote), (i, Task::Promote), Order::ORDER);
-        order(graph, (c, Task::Promote), (i, Task::Promote), Order::ORDER);
-        order(graph, (i, Task::Promote), (c, Task::Promoted), Order::ORDER);
+        let [before, after] = [Order::THEN_GRAPHS_FIRST, Order::FIRST_REQ]
+            .map(|flags| Order::ORDER | for_repromotion(graph, i, flags));
+        order(graph, (c, Task::Promote), (i, Task::Promote), before);
+        order(graph, (i, Task::Promote), (c, Task::Promoted), after);
         if let Some(p) = previous.filter(|_| ordered) {
             order(graph, (p, Task::Promote), (i, Task::Promote), Order::ORDER);
         }
