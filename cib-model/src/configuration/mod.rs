@@ -28,17 +28,24 @@ mod record;
 
 mod bundle;
 mod checks;
+mod conflicts;
 mod constraint;
 mod error;
 mod ids;
 mod keywords;
+#[doc(hidden)]
+pub mod ownership;
 mod read;
+mod records;
+mod rename;
 mod resource;
 mod rule;
 mod rule_text;
 mod run_time;
 mod sections;
 mod sets;
+#[doc(hidden)]
+pub mod stage;
 mod suppressions;
 mod time_span;
 #[cfg(feature = "toml")]
@@ -52,6 +59,7 @@ mod write;
 pub use self::toml::{Difference, DifferenceKind, Positions};
 pub use bundle::{Bundle, BundleNetwork, PortMapping, StorageMapping};
 pub use checks::{Assumptions, Expectation, Suppression};
+pub use conflicts::OnConflict;
 pub use constraint::{Colocation, Location, Order, ResourceSet, ResourceSetTable, Ticket};
 pub use error::{Error, KeyPath, Position};
 pub use indexmap::IndexMap;

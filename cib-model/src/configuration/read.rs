@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use super::ownership::Owners;
 use super::record::Attribute;
 use super::resource::is_resource;
 use super::run_time::{self, RunTimeState};
 use super::sections::ids_of_children;
 use super::sets::OPTION_SET;
-use super::{Configuration, Error, Suppression, is_secret_name, trial};
+use super::{Configuration, Error, Suppression, is_secret_name, stage, trial};
 use crate::schema::{Schema, SchemaSet, claimed, upgrade, upgrade_to};
 use crate::validate::{Problem, conforming, validate};
 use crate::{Document, Element};
@@ -18,7 +19,7 @@ use crate::{Document, Element};
 pub struct ExportOptions {
     /// Replace [passwords](is_secret_name) with references to environment variables.
     pub hide_secrets: bool,
-    /// Omit run-time state: standby, maintenance, target roles, and the constraints created by move and ban commands.
+    /// Omit run-time state: standby, maintenance, target roles, moves, bans, and all that agents have written.
     pub omit_run_time_state: bool,
 }
 
@@ -29,7 +30,7 @@ pub struct Export {
     /// The configuration.
     pub configuration: Configuration,
     /// Notes on settings that were dropped or changed while upgrading an old schema. The scheduler performs the same
-    /// upgrade.
+    /// upgrade. The omitted state of agents is named here, too.
     pub notes: Vec<String>,
 }
 
@@ -48,14 +49,17 @@ impl Configuration {
     /// # Errors
     /// When the CIB is invalid.
     pub fn export(cib: &Document, options: ExportOptions) -> Result<Export, Error> {
-        let (cib, notes) = modernised(cib)?;
-        let mut configuration = Reader::new(&cib, options).configuration(&cib)?;
+        let (cib, mut notes) = modernised(cib)?;
+        let mut reader = Reader::new(&cib, options);
+        let mut configuration = reader.configuration(&cib)?;
+        let omitted = reader.state.iter().flat_map(|state| &state.agents);
+        notes.extend(omitted.map(|key| format!("{key} is left out as run-time state")));
         configuration.validate = (claimed(&cib) == Ok(Schema::None)).then_some(false);
         Ok(Export { configuration, notes })
     }
 }
 
-/// A copy of the root and its `configuration`, without a pending trial.
+/// A copy of the root and its `configuration`, without a pending trial or stage.
 pub(super) fn without_status(cib: &Document) -> Document {
     let mut copy = Document::new(cib.root().name());
     for (name, value) in cib.root().attributes() {
@@ -65,6 +69,7 @@ pub(super) fn without_status(cib: &Document) -> Document {
         copy.copy_subtree(copy.root_id(), configuration);
     }
     trial::remove(&mut copy);
+    stage::remove(&mut copy);
     copy
 }
 
@@ -118,6 +123,8 @@ pub(super) struct Reader<'d> {
     /// Ids that something refers to.
     referenced: BTreeSet<&'d str>,
     variables: BTreeSet<String>,
+    /// `None` unless it is omitted.
+    state: Option<RunTimeState<'static>>,
 }
 
 impl<'d> Reader<'d> {
@@ -132,7 +139,10 @@ impl<'d> Reader<'d> {
                 element.attribute("xpath").into_iter().flat_map(|xpath| xpath.split(['\'', '"'])),
             );
         }
-        Reader { options, referenced, variables: BTreeSet::new() }
+        let state = options
+            .omit_run_time_state
+            .then(|| RunTimeState { further: &[], agents: Owners::of(cib).agent_state(cib) });
+        Reader { options, referenced, variables: BTreeSet::new(), state }
     }
 
     /// The element's id, if something refers to it.
@@ -157,8 +167,7 @@ impl<'d> Reader<'d> {
 
     /// Whether to leave out a pair or a constraint.
     pub(super) fn omits(&self, element: Element<'_>) -> bool {
-        let is_state =
-            self.options.omit_run_time_state && RunTimeState::default().includes(element);
+        let is_state = self.state.as_ref().is_some_and(|state| state.includes(element));
         (is_state || run_time::is_bookkeeping(element) || Suppression::stored_in(element).is_some())
             && self.id(element).is_none()
     }

@@ -27,6 +27,8 @@ record! {
             group: String,
         }
         values {
+            /// The id that the resource had before. It inherits that resource's run-time state. Not stored in the CIB.
+            renamed_from: String,
             /// The containers of a bundle.
             bundle: Bundle,
             /// A comment that is stored in the CIB.

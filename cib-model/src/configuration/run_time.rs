@@ -1,5 +1,8 @@
 //! Run-time state: the parts of a CIB's configuration that operators, agents and the cluster change in daily work.
 
+use std::collections::BTreeSet;
+
+use super::ownership::{Key, is_record};
 use super::resource::is_resource;
 use super::sets::OPTION_SET;
 use crate::document::IdIndex;
@@ -13,7 +16,7 @@ pub(super) fn is_bookkeeping(pair: Element<'_>) -> bool {
             Some("dc-version" | "cluster-infrastructure" | "last-lrm-refresh") => true,
             Some("understudy-roll" | "understudy-roll-summary") => true,
             Some("have-watchdog") => pair.attribute("value") == Some("false"),
-            _ => false,
+            _ => pair.parent().is_some_and(is_record),
         }
 }
 
@@ -21,11 +24,17 @@ pub(super) fn is_bookkeeping(pair: Element<'_>) -> bool {
 pub(super) struct RunTimeState<'c> {
     /// The patterns of the configuration's `keep`.
     pub(super) further: &'c [String],
+    /// The state that agents have written.
+    pub(super) agents: BTreeSet<Key>,
 }
 
 impl RunTimeState<'_> {
     /// Whether a pair or a constraint is run-time state.
     pub(super) fn includes(&self, element: Element<'_>) -> bool {
+        if !self.agents.is_empty() && Key::of(element).is_some_and(|key| self.agents.contains(&key))
+        {
+            return true;
+        }
         let is_listed = |name: &str| self.further.iter().any(|pattern| matches(pattern, name));
         let Some(parent) = element.parent() else { return false };
         if parent.name() == "constraints" {
@@ -145,7 +154,7 @@ fn describe(pair: Element<'_>, owner: Element<'_>) -> Option<String> {
 }
 
 /// `*` in the pattern matches any text.
-fn matches(pattern: &str, name: &str) -> bool {
+pub(super) fn matches(pattern: &str, name: &str) -> bool {
     let Some((start, rest)) = pattern.split_once('*') else { return pattern == name };
     let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));
     let between = name.strip_prefix(start).and_then(|name| name.strip_suffix(end));

@@ -130,8 +130,9 @@ deserialize_by_forms!(Settings);
 /// The set of cluster options that the DC and the CLI tools write to.
 pub(super) fn main_option_set(crm_config: Element<'_>) -> Option<Element<'_>> {
     let mut sets = crm_config.children_named(OPTION_SET);
-    sets.find(|set| set.xml_id() == Some(BOOTSTRAP_OPTIONS))
-        .or_else(|| crm_config.child(OPTION_SET))
+    sets.find(|set| set.xml_id() == Some(BOOTSTRAP_OPTIONS)).or_else(|| {
+        crm_config.children_named(OPTION_SET).find(|set| !super::ownership::is_record(*set))
+    })
 }
 
 /// Whether the cluster reads a value as a duration. The parameters of agents have a syntax of their own.

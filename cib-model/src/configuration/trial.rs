@@ -8,7 +8,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use lz4_flex::block::{compress_prepend_size, decompress, uncompressed_size};
 
 use super::read::without_status;
-use super::sets::OPTION_SET;
+use super::records::{self, value};
 use crate::patch::{AttributeOrder, Patch};
 use crate::schema::claimed;
 use crate::validate::validate;
@@ -76,28 +76,14 @@ pub enum Outcome {
     RevertFailed(String),
 }
 
-fn set_in(configuration: Element<'_>) -> Option<Element<'_>> {
-    configuration
-        .child("crm_config")?
-        .children_named(OPTION_SET)
-        .find(|set| set.xml_id() == Some(ID))
-}
-
-fn value<'d>(set: Element<'d>, name: &str) -> Option<&'d str> {
-    let name = format!("{ID}-{name}");
-    set.children().find(|pair| pair.attribute("name") == Some(&name))?.attribute("value")
-}
-
 /// The deadline of the trial that is pending in a `configuration` element.
 pub fn deadline(configuration: Element<'_>) -> Option<i64> {
-    value(set_in(configuration)?, "deadline")?.parse().ok()
+    value(records::find_in(configuration, ID)?, "deadline")?.parse().ok()
 }
 
 /// Removes a pending trial from a CIB.
 pub fn remove(cib: &mut Document) {
-    if let Some(set) = cib.root().child("configuration").and_then(set_in).map(Element::id) {
-        cib.remove(set);
-    }
+    records::remove(cib, ID);
 }
 
 impl Trial {
@@ -118,31 +104,28 @@ impl Trial {
 
     /// Adds the trial to a CIB.
     pub fn write(&self, cib: &mut Document) {
-        let section =
-            cib.root().child("configuration").and_then(|parent| parent.child("crm_config"));
-        let Some(section) = section.map(Element::id) else { return };
-        let set = cib.append_element(section, OPTION_SET);
-        cib.set_attribute(set, "id", ID);
         let entry =
             |item: &Instances| format!("{}:{}:{}", item.resource, item.active, item.promoted);
         let undo = compress_prepend_size(self.undo.root().to_xml_compact().as_bytes());
-        for (name, value) in [
-            ("deadline", self.deadline.to_string()),
-            ("nodes", self.required.online_nodes.to_string()),
-            ("resources", self.required.resources.iter().map(entry).collect::<Vec<_>>().join(" ")),
-            ("undo", BASE64_STANDARD.encode(undo)),
-        ] {
-            let (pair, name) = (cib.append_element(set, "nvpair"), format!("{ID}-{name}"));
-            for (attribute, text) in [("id", &name), ("name", &name), ("value", &value)] {
-                cib.set_attribute(pair, attribute, text);
-            }
-        }
+        records::write(
+            cib,
+            ID,
+            [
+                ("deadline", self.deadline.to_string()),
+                ("nodes", self.required.online_nodes.to_string()),
+                (
+                    "resources",
+                    self.required.resources.iter().map(entry).collect::<Vec<_>>().join(" "),
+                ),
+                ("undo", BASE64_STANDARD.encode(undo)),
+            ],
+        );
     }
 
     /// The pending trial of a CIB; `None` if there is none or it is malformed.
     pub fn read(cib: &Document) -> Option<Trial> {
         let configuration = cib.root().child("configuration")?;
-        let set = set_in(configuration)?;
+        let set = records::find_in(configuration, ID)?;
         let entry = |text: &str| {
             let mut fields = text.split(':');
             let resource = fields.next()?.to_owned();

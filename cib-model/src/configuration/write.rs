@@ -3,13 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::error::suggestion;
+use super::ownership::{Key, Owners, entries};
 use super::read::modernised;
 use super::record::Record;
+use super::rename::rename;
 use super::resource::{is_resource, outermost};
 use super::run_time::RunTimeState;
 use super::sets::{OPTION_SET, main_option_set};
 use super::value::MISSING_SECRET;
-use super::{Configuration, Error, KeyPath, ValueSource, ids};
+use super::{Configuration, Error, KeyPath, OnConflict, ValueSource, conflicts, ids};
 use crate::nvpair::BOOTSTRAP_OPTIONS;
 use crate::schema::{Schema, SchemaSet, claimed};
 use crate::validate::{Finding, Problem, conforming, validate};
@@ -48,10 +50,34 @@ pub struct Rendered {
     /// The key paths at which one builder call has replaced the value of another.
     #[doc(hidden)]
     pub replaced: BTreeSet<String>,
+    /// The values of agents that the configuration contradicts, such as `attribute master-db of anna`.
+    pub conflicts: Vec<String>,
+    /// The new ids of renamed resources, by their old ones.
+    #[doc(hidden)]
+    pub renames: BTreeMap<String, String>,
     paths: BTreeMap<String, KeyPath>,
+    /// The preserved values of agents, and those that `keep` selects.
+    agent_state: BTreeSet<Key>,
+    owners: Owners,
 }
 
 impl Rendered {
+    /// The new CIB with the record of what the configuration has set, even if the current CIB has no such record.
+    #[doc(hidden)]
+    pub fn recorded(&self) -> Document {
+        let mut cib = self.cib.clone();
+        self.owners.write(&mut cib, true);
+        cib
+    }
+
+    /// The configuration of a CIB without the agents' state that this result preserves.
+    #[doc(hidden)]
+    pub fn without_agent_state(&self, cib: &Document) -> Document {
+        let mut cib = super::read::without_status(cib);
+        conflicts::remove(&mut cib, &self.agent_state);
+        cib
+    }
+
     /// The key path at which the configuration defines the element with this id, or the node with this name.
     pub fn path_of(&self, id: &str) -> Option<&KeyPath> {
         self.paths.get(id)
@@ -80,22 +106,49 @@ impl Configuration {
         current: Option<&Document>,
         secrets: SecretLookup<'_>,
     ) -> Result<Rendered, Error> {
-        let (base, notes) = match current {
+        self.render_with(current, secrets, OnConflict::Overwrite)
+    }
+
+    #[doc(hidden)]
+    pub fn render_with(
+        &self,
+        current: Option<&Document>,
+        secrets: SecretLookup<'_>,
+        on_conflict: OnConflict,
+    ) -> Result<Rendered, Error> {
+        let (mut base, notes) = match current {
             Some(cib) => modernised(cib)?,
             None => (empty(), Vec::new()),
         };
+        let owners = Owners::of(&base);
+        let mut state = RunTimeState { further: &self.keep, agents: owners.agent_state(&base) };
+        let renames = self.renames(&base)?;
+        renames.iter().for_each(|(old, new)| rename(&mut base, old, new, &mut state));
         let mut writer = Writer::new(&base);
         writer.configuration(self, &base)?;
-        let state = RunTimeState { further: &self.keep };
         let counterparts = ids::adopt(&mut writer.cib, &base, &state);
-        let kept = state.carry_over(&base, &mut writer.cib);
-        ids::generate(&mut writer.cib);
         let names = writer
             .secrets
             .iter()
             .filter_map(|(pair, _)| writer.cib.element(*pair).attribute("name"));
         let secret_names = names.map(str::to_owned).collect();
         let unresolved = writer.resolve_secrets(secrets, &counterparts)?;
+        let conflicts = conflicts::find(&base, &writer.cib, &owners, &state.agents);
+        if on_conflict == OnConflict::Keep {
+            writer.omit(&conflicts);
+        } else {
+            state.agents = &state.agents - &conflicts;
+        }
+        let applied = &writer.keys() - &state.agents;
+        let kept = state.carry_over(&base, &mut writer.cib);
+        ids::generate(&mut writer.cib);
+        let (is_recorded, owners) =
+            (owners.is_recorded(), owners.after(&writer.cib, &applied, &state.agents));
+        owners.write(&mut writer.cib, is_recorded);
+        let listed = entries(&base).filter(|(key, it)| {
+            state.includes(*it) && !RunTimeState::default().includes(*it) && !applied.contains(key)
+        });
+        let agent_state = &state.agents | &listed.map(|(key, _)| key).collect();
         let schema = match self.validate {
             Some(false) => Schema::None,
             _ => writer.choose_schema(current.and_then(|cib| claimed(cib).ok()))?,
@@ -115,7 +168,20 @@ impl Configuration {
             Some(status) => cib.copy_subtree(cib.root_id(), status),
             None => cib.append_element(cib.root_id(), "status"),
         };
-        Ok(Rendered { cib, kept, unresolved, secret_names, notes, replaced, paths })
+        let conflicts = conflicts.iter().map(Key::to_string).collect();
+        Ok(Rendered {
+            cib,
+            kept,
+            unresolved,
+            secret_names,
+            notes,
+            replaced,
+            conflicts,
+            renames,
+            paths,
+            agent_state,
+            owners,
+        })
     }
 }
 
@@ -167,6 +233,17 @@ impl Writer {
             cib.set_attribute(cib.root_id(), name, value);
         }
         Writer { cib, secrets: Vec::new(), origins: BTreeMap::new(), replaced: BTreeSet::new() }
+    }
+
+    /// The settings and constraints that come from the configuration.
+    fn keys(&self) -> BTreeSet<Key> {
+        self.origins.keys().filter_map(|element| Key::of(self.cib.element(*element))).collect()
+    }
+
+    fn omit(&mut self, keys: &BTreeSet<Key>) {
+        conflicts::remove(&mut self.cib, keys);
+        let left = BTreeSet::from_iter(self.cib.root().descendants().map(Element::id));
+        self.origins.retain(|element, _| left.contains(element));
     }
 
     /// Needed only for a table that is not passed to [`Writer::record`].

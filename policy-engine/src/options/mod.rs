@@ -151,3 +151,12 @@ impl Described {
         Described { former: Some(name), ..self }
     }
 }
+
+#[test]
+fn apply_takes_no_cluster_option_for_an_agents_property() {
+    for option in cluster().iter() {
+        for name in option.former.into_iter().chain([&*option.name]) {
+            assert!(cib_model::configuration::ownership::is_cluster_option(name), "{name}");
+        }
+    }
+}
