@@ -1,42 +1,42 @@
 //! Applies a planned configuration change to a cluster's CIB.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
-use cib_model::configuration::is_secret_name;
-use cib_model::configuration::trial::Trial;
-use cib_model::operation::{Operation, OperationError};
-use cib_model::patch::{self, AttributeOrder, Patch};
-use cib_model::{DateTime, Document, Element, Version};
-use cluster_client::cib::{Call, Cib, CibError};
+use cib_model::Document;
+use cib_model::configuration::{Configuration, OnConflict, Rendered, trial};
+use policy_engine::lint::Code;
 
+use crate::assume::Assumed;
+use crate::effects::{Effects, steps};
 use crate::plan::absence;
-use crate::{Applied, Error, Plan};
+use crate::policy::for_scheduler;
+use crate::store::{commit, epoch};
+use crate::{Applied, Error, Plan, Store};
 
-/// A patch names the exact version that it applies to, and every operation result raises that.
-const COMMIT_ATTEMPTS: usize = 50;
-
-/// Read and write access to the CIB to which a policy is applied.
-pub trait Store {
-    /// The whole CIB.
-    ///
-    /// # Errors
-    /// When it cannot be read.
-    fn query(&mut self) -> Result<Document, CibError>;
-
-    /// Applies a patch to the CIB, unless the CIB's version differs from the one that the patch was made for.
-    ///
-    /// # Errors
-    /// When the patch is refused.
-    fn patch(&mut self, patch: Document) -> Result<(), CibError>;
+/// Options for [`Plan::apply_with`].
+#[non_exhaustive]
+pub struct ApplyOptions<'o> {
+    /// The time after which the DC reverts the change, unless all required resources have been running.
+    pub trial: Option<Duration>,
+    /// The local time zone's offset for date-based rules, in seconds.
+    pub utc_offset: i32,
+    /// How long the [stop stage](Plan::stop_stage) may take before it is undone; 10 minutes by default.
+    pub stop_timeout: Duration,
+    /// Polled during the stop stage, which is undone if this returns true.
+    pub is_cancelled: &'o dyn Fn() -> bool,
+    /// The node and the shell command that `status` names if the caller dies between the stages.
+    pub resume: Option<(String, String)>,
 }
 
-impl Store for Cib {
-    fn query(&mut self) -> Result<Document, CibError> {
-        Cib::query(self)
-    }
-
-    fn patch(&mut self, patch: Document) -> Result<(), CibError> {
-        self.call(Operation::ApplyPatch, &Call { data: Some(patch), ..Call::default() }).map(drop)
+impl Default for ApplyOptions<'_> {
+    fn default() -> Self {
+        ApplyOptions {
+            trial: None,
+            utc_offset: 0,
+            stop_timeout: Duration::from_secs(600),
+            is_cancelled: &|| false,
+            resume: None,
+        }
     }
 }
 
@@ -45,136 +45,122 @@ impl Plan {
     /// reverted automatically if resources fail to run.
     ///
     /// # Errors
-    /// When a secret is missing, an earlier trial change is pending, or the cluster would be unable to revert a trial
-    /// change.
+    /// When the policy is for another cluster or contradicts an agent, a secret is missing, an earlier trial change is
+    /// pending, or the cluster would be unable to revert a trial change.
     pub fn check_applicable(&self, is_trial: bool) -> Result<(), Error> {
         if self.has_pending_trial() {
             return Err(Error::TrialPending);
         }
-        if let Some(secret) = self.rendered.unresolved.iter().find(|secret| !secret.is_kept) {
+        self.check_cib()?;
+        if is_trial && self.has_changes() {
+            self.trial(&self.current, &self.rendered.cib, 0)?;
+        }
+        Ok(())
+    }
+
+    /// Checks that [`Plan::cib`] may replace the cluster's configuration.
+    ///
+    /// # Errors
+    /// When the policy is for another cluster or contradicts an agent, or a secret is missing.
+    pub fn check_cib(&self) -> Result<(), Error> {
+        let mut findings = self.verification.findings.iter().map(|it| &it.lint);
+        match findings.find(|it| it.code == Code::OtherCluster) {
+            Some(finding) => Err(Error::OtherCluster(finding.message.clone())),
+            None => self.check_rendered(&self.rendered),
+        }
+    }
+
+    fn check_rendered(&self, rendered: &Rendered) -> Result<(), Error> {
+        if let Some(secret) = rendered.unresolved.iter().find(|secret| !secret.is_kept) {
             let message =
                 format!("{}, and the cluster has no value for it", absence(&secret.source));
             return Err(secret.path.error(message).into());
         }
-        if is_trial && self.has_changes() { self.trial(0).map(drop) } else { Ok(()) }
+        if self.proposal.on_conflict == OnConflict::Refuse && !rendered.conflicts.is_empty() {
+            return Err(Error::Conflict(rendered.conflicts.clone()));
+        }
+        Ok(())
     }
 
-    /// Commits the planned configuration as one CIB change, even if expectations are broken or lint findings exist. If
-    /// `trial` is set, the DC reverts the change after that time unless all required resources are running.
-    /// `utc_offset` is the local time zone's offset for date-based rules, in seconds.
+    /// [`Plan::apply_with`] with these two options.
     ///
     /// # Errors
-    /// [`Error::Outdated`] when the configuration has changed since the plan was made; see also
-    /// [`Plan::check_applicable`].
+    /// As for that function.
     pub fn apply(
         &self,
         store: &mut dyn Store,
         trial: Option<Duration>,
         utc_offset: i32,
     ) -> Result<Applied, Error> {
-        self.check_applicable(trial.is_some())?;
-        let operations = self.forecast.iter().flat_map(|forecast| &forecast.operations);
-        let later_transitions = operations.map(|operation| operation.transition).max().unwrap_or(0);
+        self.apply_with(store, &ApplyOptions { trial, utc_offset, ..ApplyOptions::default() })
+    }
+
+    /// Plans again, runs the [stop stage](Plan::stop_stage) if there is one, and commits the configuration. Broken
+    /// expectations, lint findings and [unstoppable](Plan::unstoppable) resources do not prevent that.
+    ///
+    /// # Errors
+    /// [`Error::Outdated`] when an administrator has changed the configuration since the plan was made, and
+    /// [`Error::OtherEffects`] when the plan no longer holds; see also [`Plan::check_applicable`]. A stop stage has been
+    /// undone after any error but [`Error::Unfinished`].
+    pub fn apply_with(
+        &self,
+        store: &mut dyn Store,
+        options: &ApplyOptions<'_>,
+    ) -> Result<Applied, Error> {
+        self.check_applicable(options.trial.is_some())?;
         let mut applied = Applied {
             required: self.expected.clone(),
             deadline: None,
-            utc_offset,
-            later_transitions,
+            utc_offset: options.utc_offset,
+            later_transitions: 0,
         };
         applied.required.resources.retain(|resource| resource.active > 0);
-        if !self.has_changes() {
-            return Ok(applied);
+        let Some(planned) = &self.forecast else { return Ok(applied) };
+        applied.later_transitions = planned.transitions().saturating_sub(1);
+        let [old, new] = [planned, &self.replan(&store.query()?)?.forecast].map(steps);
+        if old != new {
+            let added = new.difference(&old).map(|step| format!("now {step}"));
+            let dropped = old.difference(&new).map(|step| format!("no longer {step}"));
+            return Err(Error::OtherEffects(added.chain(dropped).collect()));
         }
-        let mut proposed = self.rendered.cib.clone();
-        if let Some(time) = trial {
-            let deadline = epoch(time.saturating_add(Duration::from_millis(999)));
-            self.trial(deadline)?.write(&mut proposed);
-            applied.deadline = Some(deadline);
-        }
-        let configuration =
-            |cib: &Document| cib.root().child("configuration").map(Element::to_xml_compact);
-        let planned_for = configuration(&self.current);
-        for _ in 0..COMMIT_ATTEMPTS {
-            let current = store.query()?;
-            if configuration(&current) != planned_for {
-                return Err(Error::Outdated);
-            }
-            let Some(patch) = patch_for(&current, &proposed, applied.now()) else {
-                return Ok(applied);
-            };
-            match store.patch(patch.to_document()) {
-                Err(CibError::Refused { code, .. }) if code == OperationError::OldData.code() => {}
-                result => return Ok(result.map(|()| applied)?),
-            }
-        }
-        Err(Error::Busy)
-    }
-
-    fn trial(&self, deadline: i64) -> Result<Trial, Error> {
-        let option = |pair: &Element<'_>| pair.attribute("name") == Some("dc-version");
-        let version =
-            self.current.root().descendants().find(option).and_then(|pair| pair.attribute("value"));
-        let release = version.and_then(|version| version.split_once("-understudy-"));
-        if release.is_none_or(|(_, release)| Version(release) < Version("0.2.0")) {
-            return Err(Error::NoTrial("only a DC that runs Understudy 0.2.0 or later reverts it"));
-        }
-        if !cib_model::scalar::is_true(self.current.root().attribute("have-quorum")) {
-            return Err(Error::NoTrial("the cluster has no quorum"));
-        }
-        let mut required = self.expected.clone();
-        for resource in &mut required.resources {
-            resource.active += usize::from(
-                self.stranded.iter().any(|stranded| stranded.resource == resource.resource),
-            );
-        }
-        required.resources.retain(|resource| resource.active > 0);
-        if required.resources.is_empty() {
-            return Err(Error::NoTrial(
-                "no managed resource is to run, so there is nothing to check",
-            ));
-        }
-        let trial = Trial::new(&self.current, &self.rendered.cib, deadline, required);
-        // ACLs and report sanitising would not find it there.
-        let is_secret = |pair: Element<'_>| {
-            pair.attribute("name").is_some_and(|name| {
-                is_secret_name(name) || self.rendered.secret_names.contains(name)
-            }) && pair.name() == "nvpair"
-                && pair.attribute("value") != Some("lrm://")
+        let mut finish = |store: &mut dyn Store| {
+            commit(store, |current| {
+                let mut proposed = self.render_again(current)?.recorded();
+                if let Some(time) = options.trial {
+                    let deadline = epoch(time.saturating_add(Duration::from_millis(999)));
+                    self.trial(current, &proposed, deadline)?.write(&mut proposed);
+                    applied.deadline = Some(deadline);
+                }
+                if (options.is_cancelled)() { Err(Error::Cancelled) } else { Ok(proposed) }
+            })
         };
-        if trial.undo.elements().any(is_secret) {
-            return Err(Error::NoTrial("its revert would store a password in the cluster options"));
+        match self.stop_stage.as_ref().filter(|_| store.is_live()) {
+            Some(stage) => self.stop_then(store, stage, planned, options, &mut finish)?,
+            None => finish(store)?,
         }
-        Ok(trial)
+        Ok(applied)
     }
-}
 
-/// The wall clock in seconds since 1970, this much later.
-pub(crate) fn epoch(later: Duration) -> i64 {
-    let time =
-        SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().saturating_add(later);
-    i64::try_from(time.as_secs()).unwrap_or(i64::MAX)
-}
+    /// The new configuration with the latest state of agents.
+    pub(crate) fn render_again(&self, current: &Document) -> Result<Rendered, Error> {
+        let rendered = self.proposal.render(current)?;
+        let basis = |cib| {
+            Configuration::from_cib(
+                &rendered.without_agent_state(&self.rendered.without_agent_state(cib)),
+            )
+        };
+        self.check_rendered(&rendered)?;
+        let is_on_trial = current.root().child("configuration").and_then(trial::deadline).is_some();
+        if is_on_trial || basis(current)? != basis(&self.current)? {
+            return Err(Error::Outdated);
+        }
+        Ok(rendered)
+    }
 
-/// The patch that gives this version of `current` the configuration and the schema of `proposed`.
-pub(crate) fn patch_for(current: &Document, proposed: &Document, now: DateTime) -> Option<Patch> {
-    let [old, mut new] = [current, proposed].map(|source| {
-        let mut cib = Document::new("cib");
-        current
-            .root()
-            .attributes()
-            .for_each(|(name, value)| cib.set_attribute(cib.root_id(), name, value));
-        source
-            .root()
-            .child("configuration")
-            .map(|configuration| cib.copy_subtree(cib.root_id(), configuration));
-        cib
-    });
-    let root = new.root_id();
-    new.set_attribute(root, "validate-with", proposed.root().attribute("validate-with")?);
-    // Our CIB manager does not sign a patch that brings its own version.
-    new.set_attribute(root, "cib-last-written", &now.ctime());
-    new.set_attribute(root, "update-client", "apply");
-    new.remove_attribute(root, "update-origin");
-    new.remove_attribute(root, "update-user");
-    patch::complete(Patch::between(&old, &new, AttributeOrder::Ignored)?, &old, &mut new)
+    pub(crate) fn replan(&self, current: &Document) -> Result<Effects, Error> {
+        let Rendered { cib, renames, .. } = self.render_again(current)?;
+        let before = for_scheduler(current)?;
+        let assumed = Assumed::new(&self.proposal, &before, &renames, self.proposal.now());
+        Effects::of(&before, &for_scheduler(&cib)?, &renames, &assumed)
+    }
 }

@@ -48,9 +48,12 @@ fn failures(entry: &configuration::Expectation) -> Option<Failures> {
     })
 }
 
-pub(crate) fn assumptions(configuration: &Configuration, environment: Environment) -> Assumptions {
+pub(crate) fn assumptions(
+    table: Option<&configuration::Assumptions>,
+    environment: Environment,
+) -> Assumptions {
     let mut result = environment.assumptions();
-    let Some(assume) = &configuration.assume else { return result };
+    let Some(assume) = table else { return result };
     for (node, attributes) in &assume.attributes {
         for (name, value) in attributes {
             result = result.attribute((node != "*").then_some(node), name, &value.0);

@@ -3,7 +3,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use cib_model::DateTime;
-use cib_model::configuration::ValueSource;
+use cib_model::configuration::{OnConflict, ValueSource};
 use cluster_infrastructure::Votes;
 use policy_engine::lint::{Agents, NoAgents};
 
@@ -19,6 +19,7 @@ pub struct Context<'c> {
     directory: Option<PathBuf>,
     pub(crate) votes: Option<Votes>,
     pub(crate) ring: Vec<IpAddr>,
+    pub(crate) on_conflict: OnConflict,
 }
 
 impl<'c> Context<'c> {
@@ -31,6 +32,7 @@ impl<'c> Context<'c> {
             directory: None,
             votes: None,
             ring: Vec::new(),
+            on_conflict: OnConflict::Refuse,
         }
     }
 
@@ -46,6 +48,12 @@ impl<'c> Context<'c> {
     #[must_use]
     pub fn ring_addresses(self, ring: Vec<IpAddr>) -> Context<'c> {
         Context { ring, ..self }
+    }
+
+    /// Sets what a plan does if the policy contradicts an agent. By default it cannot be applied.
+    #[must_use]
+    pub fn on_conflict(self, on_conflict: OnConflict) -> Context<'c> {
+        Context { on_conflict, ..self }
     }
 
     /// Lints parameters and operations against the metadata of these agents.

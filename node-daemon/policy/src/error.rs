@@ -22,6 +22,25 @@ pub enum Error {
     /// The configuration is no longer the one that the plan was made for.
     #[error("the configuration has changed since the plan was made; nothing was applied")]
     Outdated,
+    /// The cluster has changed so that the change would have other effects than planned, as listed.
+    #[error("the plan no longer holds ({}); nothing was applied", .0.join(", "))]
+    OtherEffects(Vec<String>),
+    /// The policy contradicts these values of agents; see [`Context::on_conflict`](crate::Context::on_conflict).
+    #[error("the policy would overwrite run-time state: {}", .0.join(", "))]
+    Conflict(Vec<String>),
+    /// The policy's `cluster-name` is not the cluster's.
+    #[error("{0}; nothing was applied")]
+    OtherCluster(String),
+    /// The stop stage failed, for this reason.
+    #[error("{0}; nothing was applied")]
+    NotStopped(String),
+    /// The caller has cancelled the change.
+    #[error("interrupted; nothing was applied")]
+    Cancelled,
+    /// The stop stage could be neither finished nor undone, for this reason. Applying a policy again, or
+    /// [`undo_stop_stage`](crate::undo_stop_stage), ends it.
+    #[error("{0}; the change may be unfinished, with resources stopped: see `status`")]
+    Unfinished(String),
     /// The commit failed on every attempt, because the CIB's status changed each time between reading the CIB and
     /// committing.
     #[error("the cluster's status keeps changing; nothing was applied")]

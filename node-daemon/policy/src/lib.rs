@@ -2,20 +2,30 @@
 #![forbid(unsafe_code)]
 
 mod apply;
+mod assume;
 mod checks;
 mod context;
+mod effects;
 mod error;
 mod outcome;
 mod plan;
 mod policy;
+mod proposal;
+mod stop;
+mod store;
+mod trial;
 mod verify;
+mod wait;
 
-pub use apply::Store;
+pub use apply::ApplyOptions;
 pub use context::Context;
+pub use effects::StopStage;
 pub use error::Error;
 pub use outcome::{Applied, Outcome};
 pub use plan::{Plan, Stranded, plan};
 pub use policy::{Policy, is_xml};
+pub use stop::undo_stop_stage;
+pub use store::Store;
 pub use verify::{Finding, Verification, verify};
 
 // Crates whose types appear in public signatures.

@@ -1,20 +1,16 @@
 //! Waits for the outcome of a change.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cib_model::configuration::trial::{self, Census};
-use cib_model::model::CibVersion;
-use cib_model::{DateTime, Document, Element};
+use cib_model::{DateTime, Document};
 use cluster_client::{in_flight, scheduled, summary};
 use cluster_mailbox::census::census;
 
-use crate::apply::{epoch, patch_for};
 use crate::policy::for_scheduler;
+use crate::store::{epoch, wall_clock};
+use crate::wait::poll;
 use crate::{Error, Store};
-
-/// A DC that leaves the CIB unchanged for this long, although operations are due, is taken to be idle.
-const STALL: Duration = Duration::from_secs(2);
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A change that has been committed.
 #[derive(Debug, Clone)]
@@ -47,7 +43,7 @@ pub enum Outcome {
 
 impl Applied {
     pub(crate) fn now(&self) -> DateTime {
-        DateTime::from_epoch(epoch(Duration::ZERO), self.utc_offset)
+        wall_clock(self.utc_offset)
     }
 
     /// Waits until the DC has kept or reverted the change, if it was applied as a trial, and then up to `timeout` until
@@ -59,59 +55,7 @@ impl Applied {
         let trial_left =
             self.deadline.and_then(|deadline| u64::try_from(deadline - epoch(Duration::ZERO)).ok());
         let limit = timeout.saturating_add(Duration::from_secs(trial_left.unwrap_or(0)));
-        let started = Instant::now();
-        let (mut version, mut changed, mut prompts) = (None, started, self.later_transitions);
-        loop {
-            let cib = store.query()?;
-            let (outcome, is_final) = self.observe(&cib)?;
-            if is_final || started.elapsed() >= limit {
-                return Ok(outcome);
-            }
-            let latest = Some(CibVersion::of(cib.root(), 0));
-            if std::mem::replace(&mut version, latest) != latest {
-                changed = Instant::now();
-            } else if prompts > 0
-                && changed.elapsed() >= STALL
-                && self.prompt_scheduler(store, &cib)?
-            {
-                prompts -= 1;
-            }
-            std::thread::sleep(POLL_INTERVAL);
-        }
-    }
-
-    /// A completed transition starts no other, so the rest of the plan would wait for `cluster-recheck-interval`. If
-    /// operations are due and none is in flight, this touches the option that Pacemaker's tools use to run the scheduler.
-    fn prompt_scheduler(&self, store: &mut dyn Store, cib: &Document) -> Result<bool, Error> {
-        const OPTION: &str = "last-lrm-refresh";
-        let upgraded = for_scheduler(cib)?;
-        if in_flight(&upgraded).next().is_some() || scheduled(&upgraded, self.now()).is_empty() {
-            return Ok(false);
-        }
-        let options =
-            cib.root().child("configuration").and_then(|parent| parent.child("crm_config"));
-        let Some(set) = options.and_then(|options| options.children().next()) else {
-            return Ok(false);
-        };
-        let mut touched = cib.clone();
-        let known = options
-            .into_iter()
-            .flat_map(Element::descendants)
-            .find(|pair| pair.attribute("name") == Some(OPTION));
-        let pair = known.map(Element::id).unwrap_or_else(|| {
-            let pair = touched.append_element(set.id(), "nvpair");
-            touched.set_attribute(
-                pair,
-                "id",
-                &format!("{}-{OPTION}", set.xml_id().unwrap_or_default()),
-            );
-            touched.set_attribute(pair, "name", OPTION);
-            pair
-        });
-        touched.set_attribute(pair, "value", &epoch(Duration::ZERO).to_string());
-        // It is refused if the CIB has changed meanwhile, and then the DC is not idle.
-        Ok(patch_for(cib, &touched, self.now())
-            .is_some_and(|patch| store.patch(patch.to_document()).is_ok()))
+        poll(store, limit, self.later_transitions, self.utc_offset, |cib| self.observe(cib))
     }
 
     /// The outcome so far, and whether there is nothing left to wait for.

@@ -1,15 +1,21 @@
 //! Predicts the effects of applying a policy (a declarative cluster configuration) to a cluster.
 
+use std::collections::BTreeSet;
+
+use cib_model::Document;
+use cib_model::configuration::stage::Stage;
 use cib_model::configuration::trial::{self, Census, Instances};
 use cib_model::configuration::{Difference, Rendered, UnresolvedSecret, ValueSource};
-use cib_model::{Document, Element};
 use cluster_mailbox::census::census;
 use policy_engine::expect::check;
-use policy_engine::forecast::{Forecast, predict, settle};
+use policy_engine::forecast::{Change, Forecast};
 use policy_engine::lint::{self, Code, lint_all};
 use serde::Serialize;
 
+use crate::assume::{Assumed, option};
+use crate::effects::{Effects, StopStage, after_maintenance};
 use crate::policy::for_scheduler;
+use crate::proposal::Proposal;
 use crate::verify::lost_in_upgrade;
 use crate::{Context, Error, Finding, Policy, Verification, checks};
 
@@ -21,6 +27,15 @@ pub struct Plan {
     pub differences: Vec<Difference>,
     /// The predicted reaction of the cluster to the change; `None` if the configuration does not change.
     pub forecast: Option<Forecast>,
+    /// The stage that precedes the commit, if the change needs one. The forecast includes it.
+    pub stop_stage: Option<StopStage>,
+    /// Resources that are deleted or replaced but cannot be stopped first, for example because they are unmanaged. The
+    /// cluster would stop them later, without their timeouts and their order.
+    pub unstoppable: BTreeSet<String>,
+    /// The further changes when maintenance ends and all resources are managed again.
+    pub after_maintenance: Vec<Change>,
+    /// The values of agents that the policy contradicts.
+    pub conflicts: Vec<String>,
     /// Resources that run now or are new, and will not run although they are enabled.
     pub stranded: Vec<Stranded>,
     /// Descriptions of the run-time state that the change preserves.
@@ -37,6 +52,8 @@ pub struct Plan {
     /// What is predicted to run.
     #[serde(skip)]
     pub(crate) expected: Census,
+    #[serde(skip)]
+    pub(crate) proposal: Proposal,
 }
 
 /// An enabled resource that is predicted not to run after the configuration change.
@@ -55,11 +72,15 @@ pub struct Stranded {
 /// When the policy or the CIB is invalid, or a secret cannot be read. Broken expectations are not errors, but part of
 /// the result.
 pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Result<Plan, Error> {
-    let rendered = policy.configuration.render(Some(current), &|source| context.secret(source));
-    let rendered = rendered.map_err(|error| policy.locate(error))?;
+    let (proposal, rendered) = Proposal::new(policy, current, context)?;
+    let [old, new] = [current, &rendered.cib].map(|cib| rendered.without_agent_state(cib));
     let mut plan = Plan {
-        differences: Difference::between(current, &rendered.cib, &rendered.secret_names)?,
+        differences: Difference::between(&old, &new, &rendered.secret_names)?,
         forecast: None,
+        stop_stage: None,
+        unstoppable: BTreeSet::new(),
+        after_maintenance: Vec::new(),
+        conflicts: rendered.conflicts.clone(),
         stranded: Vec::new(),
         kept: rendered.kept.clone(),
         verification: Verification::default(),
@@ -67,18 +88,30 @@ pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Resul
         current: current.clone(),
         rendered,
         expected: Census::default(),
+        proposal,
     };
     let expectations = checks::expectations(&policy.configuration);
     let before = for_scheduler(current)?;
     let after = for_scheduler(&plan.rendered.cib)?;
     plan.lint(policy, &before, &after, context)?;
+    policy.assumptions(&after, context)?.validate(&after, context.now)?;
+    let assumed = Assumed::new(&plan.proposal, &before, &plan.rendered.renames, context.now);
     if plan.has_changes() {
-        let forecast = plan.examine(policy, &before, &after, context)?;
+        let mut forecast = plan.examine(&before, &after, &assumed)?;
+        let immediate = forecast.changes.len();
+        forecast.changes.extend(plan.deferred(&before, &assumed)?);
         plan.verification.expectations = check(&forecast, &expectations, context.progress);
+        forecast.changes.truncate(immediate);
         plan.forecast = Some(forecast);
     } else if !expectations.is_empty() {
-        let forecast = settle(&before, context.now, &policy.assumptions(&before, context)?)?;
-        plan.verification.expectations = check(&forecast, &expectations, context.progress);
+        plan.verification.expectations =
+            check(&assumed.settle(&before)?, &expectations, context.progress);
+    }
+    if let Some(stage) = Stage::read(current) {
+        let resources = Vec::from_iter(stage.resources).join(", ");
+        plan.verification
+            .notes
+            .push(format!("this plan replaces an unfinished change, which stops {resources}"));
     }
     plan.verification.notes.extend(plan.rendered.unresolved.iter().map(describe));
     if plan.has_pending_trial() {
@@ -90,9 +123,9 @@ pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Resul
 }
 
 impl Plan {
-    /// Whether the policy differs from the cluster's current configuration.
+    /// Whether the policy differs from the cluster's current configuration, or ends an unfinished change.
     pub fn has_changes(&self) -> bool {
-        !self.differences.is_empty()
+        !self.differences.is_empty() || Stage::read(&self.current).is_some()
     }
 
     /// The CIB with the new configuration and the current status. It contains secrets unmasked.
@@ -130,24 +163,37 @@ impl Plan {
         Ok(())
     }
 
+    /// The changes after maintenance that would not happen without this plan.
+    fn deferred(&self, before: &Document, assumed: &Assumed) -> Result<Vec<Change>, Error> {
+        let mut changes = self.after_maintenance.clone();
+        if !changes.is_empty() {
+            let anyway = BTreeSet::from_iter(
+                after_maintenance(before, assumed)?.iter().map(Change::to_string),
+            );
+            changes.retain(|change| !anyway.contains(&change.to_string()));
+        }
+        Ok(changes)
+    }
+
     /// Predicts the effects of the new configuration.
     fn examine(
         &mut self,
-        policy: &Policy,
         before: &Document,
         after: &Document,
-        context: &Context<'_>,
+        assumed: &Assumed,
     ) -> Result<Forecast, Error> {
-        let assumptions = policy.assumptions(&self.rendered.cib, context)?;
-        let forecast = predict(before, after, context.now, &assumptions)?;
+        let Effects { forecast, stop_stage, unstoppable } =
+            Effects::of(before, after, &self.rendered.renames, assumed)?;
+        (self.stop_stage, self.unstoppable) = (stop_stage, unstoppable);
+        self.after_maintenance = after_maintenance(forecast.cib(), assumed)?;
         self.verification.notes.extend(self.rendered.notes.iter().cloned());
         let [old, new] = [&self.current, &self.rendered.cib]
             .map(|cib| cib.root().attribute("validate-with").unwrap_or_default());
         if old != new {
             self.verification.notes.push(format!("the CIB's schema changes from {old} to {new}"));
         }
-        let running = census(before, context.now);
-        self.expected = census(forecast.cib(), context.now);
+        let running = census(before, assumed.now);
+        self.expected = census(forecast.cib(), assumed.now);
         let was_idle = |id: &str| {
             running.resources.iter().any(|old| old.resource == id)
                 && forecast.before.nodes_of(id).is_empty()
@@ -163,10 +209,7 @@ impl Plan {
 }
 
 fn other_cluster(before: &Document, after: &Document) -> Option<lint::Finding> {
-    fn option(cib: &Document) -> Option<Element<'_>> {
-        let mut pairs = cib.root().child("configuration")?.child("crm_config")?.descendants();
-        pairs.find(|pair| pair.attribute("name") == Some("cluster-name"))
-    }
+    let option = |cib| option(cib, "cluster-name");
     let (old, new) = (option(before)?.attribute("value")?, option(after)?.attribute("value")?);
     let text = format!("the policy is for the cluster '{new}', but this is '{old}'");
     let mut finding = lint::Finding::new(Code::OtherCluster, "cluster-name", text);

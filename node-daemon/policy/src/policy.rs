@@ -135,9 +135,19 @@ impl Policy {
         cib: &Document,
         context: &Context<'_>,
     ) -> Result<Assumptions, Error> {
+        Ok(checks::assumptions(
+            self.configuration.assume.as_ref(),
+            self.environment_in(cib, context)?,
+        ))
+    }
+
+    pub(crate) fn environment_in(
+        &self,
+        cib: &Document,
+        context: &Context<'_>,
+    ) -> Result<Environment, Error> {
         let assumed = self.environment(cib)?;
-        let votes = context.votes.clone().or(assumed.votes);
-        Ok(checks::assumptions(&self.configuration, Environment { votes, ..assumed }))
+        Ok(Environment { votes: context.votes.clone().or(assumed.votes), ..assumed })
     }
 
     /// Converts the policy to a CIB as it is written, without filling in secrets.
@@ -165,7 +175,7 @@ impl Policy {
         }
         let rendered =
             self.configuration.render(None, secrets).map_err(|error| self.locate(error))?;
-        Ok((for_scheduler(&rendered.cib)?, Some(rendered)))
+        Ok((for_scheduler(&rendered.recorded())?, Some(rendered)))
     }
 
     pub(crate) fn positions(&self) -> Option<Positions<'_>> {

@@ -191,6 +191,27 @@ impl Forecast {
         State { now, model, ..self.state.clone() }.forecast(self.after.clone(), &[], false)
     }
 
+    /// The number of transitions up to the last one that changes or calls anything.
+    #[doc(hidden)]
+    pub fn transitions(&self) -> usize {
+        let changes = self.changes.iter().map(|it| it.transition + 1);
+        changes.chain(self.operations.iter().map(|it| it.transition + 1)).max().unwrap_or(0)
+    }
+
+    /// Joins this forecast with one that starts from its final state.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn followed_by(self, mut next: Forecast) -> Forecast {
+        let offset = self.transitions();
+        next.changes.iter_mut().for_each(|it| it.transition += offset);
+        next.operations.iter_mut().for_each(|it| it.transition += offset);
+        next.changes.splice(..0, self.changes);
+        next.operations.splice(..0, self.operations);
+        next.fenced.splice(..0, self.fenced);
+        next.state.is_presumed = self.state.is_presumed;
+        Forecast { before: self.before, replaced: self.replaced.or(next.replaced), ..next }
+    }
+
     /// The CIB in the final state of the forecast.
     pub fn cib(&self) -> &Document {
         &self.state.cib
@@ -200,6 +221,14 @@ impl Forecast {
     pub fn reason(&self, resource: &str) -> Option<String> {
         let record = self.record.get_or_init(|| Record::of_document(self.cib(), self.state.now));
         record.reason(resource).map(str::to_owned)
+    }
+}
+
+impl Assumptions {
+    /// Fails if one names a node, resource or ticket that the CIB does not have.
+    #[doc(hidden)]
+    pub fn validate(&self, cib: &Document, now: DateTime) -> Result<(), Error> {
+        assume::validate(cib, now, self)
     }
 }
 

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use cib_model::configuration::TimeSpan;
-use clap::Args;
+use cib_model::configuration::{OnConflict, TimeSpan};
+use clap::{Args, ValueEnum};
 
 /// Options of `export`.
 #[derive(Debug, Clone, Args)]
@@ -14,7 +14,7 @@ pub struct ExportArguments {
     /// Export the running cluster
     #[arg(short = 'L', long, conflicts_with = "file")]
     live: bool,
-    /// Leave out standby, maintenance, target roles, moves and bans, so that `apply` leaves them to operators
+    /// Leave out standby, maintenance, target roles, moves, bans and what agents have written, so that `apply` leaves them alone
     #[arg(long)]
     pub(super) no_run_time_state: bool,
     /// Print passwords instead of references to environment variables
@@ -26,6 +26,12 @@ pub struct ExportArguments {
 pub(super) struct PolicyArguments {
     /// The policy: TOML, or the XML of a CIB or of its configuration; - is standard input
     pub file: PathBuf,
+    #[command(flatten)]
+    pub checks: CheckArguments,
+}
+
+#[derive(Debug, Clone, Args)]
+pub(super) struct CheckArguments {
     /// Accept a finding for this run; unlike a [[suppress]] table, it is not stored
     #[arg(long, value_name = "CODE:SUBJECT", value_parser = suppression)]
     pub suppress: Vec<(String, String)>,
@@ -55,7 +61,7 @@ pub struct VerifyArguments {
 /// Options of `plan`.
 #[derive(Debug, Clone, Args)]
 #[command(
-    after_help = "Exit status: 1 if the change adds an error or an expectation does not hold, otherwise 0."
+    after_help = "Exit status: 1 if the change adds an error, has a conflict, or an expectation does not hold, otherwise 0."
 )]
 pub struct PlanArguments {
     #[command(flatten)]
@@ -63,6 +69,8 @@ pub struct PlanArguments {
     /// A saved CIB, or an earlier policy file [default: the running cluster]
     #[arg(long, value_name = "CIB")]
     pub(super) against: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) conflicts: ConflictArguments,
     /// Exit with 2 instead of 0 if there are changes
     #[arg(long, alias = "detailed-exit-code")]
     pub(super) detailed_exitcode: bool,
@@ -82,16 +90,48 @@ pub struct PlanArguments {
 pub struct ApplyArguments {
     #[command(flatten)]
     pub(super) policy: PolicyArguments,
+    #[command(flatten)]
+    pub(super) conflicts: ConflictArguments,
+    #[command(flatten)]
+    pub(super) commit: CommitArguments,
+}
+
+#[derive(Debug, Clone, Args)]
+pub(super) struct ConflictArguments {
+    /// What to do where the file contradicts a value that an agent has written
+    #[arg(long, value_name = "ACTION", default_value = "refuse")]
+    on_conflict: Resolution,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Resolution {
+    Refuse,
+    Keep,
+    Overwrite,
+}
+
+impl ConflictArguments {
+    pub fn action(&self) -> OnConflict {
+        match self.on_conflict {
+            Resolution::Refuse => OnConflict::Refuse,
+            Resolution::Keep => OnConflict::Keep,
+            Resolution::Overwrite => OnConflict::Overwrite,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Args)]
+pub(super) struct CommitArguments {
     /// Do not ask for confirmation
     #[arg(short, long, alias = "auto-approve")]
     pub(super) yes: bool,
-    /// Have the cluster revert the change after this time, unless everything is running then
+    /// Have the cluster revert the change after this time, unless everything runs without failures
     #[arg(long = "try", value_name = "DURATION", value_parser = duration)]
     pub(super) trial: Option<Duration>,
-    /// How long to wait for the cluster to become idle
+    /// How long to wait for each stage
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "10m")]
     pub(super) timeout: Duration,
-    /// Apply even if the change adds an error or an expectation does not hold
+    /// Apply despite a new error, an unmet expectation, a missing agent, or a resource that cannot be stopped first
     #[arg(long)]
     pub(super) force: bool,
 }

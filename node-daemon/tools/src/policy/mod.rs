@@ -1,21 +1,24 @@
 //! `export`, `verify`, `plan` and `apply`: thin commands over [`cluster_policy`].
 
+mod apply;
 mod arguments;
+mod installed;
 mod text;
 
+pub use apply::apply;
 pub use arguments::{ApplyArguments, ExportArguments, PlanArguments, VerifyArguments};
 
-use std::io::{self, BufRead, Read};
+use std::io;
 use std::path::Path;
 use std::process::ExitCode;
 
-use anstream::{eprint, eprintln, print, println};
-use cib_model::configuration::{Configuration, ExportOptions, Positions};
+use anstream::{eprintln, print, println};
+use cib_model::configuration::{Configuration, ExportOptions, OnConflict, Positions};
 use cib_model::operation::Operation;
 use cib_model::{DateTime, Document};
 use cluster_client::cib::CibError;
 use cluster_infrastructure::{Environment, Votes};
-use cluster_policy::{Context, Error, Outcome, Plan, Policy, Store, is_xml};
+use cluster_policy::{Context, Error, Plan, Policy, Store, is_xml};
 use policy_engine::lint::{Agents, NoAgents, Severity};
 use policy_engine::simulate::Request;
 use serde_json::json;
@@ -105,7 +108,7 @@ impl PolicyArguments {
     fn parse(&self, bytes: &[u8]) -> Result<Policy, Error> {
         let suppress =
             |policy: Policy, (code, subject): &(String, String)| policy.suppress(code, subject);
-        Ok(self.suppress.iter().fold(Policy::parse(bytes)?, suppress))
+        Ok(self.checks.suppress.iter().fold(Policy::parse(bytes)?, suppress))
     }
 
     fn load(&self) -> Result<Policy, String> {
@@ -119,7 +122,7 @@ impl PolicyArguments {
         work: impl FnOnce(Context<'_>) -> T,
     ) -> T {
         let installed = InstalledAgents::default();
-        let agents: &dyn Agents = if self.no_agents { &NoAgents } else { &installed };
+        let agents: &dyn Agents = if self.checks.no_agents { &NoAgents } else { &installed };
         let directory = self.file.parent().unwrap_or(Path::new(""));
         crate::progress::with_progress(|progress| {
             work(Context::at(now).agents(agents).progress(progress).secrets(directory).votes(votes))
@@ -141,19 +144,46 @@ impl PolicyArguments {
     /// A mistake in the policy's assumptions is left for the check itself to report.
     fn offline_votes(&self, policy: &Policy, cib: &Document) -> Result<Option<Votes>, String> {
         match policy.environment(cib) {
-            Ok(assumed) if assumed.votes.is_none() => Ok(self.votes.complete(assumed, cib)?.votes),
-            _ => self.votes.given(),
+            Ok(assumed) if assumed.votes.is_none() => {
+                Ok(self.checks.votes.complete(assumed, cib)?.votes)
+            }
+            _ => self.checks.votes.given(),
         }
     }
 
-    fn plan(&self, policy: &Policy, current: &Document, is_live: bool) -> Result<Plan, String> {
-        let votes =
-            if is_live { self.votes.of_cluster() } else { self.offline_votes(policy, current) };
+    fn plan(
+        &self,
+        policy: &Policy,
+        current: &Document,
+        is_live: bool,
+        on_conflict: OnConflict,
+    ) -> Result<Plan, String> {
+        let votes = if is_live {
+            self.checks.votes.of_cluster()
+        } else {
+            self.offline_votes(policy, current)
+        };
         let ring = if is_live { crate::status::local_ring_addresses() } else { Vec::new() };
         let plan = self.with_context(time_of(current), votes?, |context| {
-            cluster_policy::plan(policy, current, &context.ring_addresses(ring))
+            cluster_policy::plan(
+                policy,
+                current,
+                &context.ring_addresses(ring).on_conflict(on_conflict),
+            )
         });
         plan.map_err(|error| about(&self.file, error))
+    }
+}
+
+fn with_advice(error: &Error) -> String {
+    match error {
+        Error::Conflict(_) => format!(
+            "{error}; remove that from the file, or pass --on-conflict keep or --on-conflict overwrite"
+        ),
+        Error::OtherCluster(_) => {
+            format!("{error} (to rename the cluster, pass --suppress other-cluster:cluster-name)")
+        }
+        _ => error.to_string(),
     }
 }
 
@@ -235,19 +265,25 @@ pub fn plan(arguments: &PlanArguments) -> ExitCode {
             Some(path) => arguments.policy.saved_cluster(path)?,
             None => connect()?.1,
         };
-        let plan = arguments.policy.plan(
-            &policy,
-            &current,
-            arguments.against.is_none() && source::file().is_none(),
-        )?;
-        if let Some(path) = &arguments.save_cib {
-            source::write(path, plan.cib().to_xml().as_bytes())
-                .map_err(|error| about(path, source::cause(&error)))?;
+        let is_live = arguments.against.is_none() && source::file().is_none();
+        let on_conflict = arguments.conflicts.action();
+        let mut plan = arguments.policy.plan(&policy, &current, is_live, on_conflict)?;
+        if is_live && !arguments.policy.checks.no_agents {
+            installed::check(&current, &mut plan);
         }
         if arguments.json {
             print_json(&plan)?;
         } else {
             show(&plan);
+        }
+        if let Some(path) = &arguments.save_cib {
+            plan.check_cib()
+                .map_err(|error| about(path, format!("not saved: {}", with_advice(&error))))?;
+            source::write(path, plan.cib().to_xml().as_bytes())
+                .map_err(|error| about(path, source::cause(&error)))?;
+        }
+        if on_conflict == OnConflict::Refuse && !plan.conflicts.is_empty() {
+            return Err(with_advice(&Error::Conflict(plan.conflicts)));
         }
         Ok(match plan.verification.passes() {
             false => ExitCode::FAILURE,
@@ -258,70 +294,11 @@ pub fn plan(arguments: &PlanArguments) -> ExitCode {
     finish("plan", run())
 }
 
-/// Shows the plan, asks, commits it and reports the outcome.
-pub fn apply(arguments: &ApplyArguments) -> ExitCode {
-    finish("apply", try_apply(arguments))
-}
-
-fn try_apply(arguments: &ApplyArguments) -> Result<ExitCode, String> {
-    let policy = arguments.policy.load()?;
-    let (mut source, current) = connect()?;
-    if arguments.trial.is_some() && !source.is_live() {
-        return Err("--try needs a running cluster, but CIB_file or CIB_shadow is set".to_owned());
-    }
-    let plan = arguments.policy.plan(&policy, &current, source.is_live())?;
-    show(&plan);
-    plan.check_applicable(arguments.trial.is_some()).map_err(|error| error.to_string())?;
-    if !plan.verification.passes() && !arguments.force {
-        return Err("there is an error or an unmet expectation; nothing was applied (--force overrides this)".to_owned());
-    }
-    if !plan.has_changes() {
-        return Ok(ExitCode::SUCCESS);
-    }
-    if !arguments.yes && !confirm() {
-        return Err("not confirmed; nothing was applied (--yes skips the question)".to_owned());
-    }
-    let applied = plan
-        .apply(&mut source, arguments.trial, source::now().offset())
-        .map_err(|error| error.to_string())?;
-    match arguments.trial {
-        Some(time) => println!(
-            "\nApplied on trial. The cluster reverts it in {time:?} unless everything is running."
-        ),
-        None => println!("\nApplied."),
-    }
-    if !source.is_live() {
-        return source
-            .close()
-            .map(|()| ExitCode::SUCCESS)
-            .map_err(|error| format!("failed to save the CIB: {error}"));
-    }
-    match applied
-        .wait(&mut source, arguments.timeout)
-        .map_err(|error| format!("applied, but the outcome is unknown: {error}"))?
-    {
-        Outcome::Running => {
-            println!("The cluster is idle, and all resources run as planned.");
-            Ok(ExitCode::SUCCESS)
-        }
-        Outcome::Degraded(cause) => Err(format!("applied, but {cause}; see `crm_mon -1`")),
-        Outcome::Reverted(cause) => Err(format!("the change was reverted: {cause}")),
-        Outcome::RevertFailed(cause) => {
-            Err(format!("the trial failed, and the change could not be reverted: {cause}"))
-        }
-        Outcome::TimedOut(cause) => Err(format!("applied, but timed out waiting: {cause}")),
-        outcome => Err(format!("applied, with the outcome {outcome:?}")),
-    }
-}
-
-fn confirm() -> bool {
-    eprint!("\nApply this plan? [y/N] ");
-    let mut answer = String::new();
-    io::stdin().lock().take(16).read_line(&mut answer).is_ok()
-        && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes")
-}
-
 impl Store for Source {
+    fn is_live(&self) -> bool {
+        Source::is_live(self)
+    }
+
     fn query(&mut self) -> Result<Document, CibError> {
         match self {
             Source::Live(cib) => cib.query(),

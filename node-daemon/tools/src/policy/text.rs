@@ -2,7 +2,7 @@
 
 use cluster_policy::{Finding, Plan, Verification};
 use policy_engine::expect::{Checked, Status};
-use policy_engine::forecast::End;
+use policy_engine::forecast::{Change, End};
 use policy_engine::lint::Severity;
 
 /// Existing findings that a plan lists, so that they do not bury the change.
@@ -63,32 +63,55 @@ pub fn verification(result: &Verification) -> String {
         .collect()
 }
 
+pub fn listed<'n>(names: impl IntoIterator<Item = &'n String>) -> String {
+    Vec::from_iter(names.into_iter().cloned()).join(", ")
+}
+
+fn with_reason(change: &Change) -> String {
+    match &change.reason {
+        Some(reason) => format!("{change} because {reason}"),
+        None => change.to_string(),
+    }
+}
+
 pub fn plan(plan: &Plan) -> String {
     let mut out = if plan.has_changes() { String::new() } else { "No changes\n".to_owned() };
     section(&mut out, "Configuration", &plan.differences);
     if let Some(forecast) = &plan.forecast {
-        let with_reason = |subject: String, reason: &Option<String>| match reason {
-            Some(reason) => format!("{subject} because {reason}"),
-            None => subject,
-        };
         let mut effects: Vec<String> =
             forecast.fenced.iter().map(|node| format!("fence {node}")).collect();
-        effects.extend(
-            forecast.changes.iter().map(|change| with_reason(change.to_string(), &change.reason)),
-        );
+        let mut changes = forecast.changes.iter().peekable();
+        if let Some(stage) = &plan.stop_stage {
+            let first =
+                std::iter::from_fn(|| changes.next_if(|it| it.transition < stage.transitions));
+            section(
+                &mut out,
+                "Effects, stage 1 (under the old configuration)",
+                effects.drain(..).chain(first.map(with_reason)),
+            );
+        }
+        effects.extend(changes.map(with_reason));
         if forecast.end != End::Stable {
             effects.push(forecast.end.to_string());
         }
         if effects.is_empty() {
             effects.push("nothing starts, stops or moves".to_owned());
         }
-        section(&mut out, "Effects", effects);
+        let heading = if plan.stop_stage.is_some() { "Effects, stage 2" } else { "Effects" };
+        section(&mut out, heading, effects);
+        section(&mut out, "When maintenance ends", plan.after_maintenance.iter().map(with_reason));
+        section(
+            &mut out,
+            "Cannot be stopped first, and would lose its timeouts and its order",
+            &plan.unstoppable,
+        );
         let stranded = plan
             .stranded
             .iter()
             .map(|stranded| stranded.reason.as_ref().unwrap_or(&stranded.resource));
         section(&mut out, "Will not run", stranded);
     }
+    section(&mut out, "Conflicts with run-time state", &plan.conflicts);
     section(&mut out, "Run-time state that stays", &plan.kept);
     section(&mut out, "New findings", with_remedies(&plan.verification.findings));
     let (shown, rest) =

@@ -1,0 +1,106 @@
+//! The part of a policy's `assume` table that applies to a plan.
+//!
+//! The status of a real cluster is complete: an attribute or a ticket that it lacks is absent. So assumptions only stand
+//! for what agents will write once the change has started them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cib_model::configuration::Assumptions as Table;
+use cib_model::{DateTime, Document, Element};
+use cluster_infrastructure::Environment;
+use policy_engine::forecast::{Assumptions, ChangeKind, Forecast, predict, settle};
+
+use crate::effects::active;
+use crate::proposal::Proposal;
+use crate::{Error, checks};
+
+pub(crate) struct Assumed {
+    pub now: DateTime,
+    environment: Environment,
+    is_real: bool,
+    table: Table,
+}
+
+/// The pair of a cluster option.
+pub(crate) fn option<'d>(cib: &'d Document, name: &str) -> Option<Element<'d>> {
+    let mut pairs = cib.root().child("configuration")?.child("crm_config")?.descendants();
+    pairs.find(|pair| pair.attribute("name") == Some(name))
+}
+
+/// Each transient attribute, with the name of its node.
+pub(crate) fn transient(cib: &Document) -> impl Iterator<Item = (&str, Element<'_>)> {
+    let states = cib.root().child("status").into_iter().flat_map(Element::children);
+    states.flat_map(|state| {
+        let all = state.children_named("transient_attributes").flat_map(Element::descendants);
+        all.filter(|it| it.name() == "nvpair")
+            .filter_map(move |pair| Some((state.attribute("uname")?, pair)))
+    })
+}
+
+impl Assumed {
+    pub fn new(
+        proposal: &Proposal,
+        current: &Document,
+        renames: &BTreeMap<String, String>,
+        now: DateTime,
+    ) -> Assumed {
+        let has_status =
+            current.root().child("status").is_some_and(|it| it.child("node_state").is_some());
+        let is_real = has_status && option(current, "dc-version").is_some();
+        let mut table = proposal.policy.configuration.assume.clone().unwrap_or_default();
+        let mut environment = proposal.environment.clone();
+        if is_real {
+            let written =
+                BTreeSet::from_iter(transient(current).filter_map(|(_, it)| it.attribute("name")));
+            for attributes in table.attributes.values_mut() {
+                attributes.retain(|name, _| !written.contains(&**name));
+            }
+            let running = active(current, now, &table.promotion.keys().cloned().collect());
+            table.promotion.retain(|resource, _| !running.contains(resource));
+            table.tickets.clear();
+            environment.watchdog.take_if(|_| option(current, "have-watchdog").is_some());
+        }
+        // A renamed resource's agent is taken to set the same scores again.
+        for (node, pair) in transient(current) {
+            let renamed =
+                pair.attribute("name").and_then(|name| renames.get(name.strip_prefix("master-")?));
+            if let (Some(new), Some(value)) = (renamed, pair.attribute("value")) {
+                table
+                    .attributes
+                    .entry(node.to_owned())
+                    .or_default()
+                    .insert(format!("master-{new}"), value.into());
+            }
+        }
+        Assumed { now, environment, is_real, table }
+    }
+
+    /// Votes and watchdogs, and nothing about the status.
+    pub fn facts(&self) -> Assumptions {
+        self.environment.clone().assumptions()
+    }
+
+    /// Only the facts for a CIB from before the change, if that lacks a name in the table.
+    fn all(&self, cib: &Document) -> Assumptions {
+        let all = checks::assumptions(Some(&self.table), self.environment.clone());
+        if all.validate(cib, self.now).is_ok() { all } else { self.facts() }
+    }
+
+    pub fn settle(&self, cib: &Document) -> Result<Forecast, Error> {
+        Ok(settle(cib, self.now, &if self.is_real { self.facts() } else { self.all(cib) })?)
+    }
+
+    pub fn predict(&self, before: &Document, after: &Document) -> Result<Forecast, Error> {
+        if !self.is_real {
+            return Ok(predict(before, after, self.now, &self.all(after))?);
+        }
+        let forecast = predict(before, after, self.now, &self.facts())?;
+        let assumes = !self.table.promotion.is_empty()
+            || self.table.attributes.values().any(|it| !it.is_empty());
+        if !assumes || forecast.changes.iter().all(|it| it.kind != ChangeKind::Start) {
+            return Ok(forecast);
+        }
+        let then = settle(forecast.cib(), self.now, &self.all(after))?;
+        Ok(forecast.followed_by(then))
+    }
+}

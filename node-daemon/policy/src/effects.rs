@@ -1,0 +1,137 @@
+//! Predicts a change stage by stage, and after the end of maintenance.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cib_model::configuration::stage::{self, Stage};
+use cib_model::scalar::parse_boolean;
+use cib_model::{DateTime, Document, Element};
+use policy_engine::forecast::{Change, ChangeKind, Forecast, predict, settle};
+use policy_engine::status::{Instance, Status};
+use serde::Serialize;
+
+use crate::Error;
+use crate::assume::Assumed;
+
+/// The first stage of a change that deletes or replaces running resources. They stop under their old definitions, and
+/// only then is the new configuration committed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct StopStage {
+    /// The ids of the primitives and bundles that are deleted or replaced.
+    pub resources: BTreeSet<String>,
+    /// How many of the forecast's transitions belong to this stage.
+    pub transitions: usize,
+}
+
+pub(crate) struct Effects {
+    /// Across all stages.
+    pub forecast: Forecast,
+    pub stop_stage: Option<StopStage>,
+    /// The deleted or replaced resources that the stage cannot stop.
+    pub unstoppable: BTreeSet<String>,
+}
+
+/// Those of `resources` that may be running.
+pub(crate) fn active(
+    cib: &Document,
+    now: DateTime,
+    resources: &BTreeSet<String>,
+) -> BTreeSet<String> {
+    if resources.is_empty() {
+        return BTreeSet::new();
+    }
+    let status = Status::of_current(cib, now);
+    let may_run = |it: &Instance| !it.nodes.is_empty() || !it.lost_on.is_empty();
+    let is_active =
+        |id: &&String| status.resource(id).is_some_and(|it| it.instances().any(may_run));
+    resources.iter().filter(is_active).cloned().collect()
+}
+
+impl Effects {
+    /// Both CIBs have the current schema.
+    pub fn of(
+        before: &Document,
+        after: &Document,
+        renames: &BTreeMap<String, String>,
+        assumed: &Assumed,
+    ) -> Result<Effects, Error> {
+        let (now, retired) = (assumed.now, stage::retired(before, after));
+        let mut running = active(before, now, &retired);
+        if running.is_empty() && !retired.is_empty() {
+            running = active(settle(before, now, &assumed.facts())?.cib(), now, &retired);
+        }
+        let one_commit = |unstoppable| {
+            Ok(Effects { forecast: assumed.predict(before, after)?, stop_stage: None, unstoppable })
+        };
+        if running.is_empty() {
+            return one_commit(running);
+        }
+        let mut stopped = before.clone();
+        Stage { resources: retired.clone(), node: String::new(), command: String::new() }
+            .write(&mut stopped);
+        let mut first = predict(before, &stopped, now, &assumed.facts())?;
+        let unstoppable = active(first.cib(), now, &retired);
+        if unstoppable == running {
+            return one_commit(unstoppable);
+        }
+        for change in &mut first.changes {
+            let id = change.resource.split(':').next().unwrap_or_default();
+            if retired.contains(id) {
+                change.reason = Some(match (renames.get(id), after.get_by_id(id)) {
+                    (Some(new), _) => format!("it is renamed to {new}"),
+                    (None, Some(_)) => "its agent changes".to_owned(),
+                    (None, None) => "it is no longer configured".to_owned(),
+                });
+            }
+        }
+        let stage =
+            StopStage { resources: &retired - &unstoppable, transitions: first.transitions() };
+        let second = assumed.predict(first.cib(), after)?;
+        Ok(Effects { forecast: first.followed_by(second), stop_stage: Some(stage), unstoppable })
+    }
+}
+
+/// All that a forecast does to nodes and resources.
+pub(crate) fn steps(forecast: &Forecast) -> BTreeSet<String> {
+    let fenced = forecast.fenced.iter().map(|node| format!("fence {node}"));
+    fenced.chain(forecast.changes.iter().map(Change::to_string)).collect()
+}
+
+/// The harm in `actual` that was not planned. Another choice of nodes is none.
+pub(crate) fn unplanned_harm(planned: &Forecast, actual: &Forecast) -> Vec<String> {
+    let interrupted = planned.changes.iter().filter(|it| it.kind.interrupts());
+    let interrupted = BTreeSet::from_iter(interrupted.map(|it| &it.resource));
+    let further = actual.changes.iter().filter(|it| {
+        it.kind.interrupts()
+            && it.kind != ChangeKind::Recover
+            && !interrupted.contains(&it.resource)
+    });
+    let changed = BTreeSet::from_iter(planned.changes.iter().map(|it| &it.resource));
+    let runs = |forecast: &Forecast, id: &str| !forecast.after.nodes_of(id).is_empty();
+    let stranded = changed.into_iter().filter(|id| runs(planned, id) && !runs(actual, id));
+    further
+        .map(|it| format!("now {it}"))
+        .chain(stranded.map(|id| format!("{id} would not run")))
+        .collect()
+}
+
+/// The changes that follow when maintenance ends everywhere and all resources are managed.
+pub(crate) fn after_maintenance(cib: &Document, assumed: &Assumed) -> Result<Vec<Change>, Error> {
+    let suspends = |pair: &Element<'_>| {
+        let is_parameter = pair.parent().is_some_and(|set| set.name() == "instance_attributes")
+            && pair.ancestors().any(|owner| owner.name() == "resources");
+        !is_parameter
+            && matches!(
+                (pair.attribute("name"), pair.attribute("value").and_then(parse_boolean)),
+                (Some("maintenance-mode" | "maintenance"), Some(true))
+                    | (Some("is-managed"), Some(false))
+            )
+    };
+    let pairs = Vec::from_iter(cib.elements().filter(suspends).map(Element::id));
+    if pairs.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut managed = cib.clone();
+    pairs.into_iter().for_each(|pair| managed.remove(pair));
+    Ok(assumed.predict(&managed, &managed)?.changes)
+}

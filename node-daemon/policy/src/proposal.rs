@@ -1,0 +1,66 @@
+//! A policy together with all that it was planned with, so that it can be planned again before a commit.
+
+use std::cell::RefCell;
+use std::time::Instant;
+
+use cib_model::configuration::{OnConflict, Rendered, ValueSource};
+use cib_model::{DateTime, Document};
+use cluster_infrastructure::Environment;
+
+use crate::{Context, Error, Policy};
+
+#[derive(Debug, Clone)]
+pub(crate) struct Proposal {
+    pub policy: Policy,
+    pub environment: Environment,
+    pub on_conflict: OnConflict,
+    secrets: Vec<(ValueSource, String)>,
+    planned_at: (DateTime, Instant),
+}
+
+impl Proposal {
+    /// Also returns the result of [`Proposal::render`].
+    pub fn new(
+        policy: &Policy,
+        current: &Document,
+        context: &Context<'_>,
+    ) -> Result<(Proposal, Rendered), Error> {
+        let secrets = RefCell::new(Vec::new());
+        let lookup = |source: &ValueSource| {
+            let value = context.secret(source)?;
+            secrets.borrow_mut().extend(value.clone().map(|value| (source.clone(), value)));
+            Ok(value)
+        };
+        let rendered =
+            policy.configuration.render_with(Some(current), &lookup, context.on_conflict);
+        let rendered = rendered.map_err(|error| policy.locate(error))?;
+        let proposal = Proposal {
+            policy: policy.clone(),
+            environment: policy.environment_in(&rendered.cib, context)?,
+            on_conflict: context.on_conflict,
+            secrets: secrets.into_inner(),
+            planned_at: (context.now, Instant::now()),
+        };
+        Ok((proposal, rendered))
+    }
+
+    pub fn render(&self, current: &Document) -> Result<Rendered, Error> {
+        let lookup = |source: &ValueSource| {
+            Ok(self
+                .secrets
+                .iter()
+                .find(|(known, _)| known == source)
+                .map(|(_, value)| value.clone()))
+        };
+        Ok(self.policy.configuration.render_with(Some(current), &lookup, self.on_conflict)?)
+    }
+
+    /// The context's time, advanced by the age of the plan.
+    pub fn now(&self) -> DateTime {
+        let (time, instant) = self.planned_at;
+        DateTime::from_epoch(
+            time.epoch().saturating_add_unsigned(instant.elapsed().as_secs()),
+            time.offset(),
+        )
+    }
+}

@@ -1,0 +1,106 @@
+//! Reads and changes the CIB to which a policy is applied.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use cib_model::operation::{Operation, OperationError};
+use cib_model::patch::{self, AttributeOrder, Patch};
+use cib_model::{DateTime, Document};
+use cluster_client::cib::{Call, Cib, CibError};
+
+use crate::Error;
+
+/// A patch names the exact version that it applies to, and every operation result raises that.
+const COMMIT_ATTEMPTS: usize = 50;
+
+/// Read and write access to the CIB to which a policy is applied.
+pub trait Store {
+    /// The whole CIB.
+    ///
+    /// # Errors
+    /// When it cannot be read.
+    fn query(&mut self) -> Result<Document, CibError>;
+
+    /// Applies a patch to the CIB, unless the CIB's version differs from the one that the patch was made for.
+    ///
+    /// # Errors
+    /// When the patch is refused.
+    fn patch(&mut self, patch: Document) -> Result<(), CibError>;
+
+    /// Whether a cluster acts on this CIB. If not, nothing would ever stop, so every change is one commit.
+    fn is_live(&self) -> bool {
+        false
+    }
+}
+
+impl Store for Cib {
+    fn is_live(&self) -> bool {
+        true
+    }
+
+    fn query(&mut self) -> Result<Document, CibError> {
+        Cib::query(self)
+    }
+
+    fn patch(&mut self, patch: Document) -> Result<(), CibError> {
+        self.call(Operation::ApplyPatch, &Call { data: Some(patch), ..Call::default() }).map(drop)
+    }
+}
+
+/// Commits the configuration that `propose` makes of the latest CIB.
+pub(crate) fn commit(
+    store: &mut dyn Store,
+    mut propose: impl FnMut(&Document) -> Result<Document, Error>,
+) -> Result<(), Error> {
+    fn configuration(cib: &Document) -> Option<String> {
+        cib.root().child("configuration").map(|it| it.to_xml_compact())
+    }
+    let mut current = store.query()?;
+    let (mut basis, mut proposed) = (configuration(&current), propose(&current)?);
+    for _ in 0..COMMIT_ATTEMPTS {
+        current = store.query()?;
+        if configuration(&current) != basis {
+            (basis, proposed) = (configuration(&current), propose(&current)?);
+        }
+        let Some(patch) = patch_for(&current, &proposed, wall_clock(0)) else { return Ok(()) };
+        match store.patch(patch.to_document()) {
+            Err(CibError::Refused { code, .. }) if code == OperationError::OldData.code() => {}
+            result => return Ok(result?),
+        }
+    }
+    Err(Error::Busy)
+}
+
+pub(crate) fn wall_clock(utc_offset: i32) -> DateTime {
+    DateTime::from_epoch(epoch(Duration::ZERO), utc_offset)
+}
+
+/// The wall clock in seconds since 1970, this much later.
+pub(crate) fn epoch(later: Duration) -> i64 {
+    let time =
+        SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().saturating_add(later);
+    i64::try_from(time.as_secs()).unwrap_or(i64::MAX)
+}
+
+/// The patch that gives this version of `current` the configuration and the schema of `proposed`.
+pub(crate) fn patch_for(current: &Document, proposed: &Document, now: DateTime) -> Option<Patch> {
+    let [old, mut new] = [current, proposed].map(|source| {
+        let mut cib = Document::new("cib");
+        current
+            .root()
+            .attributes()
+            .for_each(|(name, value)| cib.set_attribute(cib.root_id(), name, value));
+        source
+            .root()
+            .child("configuration")
+            .map(|configuration| cib.copy_subtree(cib.root_id(), configuration));
+        cib
+    });
+    let root = new.root_id();
+    new.set_attribute(root, "validate-with", proposed.root().attribute("validate-with")?);
+    // Our CIB manager does not sign a patch that brings its own version.
+    new.set_attribute(root, "cib-last-written", &now.ctime());
+    new.set_attribute(root, "update-client", "apply");
+    new.remove_attribute(root, "update-origin");
+    new.remove_attribute(root, "update-user");
+    patch::complete(Patch::between(&old, &new, AttributeOrder::Ignored)?, &old, &mut new)
+}

@@ -1,0 +1,142 @@
+//! `apply`, and the steps that it shares with `rollback`.
+
+use std::io::{self, BufRead, Read};
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use anstream::{eprint, println};
+use cib_model::configuration::OnConflict;
+use cluster_policy::{Applied, ApplyOptions, Outcome, Plan, Policy};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+use signal_hook::flag;
+
+use super::arguments::{ApplyArguments, CommitArguments, PolicyArguments};
+use super::{connect, finish, installed, show, text, with_advice};
+use crate::source::{self, Source};
+
+/// Shows the plan, asks, commits it and reports the outcome.
+pub fn apply(arguments: &ApplyArguments) -> ExitCode {
+    let ApplyArguments { policy: input, conflicts, commit } = arguments;
+    let apply = |policy| run(&policy, input, conflicts.action(), commit, &repeated(input));
+    finish("apply", input.load().and_then(apply))
+}
+
+/// `resume` is the command line that finishes the change if this process dies.
+pub(super) fn run(
+    policy: &Policy,
+    input: &PolicyArguments,
+    on_conflict: OnConflict,
+    arguments: &CommitArguments,
+    resume: &[String],
+) -> Result<ExitCode, String> {
+    let (mut source, current) = connect()?;
+    if arguments.trial.is_some() && !source.is_live() {
+        return Err("--try needs a running cluster, but CIB_file or CIB_shadow is set".to_owned());
+    }
+    let mut plan = input.plan(policy, &current, source.is_live(), on_conflict)?;
+    if source.is_live() && !input.checks.no_agents {
+        installed::check(&current, &mut plan);
+    }
+    show(&plan);
+    plan.check_applicable(arguments.trial.is_some()).map_err(|error| with_advice(&error))?;
+    if !plan.verification.passes() && !arguments.force {
+        return Err("there is an error or an unmet expectation; nothing was applied (--force overrides this)".to_owned());
+    }
+    if !plan.unstoppable.is_empty() && source.is_live() && !arguments.force {
+        return Err(format!(
+            "{} cannot be stopped first; end its maintenance or stop it, or pass --force",
+            text::listed(&plan.unstoppable)
+        ));
+    }
+    if !plan.has_changes() {
+        return Ok(ExitCode::SUCCESS);
+    }
+    if !arguments.yes && !confirm() {
+        return Err("not confirmed; nothing was applied (--yes skips the question)".to_owned());
+    }
+    let applied = commit(&plan, &mut source, arguments, resume)?;
+    match arguments.trial {
+        Some(time) => println!(
+            "\nApplied on trial. The cluster reverts it in {time:?} unless everything is running."
+        ),
+        None => println!("\nApplied."),
+    }
+    if !source.is_live() {
+        return source
+            .close()
+            .map(|()| ExitCode::SUCCESS)
+            .map_err(|error| format!("failed to save the CIB: {error}"));
+    }
+    match applied
+        .wait(&mut source, arguments.timeout)
+        .map_err(|error| format!("applied, but the outcome is unknown: {error}"))?
+    {
+        Outcome::Running => {
+            println!("The cluster is idle, and all resources run as planned.");
+            Ok(ExitCode::SUCCESS)
+        }
+        Outcome::Degraded(cause) => Err(format!("applied, but {cause}; see `crm_mon -1`")),
+        Outcome::Reverted(cause) => Err(format!("the change was reverted: {cause}")),
+        Outcome::RevertFailed(cause) => {
+            Err(format!("the trial failed, and the change could not be reverted: {cause}"))
+        }
+        Outcome::TimedOut(cause) => Err(format!("applied, but timed out waiting: {cause}")),
+        outcome => Err(format!("applied, with the outcome {outcome:?}")),
+    }
+}
+
+fn confirm() -> bool {
+    eprint!("\nApply this plan? [y/N] ");
+    let mut answer = String::new();
+    io::stdin().lock().take(16).read_line(&mut answer).is_ok()
+        && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes")
+}
+
+/// A signal undoes the stop stage. A second one, or one after the commit, ends the process.
+fn commit(
+    plan: &Plan,
+    source: &mut Source,
+    arguments: &CommitArguments,
+    resume: &[String],
+) -> Result<Applied, String> {
+    let signalled = Arc::new(AtomicBool::new(false));
+    for signal in [SIGHUP, SIGINT, SIGTERM].into_iter().filter(|signal| !is_ignored(*signal)) {
+        flag::register_conditional_default(signal, Arc::clone(&signalled))
+            .and_then(|_| flag::register(signal, Arc::clone(&signalled)))
+            .map_err(|error| format!("failed to handle signals: {error}"))?;
+    }
+    let is_cancelled = || signalled.load(Ordering::Relaxed);
+    let mut options = ApplyOptions::default();
+    (options.trial, options.stop_timeout) = (arguments.trial, arguments.timeout);
+    (options.utc_offset, options.is_cancelled) = (source::now().offset(), &is_cancelled);
+    let host = nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned();
+    options.resume = shlex::try_join(resume.iter().map(String::as_str)).ok().map(|it| (host, it));
+    if let Some(stage) = plan.stop_stage.as_ref().filter(|_| source.is_live()) {
+        println!("\nStopping {} first.", text::listed(&stage.resources));
+    }
+    let result = plan.apply_with(source, &options);
+    signalled.store(true, Ordering::Relaxed);
+    result.map_err(|error| with_advice(&error))
+}
+
+/// Whether this is the hangup signal under `nohup`.
+fn is_ignored(signal: i32) -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status
+        .lines()
+        .find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    signal == SIGHUP && mask.is_some_and(|mask| mask >> (SIGHUP - 1) & 1 == 1)
+}
+
+/// This command line, valid in any directory; empty if the policy came from a pipe.
+fn repeated(input: &PolicyArguments) -> Vec<String> {
+    let Some(path) = input.file.canonicalize().ok().filter(|path| path.is_file()) else {
+        return Vec::new();
+    };
+    let words = std::env::args_os()
+        .skip(1)
+        .map(|word| if word == input.file { path.clone().into() } else { word });
+    let words = words.map(|word| word.to_string_lossy().into_owned());
+    [cluster_configuration::program::name().to_owned()].into_iter().chain(words).collect()
+}
