@@ -1,5 +1,6 @@
 //! The CIB manager of a node: [`cib_model::manager`], connected to a mailbox and to a [`Store`].
 
+pub(crate) mod agents;
 #[doc(hidden)]
 pub mod apply;
 mod audit;
@@ -28,6 +29,7 @@ use cluster_mailbox::{
     NodeId, Now, Outputs, Room, Stable, Subsystem,
 };
 
+use self::agents::AgentWrite;
 use self::backlog::Backlog;
 use crate::fencer::WatchdogCheck;
 
@@ -108,7 +110,15 @@ impl CibManager {
         let backlog = self.backlog.take().into_iter();
         for input in backlog.map(|(from, change)| Input::Delivered(from, change)).chain([input]) {
             let author = audit::author(&input);
+            let by_agent =
+                author.as_ref().and_then(|it| AgentWrite::begin(it, self.me, self.document()));
             self.manager.handle(now, input);
+            if let Some(request) = by_agent.and_then(|write| write.record(self.document())) {
+                self.manager.handle(
+                    now,
+                    Input::Request(Address { node: self.me, room: Room::Cib }, request),
+                );
+            }
             loop {
                 while let Some(operation) = self.manager.poll_local_changes() {
                     self.store.store_local_changes(operation);

@@ -152,6 +152,7 @@ impl Clients {
             other => other,
         };
         let (user, client) = (session.user(named_user(root)), session.name());
+        let is_agent = session.is_agent && client != "apply";
         match asked {
             Ok(Asked::Nothing) => self.finish(id, &message, &call, 0, None),
             Ok(Asked::Operation(operation)) => {
@@ -182,7 +183,8 @@ impl Clients {
                     }
                 };
                 // Straight into the order of changes; this node's manager answers when it comes out of it.
-                let groups = user.as_deref().map(self.groups_of).unwrap_or_default();
+                let mut groups = user.as_deref().map(self.groups_of).unwrap_or_default();
+                groups.extend(is_agent.then(|| crate::cib::agents::GROUP.to_owned()));
                 let (node, node_name) = (self.me, self.node.clone());
                 let origin = UpdateOrigin { node, node_name, client, user, groups, wall: now.wall };
                 out.all(Room::Cib, CibPeer::Apply { number, origin, updates, dry_run });

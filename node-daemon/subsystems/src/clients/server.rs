@@ -131,6 +131,10 @@ impl Server {
         let Some(size) = self.transport.admit(id, self.authority.group()) else { return };
         let privileged = access.privileged;
         let session = self.clients.connected(endpoint, access, size);
+        if let Some(session) = self.clients.sessions.get_mut(&session) {
+            session.is_agent = matches!(endpoint, Endpoint::CibWrite | Endpoint::CibShared)
+                && has_agents_environment(session.access.pid);
+        }
         self.sessions.insert(session, id);
         let assembly = Assembly::default();
         self.guests.insert(id, Guest { session, endpoint, privileged, assembly, held: 0 });
@@ -231,4 +235,11 @@ impl Subsystem for Server {
     fn poll_timeout(&self) -> Option<Duration> {
         self.transport.poll_timeout().into_iter().chain(self.clients.poll_timeout()).min()
     }
+}
+
+fn has_agents_environment(pid: i32) -> bool {
+    let environment = std::fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
+    let mut variables = environment.split(|byte| *byte == 0);
+    variables
+        .any(|it| it.starts_with(b"OCF_RESOURCE_INSTANCE=") || it.starts_with(b"CRM_alert_kind="))
 }

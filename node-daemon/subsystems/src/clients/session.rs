@@ -40,6 +40,8 @@ pub(super) struct Session {
     pub fencing: BTreeSet<News>,
     /// Whether the client has announced a cleanup, and will report its end.
     pub is_cleaning_up: bool,
+    /// Whether the client is a resource or alert agent, or was started by one.
+    pub is_agent: bool,
 }
 
 impl Session {
@@ -59,6 +61,7 @@ impl Session {
             subscriber: None,
             fencing: BTreeSet::new(),
             is_cleaning_up: false,
+            is_agent: false,
         }
     }
 

@@ -9,6 +9,7 @@ mod fencing;
 mod hanging;
 mod leaving;
 mod load_balancer;
+mod ownership;
 mod page;
 mod partition;
 mod policy;
