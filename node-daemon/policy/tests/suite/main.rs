@@ -1,7 +1,10 @@
 //! Integration tests that share one executable, which builds and runs faster than several.
 
+mod agent_state;
 mod apply;
+mod cluster;
 mod dependencies;
 mod recorded;
+mod stages;
 mod verdicts;
 mod verify;

@@ -1,0 +1,117 @@
+//! Applying a file neither deletes nor rewinds what agents have written.
+
+use cib_model::configuration::OnConflict;
+use cluster_policy::Error;
+
+use crate::cluster::Cluster;
+
+const DB: &str = "resource.db.agent = 'lsb:db'\n";
+const GUARD: &str = "<rsc_location id='guard' rsc='db' node='b' score='-INFINITY'/>";
+
+fn with_web(text: &str) -> String {
+    format!("{text}\n[resource.web]\nagent = 'lsb:web'")
+}
+
+fn write_state(cluster: &mut Cluster) {
+    cluster.attribute("lsn", "7");
+    cluster.option("leader", "a");
+    cluster.merge("constraints", GUARD);
+    cluster.merge("resources", "<primitive id='db'><utilization id='u'><nvpair id='p' name='ram' value='4'/></utilization></primitive>");
+}
+
+#[test]
+fn an_unknown_agents_state_stays_even_if_it_is_written_during_the_prompt() {
+    for mut cluster in [Cluster::new(DB), Cluster::adopted(DB)] {
+        let (exported, plan) = (cluster.export(true), cluster.plan(&with_web(DB)));
+        cluster.as_agent(write_state);
+        assert_eq!(cluster.export(true), exported);
+        assert!(!cluster.plan(DB).has_changes());
+        cluster.commit(&plan).unwrap();
+        cluster
+            .apply(&with_web(&cluster.export(false).replace("resource.web", "resource.other")))
+            .unwrap();
+        cluster.apply(DB).unwrap();
+        assert_eq!(
+            ["lsn", "leader", "ram"].map(|name| cluster.value(name)),
+            ["7", "a", "4"].map(Some)
+        );
+        assert!(cluster.cib.get_by_id("guard").is_some());
+    }
+}
+
+#[test]
+fn administrators_constraints_and_options_go_and_so_do_the_files_own_attributes() {
+    let mut cluster = Cluster::new(&format!("{DB}node.a.attributes.rack = 1"));
+    write_state(&mut cluster);
+    cluster.option("batch-limit", "3");
+    let keys = Vec::from_iter(cluster.plan(DB).differences.into_iter().map(|it| it.key));
+    assert_eq!(keys, ["options.batch-limit", "node.a.attributes.rack", "location.guard"]);
+}
+
+#[test]
+fn without_a_record_the_names_decide() {
+    let mut cluster = Cluster::adopted(DB);
+    ["master-db", "db-data-status", "rack"].iter().for_each(|name| cluster.attribute(name, "1"));
+    cluster.merge("constraints", &GUARD.replace("guard", "drbd-fence-by-handler-r0-db"));
+    let keys = Vec::from_iter(cluster.plan(DB).differences.into_iter().map(|it| it.key));
+    assert_eq!(keys, ["node.a.attributes.rack"]);
+}
+
+#[test]
+fn a_stale_export_is_a_conflict_until_one_side_is_chosen() {
+    for (choice, lsn, has_guard) in
+        [(OnConflict::Keep, "8", false), (OnConflict::Overwrite, "7", true)]
+    {
+        let mut cluster = Cluster::new(DB);
+        cluster.as_agent(write_state);
+        let stale = with_web(&cluster.export(false));
+        let early = cluster.plan(&stale);
+        cluster.as_agent(|cluster| {
+            cluster.attribute("lsn", "8");
+            cluster.cib.remove(cluster.cib.get_by_id("guard").unwrap().id());
+        });
+        for result in [cluster.commit(&early), cluster.apply(&stale)] {
+            let expected = ["attribute lsn of a", "constraint guard"];
+            assert!(
+                matches!(&result, Err(Error::Conflict(keys)) if *keys == expected),
+                "{result:?}"
+            );
+        }
+        cluster.commit(&cluster.plan_with(&stale, choice)).unwrap();
+        assert_eq!(
+            (cluster.value("lsn"), cluster.cib.get_by_id("guard").is_some()),
+            (Some(lsn), has_guard)
+        );
+        assert!(!cluster.plan_with(&stale, choice).has_changes());
+    }
+}
+
+#[test]
+fn a_file_owns_its_value_until_another_writer_changes_it() {
+    let file = |score| format!("{DB}node.a.attributes.master-db = {score}");
+    let mut cluster = Cluster::new(&file(1));
+    cluster.apply(&file(2)).unwrap();
+    cluster.attribute("master-db", "3");
+    assert!(matches!(cluster.apply(&file(2)), Err(Error::Conflict(_))));
+    assert!(!cluster.plan(DB).has_changes());
+}
+
+#[test]
+fn a_declared_rename_keeps_the_run_time_state() {
+    let mut cluster = Cluster::new(&format!("{DB}resource.db.meta.target-role = 'Stopped'"));
+    cluster.as_agent(write_state);
+    ["master-db", "master-db-2", "db-data-status"]
+        .iter()
+        .for_each(|name| cluster.attribute(name, "1"));
+    cluster.merge("constraints", &GUARD.replace("guard", "cli-ban-db-on-b"));
+    let renamed = "resource.pg = { agent = 'lsb:db', renamed-from = 'db' }";
+    cluster.apply(renamed).unwrap();
+    assert_eq!(cluster.commits, [[""; 0]]);
+    for id in ["guard", "cli-ban-pg-on-b"] {
+        assert_eq!(cluster.cib.get_by_id(id).unwrap().attribute("rsc"), Some("pg"));
+    }
+    let values = ["master-pg", "master-db-2", "pg-data-status", "ram", "master-db"]
+        .map(|name| cluster.value(name));
+    assert_eq!(values, [Some("1"), Some("1"), Some("1"), Some("4"), None]);
+    assert!(!cluster.plan(renamed).has_changes());
+}

@@ -1,0 +1,126 @@
+//! The plan is what runs, in as many stages as it needs.
+
+use cib_model::configuration::stage::Stage;
+use cluster_policy::{Error, Plan};
+use policy_engine::forecast::Event;
+
+use crate::cluster::Cluster;
+
+const STACK: &str = "resource.g = { group = ['db', 'web'], prefers.a = 5 }\nresource.db.agent = 'lsb:db'\nresource.web.agent = 'lsb:web'\n";
+
+fn effects(plan: &Plan) -> Vec<String> {
+    plan.forecast.iter().flat_map(|it| &it.changes).map(ToString::to_string).collect()
+}
+
+fn standby() -> Option<Event> {
+    Some(Event::Attribute { node: "b".into(), name: "standby".into(), value: Some("on".into()) })
+}
+
+#[test]
+fn only_a_deletion_or_a_replacement_has_two_stages() {
+    let stop = ["stop web on a", "stop db on a"];
+    let cases: [(String, &[&[&str]]); 5] = [
+        (String::new(), &[&stop, &[]]),
+        (STACK.replace("lsb:db", "lsb:pg"), &[&stop, &["start db on a", "start web on a"]]),
+        (STACK.replace("web", "www"), &[&stop[..1], &["start www on a"]]),
+        (STACK.replace("resource.g", "resource.h"), &[&[]]),
+        (format!("{STACK}resource.web.params.port = 1"), &[&["restart web on a"]]),
+    ];
+    for (file, commits) in cases {
+        let mut cluster = Cluster::new(STACK);
+        let plan = cluster.plan(&file);
+        cluster.commit(&plan).unwrap();
+        assert_eq!(cluster.commits, commits);
+        assert_eq!(effects(&plan), commits.concat());
+        assert!(!cluster.cib.to_xml().contains("understudy-stage"));
+    }
+}
+
+#[test]
+fn nothing_moves_into_the_gap_between_the_stages() {
+    let file =
+        String::from_iter(["x", "y", "z"].map(|id| format!("resource.{id}.agent = 'lsb:{id}'\n")));
+    assert_eq!(
+        effects(&Cluster::new(&file).plan(&file.replace('x', "w"))),
+        ["stop x on a", "start w on a"]
+    );
+}
+
+#[test]
+fn a_fence_device_stays_usable_until_it_is_replaced() {
+    let cluster = Cluster::new("resource.power.agent = 'stonith:fence_a'");
+    assert_eq!(cluster.plan("resource.pdu.agent = 'stonith:fence_b'").stop_stage, None);
+}
+
+#[test]
+fn a_plan_that_no_longer_holds_is_refused_or_undone() {
+    let moved = STACK.replace("prefers.a = 5", "avoids = 'a'");
+    let mut cluster = Cluster::new(STACK);
+    let plan = cluster.plan(&moved);
+    cluster.run(standby());
+    assert!(matches!(cluster.commit(&plan), Err(Error::OtherEffects(_))));
+    assert!(cluster.commits.is_empty());
+
+    let mut cluster = Cluster { next_event: standby(), ..Cluster::new(STACK) };
+    assert!(matches!(cluster.apply(&moved.replace("web", "www")), Err(Error::OtherEffects(_))));
+    assert_eq!(cluster.commits, [["stop web on a"], ["start web on a"]]);
+}
+
+#[test]
+fn any_file_ends_an_unfinished_change() {
+    for (file, effect) in
+        [(STACK.to_owned(), "start web on a"), (STACK.replace("web", "www"), "start www on a")]
+    {
+        let mut cluster = Cluster::new(STACK);
+        let exported = cluster.export(false);
+        Stage { resources: ["web".to_owned()].into(), node: String::new(), command: String::new() }
+            .write(&mut cluster.cib);
+        cluster.run(None);
+        assert_eq!(cluster.export(false), exported);
+        cluster.apply(&file).unwrap();
+        assert_eq!(cluster.commits, [[effect]]);
+    }
+}
+
+#[test]
+fn maintenance_hides_no_restart() {
+    let mut cluster = Cluster::new(STACK);
+    cluster.option("maintenance-mode", "true");
+    let plan = cluster
+        .plan(&format!("{STACK}resource.web.params.port = 1\nexpect = [{{ restarts-only = [] }}]"));
+    assert!(effects(&plan).is_empty() && !plan.verification.passes());
+    assert_eq!(
+        Vec::from_iter(plan.after_maintenance.iter().map(ToString::to_string)),
+        ["restart web on a"]
+    );
+    assert_eq!(Vec::from_iter(cluster.plan("").unstoppable), ["db", "web"]);
+}
+
+#[test]
+fn an_assumption_holds_only_once_an_agent_has_started() {
+    let cluster = Cluster::new(STACK);
+    let rule = "location = [{ resource = 'g', rule = 'not defined up', score = -inf }]\nassume.attributes.'*'.up = 1";
+    let ticket = "ticket = [{ resource = 'g', ticket = 't' }]\nassume.tickets = ['t']";
+    let of_web = |more: &str| {
+        Vec::from_iter(
+            effects(&cluster.plan(&format!("{STACK}{more}")))
+                .into_iter()
+                .filter(|it| it.contains("web")),
+        )
+    };
+    assert_eq!(of_web(rule), ["stop web on a"]);
+    assert_eq!(of_web(ticket), ["stop web on a"]);
+    assert_eq!(
+        of_web(&format!("{rule}\nresource.ping.agent = 'lsb:ping'")),
+        ["stop web on a", "start web on a"]
+    );
+}
+
+#[test]
+fn the_file_of_another_cluster_is_refused() {
+    let mut cluster = Cluster::new("options.cluster-name = 'shop'");
+    assert!(matches!(
+        cluster.apply("options.cluster-name = 'staging'"),
+        Err(Error::OtherCluster(_))
+    ));
+}
