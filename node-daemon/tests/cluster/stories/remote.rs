@@ -452,3 +452,28 @@ fn the_late_result_of_a_reboot_by_hand_does_not_count_for_a_remote_node_that_ser
         assert_eq!(scene.fenced(), ["node101", "node101"]);
     });
 }
+
+#[test]
+fn a_migration_that_cannot_run_does_not_block_the_recovery_of_its_targets_connection() {
+    each_seed(|seed| {
+        let mut bed = Bed::three().remotes(1).resource(
+            "<group id='g'><primitive id='disk' class='ocf' provider='virtual' type='Dummy'/>\
+             <primitive id='vm' class='ocf' provider='virtual' type='Dummy'><meta_attributes id='vm-meta'>\
+             <nvpair id='vm-live' name='allow-migrate' value='true'/></meta_attributes></primitive></group>",
+        );
+        bed.constraints = "<rsc_location id='there' rsc='g' node='node101' score='50'/>\
+            <rsc_location id='host' rsc='node101' node='node1' score='50'/>\
+            <rsc_location id='off' rsc='node101'><rule id='all' score='-INFINITY'>\
+            <expression id='any' attribute='#uname' operation='defined'/></rule></rsc_location>"
+            .to_owned();
+        let mut scene = bed.dark(seed);
+        scene.world.start_all();
+        scene.until("the group runs", |world| {
+            !world.reality.lock().unwrap().places("vm").is_empty()
+        });
+        scene.world.cut_line(id(1), machine());
+        scene.delete("//rsc_location[@id='off']");
+        scene.run(60.0);
+        assert_eq!(scene.places("vm"), [machine()]);
+    });
+}

@@ -8,7 +8,7 @@ use cib_model::{Document, Element};
 use cluster_mailbox::mutation::Mistake;
 use policy_engine::transition::{ActionKind, ActionRef, GraphAction, Synapse, Transition};
 
-use crate::leader::run::{base, is_probe, task};
+use crate::leader::run::{base, connection, is_probe, node, task};
 use crate::task::Task;
 
 /// A node whose executor crashed does not know what it runs, and neither does the plan. So
@@ -155,27 +155,28 @@ pub(super) fn without_shutdown_of(transition: Transition, targets: &[String]) ->
     Transition::new(transition.attributes, steps)
 }
 
-/// When the start of a connection has failed and is tried elsewhere, a transition may have the second half of a
-/// migration to that node before the stop of the connection, and no first half. It would fail every time. So it is left
-/// out with what depends on it, except for the recovery of the connection; a new transition follows once that is up.
+/// When the start of a connection has failed and is tried elsewhere, its stop may wait for the second half of a migration
+/// to that node, which would fail every time or is not even in the transition. So that is left out with what depends on
+/// it, except for the recovery of the connection; a new transition follows once that is up.
 pub(super) fn without_unreachable_arrivals(
-    transition: Transition,
+    mut transition: Transition,
     is_connected: impl Fn(&str) -> bool,
 ) -> Transition {
-    let unreachable = |Synapse { action, inputs, .. }: &Synapse| {
-        let (node, _) = action.head.node.as_deref()?;
-        let is_first = task(action) == Task::MigrateFrom && inputs.is_empty();
-        (is_first && action.head.router_node.is_some() && !is_connected(node))
-            .then(|| (action.head.id, node.clone()))
+    let is_unreachable = |action: &ActionRef| {
+        Task::named(&action.operation) == Task::MigrateFrom
+            && node(action).is_some_and(|node| !is_connected(node))
     };
-    let omitted: BTreeMap<_, _> = transition.synapses().iter().filter_map(unreachable).collect();
-    if omitted.is_empty() {
+    for Synapse { action, inputs, .. } in transition.synapses_mut() {
+        if let Some(remote) = connection(action) {
+            inputs.retain(|input| node(input) != Some(remote) || !is_unreachable(input));
+        }
+    }
+    let is_omitted = |Synapse { action, inputs, .. }: &Synapse| {
+        inputs.is_empty() && action.head.router_node.is_some() && is_unreachable(&action.head)
+    };
+    if !transition.synapses().iter().any(is_omitted) {
         return transition;
     }
-    let mut steps = transition.synapses().to_vec();
-    steps.retain(|step| !omitted.contains_key(&step.action.head.id));
-    for Synapse { action, inputs, .. } in &mut steps {
-        inputs.retain(|input| omitted.get(&input.id).is_none_or(|node| base(action) != Some(node)));
-    }
+    let steps = transition.synapses().iter().filter(|step| !is_omitted(step)).cloned().collect();
     Transition::new(transition.attributes, steps)
 }
