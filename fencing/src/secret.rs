@@ -3,12 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The text displayed in place of a secret value.
-pub const HIDDEN: &str = "<hidden>";
+use cib_text::secret;
 
-/// Parts of parameter names that mark a value as one to strip from whatever an agent prints.
-const SENSITIVE: [&str; 7] =
-    ["passw", "secret", "token", "community", "private", "apikey", "api_key"];
+/// The text displayed in place of a secret value.
+pub const HIDDEN: &str = secret::HIDDEN;
 
 /// Shortest value that is stripped from agent output; a shorter one would also be found where it
 /// was not meant, and gives nothing away.
@@ -97,8 +95,10 @@ impl Parameters {
     pub fn redactor(&self) -> Redactor {
         let mut values: Vec<String> = self
             .iter()
-            .filter(|(name, value)| is_sensitive(name) && value.expose().len() >= SHORTEST_REDACTED)
-            .map(|(_, value)| value.expose().to_owned())
+            .flat_map(|(name, Secret(value))| {
+                secret::find(name, value, &|_| false).into_iter().map(|part| value[part].to_owned())
+            })
+            .filter(|part| part.len() >= SHORTEST_REDACTED)
             .collect();
         // Longest first, so that a secret that holds another one is replaced whole.
         values.sort_by_key(|value| std::cmp::Reverse(value.len()));
@@ -108,8 +108,7 @@ impl Parameters {
 
 /// Whether a parameter of this name holds a secret.
 pub fn is_sensitive(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    SENSITIVE.iter().any(|part| name.contains(part))
+    secret::is_secret_name(name)
 }
 
 /// Strips secrets from text an agent printed.
@@ -151,12 +150,13 @@ mod tests {
         let parameters = Parameters::new()
             .with("passwd", "hunter2")
             .with("snmp_priv_passwd", "hunter2plus")
-            .with("token_file", "ab")
+            .with("token", "ab")
+            .with("url", "https://me:xyzzy@bmc")
             .with("ip", "10.0.0.1");
-        let text = "login 10.0.0.1 as hunter2plus, then hunter2; ab".to_owned();
+        let text = "login 10.0.0.1 as hunter2plus, then hunter2; ab xyzzy".to_owned();
         assert_eq!(
             parameters.redactor().apply(text),
-            "login 10.0.0.1 as <hidden>, then <hidden>; ab"
+            "login 10.0.0.1 as <hidden>, then <hidden>; ab <hidden>"
         );
     }
 

@@ -235,15 +235,11 @@ impl Parameters {
     }
 }
 
-/// Parts of parameter names that mark a value as secret.
-const SECRET: [&str; 7] = ["passw", "secret", "token", "community", "private", "apikey", "api_key"];
-
 impl fmt::Debug for Parameters {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let shown = self.iter().map(|(name, value)| {
-            let folded = name.to_ascii_lowercase();
-            let is_secret = SECRET.iter().any(|part| folded.contains(part));
-            (name, if is_secret { "<hidden>" } else { value })
+            let is_public = cib_text::secret::find(name, value, &|_| false).is_empty();
+            (name, if is_public { value } else { cib_text::secret::HIDDEN })
         });
         f.debug_map().entries(shown).finish()
     }

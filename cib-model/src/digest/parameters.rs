@@ -6,7 +6,7 @@ use cib_text::digest::{META_TIMEOUT, is_digest_parameter, parameter_digest};
 
 /// The parameter names treated as secret when no history entry has an `op-secure-params` list (see
 /// [`ParameterSet::secure`]).
-pub const SECURE_DEFAULT: &str = "passwd password user";
+pub const SECURE_DEFAULT: &str = cib_text::secret::SECURE_DEFAULT;
 
 const META_INTERVAL: &str = "CRM_meta_interval";
 

@@ -17,3 +17,6 @@
 pub mod escape;
 
 pub mod digest;
+
+#[doc(hidden)]
+pub mod secret;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use agent_process::secrets::{self, MAX_SECRET, PLACEHOLDER};
 
 use crate::name::DeviceId;
-use crate::secret::{Parameters, is_sensitive};
+use crate::secret::Parameters;
 
 /// Where secrets are kept, one directory for each resource.
 pub const SECRETS_DIRECTORY: &str = "/var/lib/pacemaker/lrm/secrets";
@@ -87,11 +87,9 @@ impl SecretStore {
 
 /// The redactor for a run: whatever is sensitive by name, and whatever came from the store.
 pub(super) fn redactor(parameters: &Parameters, revealed: &[String]) -> crate::secret::Redactor {
-    let mut hidden = Parameters::new();
-    for (name, value) in parameters.iter() {
-        if is_sensitive(name) || revealed.iter().any(|secret| secret == name) {
-            hidden.set(format!("secret {name}"), value.expose());
-        }
+    let mut hidden = parameters.clone();
+    for (index, value) in revealed.iter().filter_map(|name| parameters.get(name)).enumerate() {
+        hidden.set(format!("password {index}"), value);
     }
     hidden.redactor()
 }

@@ -64,6 +64,7 @@ impl AgentLog {
             return;
         }
         let text = String::from_utf8_lossy(&bytes[..bytes.len().min(MAX_LENGTH)]);
+        let text = cib_text::secret::mask_sentence(&text);
         let cut = if bytes.len() > MAX_LENGTH { " [truncated]" } else { "" };
         log::log!(level(&text), resource = &*self.resource; "{}: {text}{cut}", self.tag);
     }

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use cib_text::secret::mask;
+
 use super::output::{EventKind, Now, OperationResult, Recipients, RunEnd};
 use super::task::{Expired, Fate, Means, Operation, Phase, Running};
 use super::timers::Owner;
@@ -204,7 +206,7 @@ fn settle_process(
         Means::Service | Means::Fencer => None,
     };
     if log::log_enabled!(log::Level::Debug) {
-        for line in String::from_utf8_lossy(&stdout).lines() {
+        for line in mask(&String::from_utf8_lossy(&stdout)).lines() {
             log::debug!("{}[{}] output [ {line} ]", request.key(), pid.unwrap_or(0));
         }
     }
@@ -255,7 +257,8 @@ fn log_result(result: &OperationResult, pid: Option<u32>) {
         ExecStatus::Cancelled => ") cancelled".into(),
         status => format!(") could not be executed: {}", status.text()),
     };
-    let reason = result.outcome.reason.as_ref().map(|why| format!(" ({why})")).unwrap_or_default();
+    let reason =
+        result.outcome.reason.as_ref().map(|why| format!(" ({})", mask(why))).unwrap_or_default();
     let queued = if result.queue_time.is_zero() {
         String::new()
     } else {

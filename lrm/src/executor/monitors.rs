@@ -121,7 +121,7 @@ impl Executor {
             "{} of {} failed after an early monitor: {}; retrying, because the regular monitor is not due yet",
             request.action,
             request.resource,
-            outcome.reason.as_deref().unwrap_or(outcome.exit.text())
+            cib_text::secret::mask(outcome.reason.as_deref().unwrap_or(outcome.exit.text()))
         );
         self.follow_up(now, op, pause, left);
         Some(())

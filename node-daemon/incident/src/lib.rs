@@ -23,7 +23,7 @@ pub mod journal;
 pub mod refusal;
 pub mod report;
 pub mod ring_watch;
-pub mod secrets;
+pub use cib_text::secret as secrets;
 mod wording;
 
 use std::time::Duration;

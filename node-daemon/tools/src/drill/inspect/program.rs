@@ -4,10 +4,9 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use agent_process::{Command, End, Launcher, LeftBehind, Process, Stream, Turn};
-use cib_model::configuration::is_secret_name;
-use cluster_page::secrets::mask_with;
+use cib_text::secret::{find, mask};
 use fencing::outcome::bounded;
-use fencing::secret::{Parameters, Redactor, is_sensitive};
+use fencing::secret::{Parameters, Redactor};
 use lrm::mio::{Events, Poll, Token};
 use serde::{Deserialize, Serialize};
 
@@ -72,19 +71,19 @@ impl Censor {
         parameters: impl Iterator<Item = (&'p str, &'p str)>,
         is_secret: impl Fn(&str) -> bool,
     ) -> Censor {
-        let is_hidden = |name: &str| is_secret(name) || is_secret_name(name) || is_sensitive(name);
         let mut hidden = Parameters::new();
-        for (name, value) in parameters.filter(|(name, _)| is_hidden(name)) {
+        for (name, value) in parameters {
+            let parts = find(name, value, &is_secret).into_iter();
             // A reason is a single line, so it could quote one line of a secret.
-            for (number, line) in value.lines().enumerate() {
-                hidden.set(format!("secret {name} {number}"), line.trim());
+            for (number, line) in parts.flat_map(|part| value[part].lines()).enumerate() {
+                hidden.set(format!("password {name} {number}"), line.trim());
             }
         }
         Censor(hidden.redactor())
     }
 
     pub fn apply(&self, text: &str) -> String {
-        mask_with(&self.0.apply(text.to_owned()), &|_| false)
+        mask(&self.0.apply(text.to_owned()))
     }
 }
 
