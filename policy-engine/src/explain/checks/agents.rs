@@ -63,6 +63,7 @@ pub(super) struct Parameter {
     /// The deprecated name that this one replaces.
     pub obsoletes: Option<String>,
     pub deprecated: bool,
+    private: bool,
     /// The declared type, such as `integer`.
     kind: String,
     default: String,
@@ -108,6 +109,7 @@ impl Agent {
                 obsoletes: element.attribute("obsoletes").map(str::to_owned),
                 deprecated: is_true(element.attribute("deprecated"))
                     || element.child("deprecated").is_some(),
+                private: is_true(element.attribute("private")),
                 kind: content.and_then(|it| it.attribute("type")).unwrap_or_default().to_owned(),
                 default: default.unwrap_or_default().to_owned(),
                 options: options
@@ -135,6 +137,11 @@ impl Agent {
 
     pub(super) fn parameter(&self, name: &str) -> Option<&Parameter> {
         self.parameters.iter().find(|it| it.name == name)
+    }
+
+    #[doc(hidden)]
+    pub fn private_parameters(&self) -> impl Iterator<Item = &str> {
+        self.parameters.iter().filter(|it| it.private).map(|it| it.name.as_str())
     }
 
     /// The shortest timeout that the agent advises for an action, in milliseconds.
