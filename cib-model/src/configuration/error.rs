@@ -35,7 +35,9 @@ impl KeyPath {
 
     /// Creates an error for the value at this path.
     pub fn error(&self, message: impl Into<String>) -> Error {
-        Error { message: message.into(), path: self.clone(), position: None }
+        // It may quote the value.
+        let message = cib_text::secret::mask_sentence(&message.into());
+        Error { message, path: self.clone(), position: None }
     }
 }
 
