@@ -42,6 +42,7 @@ mod resource;
 mod rule;
 mod rule_text;
 mod run_time;
+mod secrets;
 mod sections;
 mod sets;
 #[doc(hidden)]
@@ -68,6 +69,8 @@ pub use read::{Export, ExportOptions};
 pub use record::OneOrMany;
 pub use resource::{Monitor, Operation, Resource};
 pub use rule::{AgentTest, AttributeTest, DateTest, OperationTest, Rule, RuleTable};
+#[doc(hidden)]
+pub use secrets::Secrets;
 pub use sections::{
     Acl, AclRole, AclSubject, Alert, AlertFilter, FencingLevel, Node, Permission, Recipient,
 };

@@ -2,13 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use cib_text::secret::{MASK, mask_value};
+
 use super::ownership::Owners;
 use super::record::Attribute;
 use super::resource::is_resource;
 use super::run_time::{self, RunTimeState};
+use super::secrets::{Secrets, setting_name};
 use super::sections::ids_of_children;
 use super::sets::OPTION_SET;
-use super::{Configuration, Error, Suppression, is_secret_name, stage, trial};
+use super::{Configuration, Error, Suppression, stage, trial};
 use crate::schema::{Schema, SchemaSet, claimed, upgrade, upgrade_to};
 use crate::validate::{Problem, conforming, validate};
 use crate::{Document, Element};
@@ -17,7 +20,9 @@ use crate::{Document, Element};
 #[derive(Debug, Clone, Copy, Default)]
 #[non_exhaustive]
 pub struct ExportOptions {
-    /// Replace [passwords](is_secret_name) with references to environment variables.
+    /// Replace secrets with references to environment variables: [passwords](super::is_secret_name), values that contain
+    /// one, parameters that the operation history lists as private, and webhook URLs. A password in a key that takes no
+    /// reference is masked.
     pub hide_secrets: bool,
     /// Omit run-time state: standby, maintenance, target roles, moves, bans, and all that agents have written.
     pub omit_run_time_state: bool,
@@ -49,14 +54,41 @@ impl Configuration {
     /// # Errors
     /// When the CIB is invalid.
     pub fn export(cib: &Document, options: ExportOptions) -> Result<Export, Error> {
-        let (cib, mut notes) = modernised(cib)?;
-        let mut reader = Reader::new(&cib, options);
+        Configuration::export_with(cib, options, &Secrets::of(cib))
+    }
+
+    #[doc(hidden)]
+    pub fn export_with(
+        cib: &Document,
+        options: ExportOptions,
+        secrets: &Secrets,
+    ) -> Result<Export, Error> {
+        let (mut cib, mut notes) = modernised(cib)?;
+        if options.hide_secrets {
+            notes.extend(mask_attributes(&mut cib));
+        }
+        let mut reader = Reader::new(&cib, options, secrets);
         let mut configuration = reader.configuration(&cib)?;
         let omitted = reader.state.iter().flat_map(|state| &state.agents);
         notes.extend(omitted.map(|key| format!("{key} is left out as run-time state")));
         configuration.validate = (claimed(&cib) == Ok(Schema::None)).then_some(false);
         Ok(Export { configuration, notes })
     }
+}
+
+/// Masks the secrets that cannot become references, and returns a note for each.
+fn mask_attributes(cib: &mut Document) -> Vec<String> {
+    let mut notes = Vec::new();
+    for element in cib.clone().root().descendants() {
+        for (name, value) in Secrets::default().attributes(element) {
+            if name != "value" || setting_name(element).is_none() {
+                cib.set_attribute(element.id(), name, &mask_value("", value));
+                let id = element.ancestors().find_map(Element::xml_id).unwrap_or_default();
+                notes.push(format!("a secret in `{name}` of {id} is masked as {MASK}; restore it if you change that value"));
+            }
+        }
+    }
+    notes
 }
 
 /// A copy of the root and its `configuration`, without a pending trial or stage.
@@ -119,7 +151,8 @@ pub(super) fn modernised(cib: &Document) -> Result<(Document, Vec<String>), Erro
 }
 
 pub(super) struct Reader<'d> {
-    options: ExportOptions,
+    /// `None` unless they are hidden.
+    secrets: Option<&'d Secrets>,
     /// Ids that something refers to.
     referenced: BTreeSet<&'d str>,
     variables: BTreeSet<String>,
@@ -128,7 +161,7 @@ pub(super) struct Reader<'d> {
 }
 
 impl<'d> Reader<'d> {
-    fn new(cib: &'d Document, options: ExportOptions) -> Reader<'d> {
+    fn new(cib: &'d Document, options: ExportOptions, secrets: &'d Secrets) -> Reader<'d> {
         let mut referenced = BTreeSet::new();
         for element in cib.elements() {
             referenced.extend(
@@ -142,7 +175,8 @@ impl<'d> Reader<'d> {
         let state = options
             .omit_run_time_state
             .then(|| RunTimeState { further: &[], agents: Owners::of(cib).agent_state(cib) });
-        Reader { options, referenced, variables: BTreeSet::new(), state }
+        let secrets = options.hide_secrets.then_some(secrets);
+        Reader { secrets, referenced, variables: BTreeSet::new(), state }
     }
 
     /// The element's id, if something refers to it.
@@ -172,12 +206,13 @@ impl<'d> Reader<'d> {
             && self.id(element).is_none()
     }
 
-    /// The environment variable that stands for the pair's value, if that is to be hidden.
+    /// The environment variable that stands for the value of a pair or recipient, if that is to be hidden.
     pub(super) fn secret_variable(&mut self, pair: Element<'_>) -> Option<String> {
-        let name = pair
-            .attribute("name")
-            .filter(|name| self.options.hide_secrets && is_secret_name(name))?;
-        let owner = pair.parent()?.parent()?;
+        self.secrets?.attributes(pair).find(|(name, _)| *name == "value")?;
+        let (owner, name) = match pair.attribute("name") {
+            Some(name) => (pair.parent()?.parent()?, name),
+            None => (pair.parent()?, pair.name()),
+        };
         let owner = owner.attribute("uname").or(owner.xml_id()).unwrap_or("cluster");
         let stem = format!("{owner}_{name}")
             .replace(|c: char| !c.is_ascii_alphanumeric(), "_")

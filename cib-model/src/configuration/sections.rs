@@ -4,7 +4,7 @@ use super::error::suggestion;
 use super::read::Reader;
 use super::record::Record;
 use super::write::{Writer, exactly_one};
-use super::{Access, Configuration, Error, KeyPath, NodeType, ScoreValue, Text};
+use super::{Access, Configuration, Error, KeyPath, NodeType, ScoreValue, Text, ValueSource};
 use crate::{Element, ElementId};
 
 record! {
@@ -104,6 +104,8 @@ record! {
             id: String,
             /// The address, in the form that the alert agent takes.
             value: String = "value",
+            /// The environment variable or file with a secret address, in place of `value`. Requires `id`.
+            value_from: ValueSource,
             /// A comment that is stored in the CIB.
             description: String = "description",
         }
@@ -230,10 +232,13 @@ impl Reader<'_> {
             }),
             ..AlertFilter::default()
         });
-        for recipient in element.children_named("recipient") {
-            alert
-                .recipients
-                .push(Recipient { id: self.id(recipient), ..Recipient::read(self, recipient)? });
+        for child in element.children_named("recipient") {
+            let mut recipient = Recipient { id: self.id(child), ..Recipient::read(self, child)? };
+            if let Some(variable) = self.secret_variable(child) {
+                recipient.id = child.xml_id().map(str::to_owned);
+                (recipient.value, recipient.value_from) = (None, Some(ValueSource::Env(variable)));
+            }
+            alert.recipients.push(recipient);
         }
         Ok(alert)
     }
@@ -372,13 +377,18 @@ impl Writer {
             }
         }
         for (index, recipient) in alert.recipients.iter().enumerate() {
-            self.record(
-                element,
-                "recipient",
-                recipient.id.as_deref(),
-                recipient,
-                &path.key("recipients").index(index),
-            )?;
+            let path = path.key("recipients").index(index);
+            let child =
+                self.record(element, "recipient", recipient.id.as_deref(), recipient, &path)?;
+            let Some(source) = &recipient.value_from else { continue };
+            exactly_one(&[("value", recipient.value.is_some()), ("value-from", true)], &path)?;
+            // By its position alone, a recipient could keep the address of another.
+            if recipient.id.is_none()
+                || !matches!(source, ValueSource::Env(_) | ValueSource::File(_))
+            {
+                return Err(path.error("`value-from` takes `env` or `file`, and requires `id`"));
+            }
+            self.secrets.push((child, source.clone()));
         }
         Ok(())
     }

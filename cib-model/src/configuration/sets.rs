@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use cib_text::secret::STORED_ELSEWHERE;
 use indexmap::IndexMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::read::Reader;
 use super::record::{Forms, Record};
 use super::time_span::{for_cib, is_duration_name};
-use super::value::STORED_SECRET;
 use super::write::Writer;
 use super::{Error, KeyPath, Rule, ScoreValue, Text, Value, ValueSource};
 use crate::nvpair::BOOTSTRAP_OPTIONS;
@@ -194,7 +194,7 @@ impl Reader<'_> {
 
     fn value(&mut self, set_tag: &str, pair: Element<'_>, text: &str) -> Value {
         let name = pair.attribute("name").unwrap_or_default();
-        if text == STORED_SECRET {
+        if text == STORED_ELSEWHERE {
             ValueSource::Cibsecret(true).into()
         } else if let Some(variable) = self.secret_variable(pair) {
             ValueSource::Env(variable).into()
@@ -250,7 +250,7 @@ impl Writer {
                 for_cib(text).filter(|_| is_duration).unwrap_or_else(|| text.clone())
             }
             Some(Value::Source(ValueSource::Verbatim(text))) => text.clone(),
-            Some(Value::Source(ValueSource::Cibsecret(true))) => STORED_SECRET.to_owned(),
+            Some(Value::Source(ValueSource::Cibsecret(true))) => STORED_ELSEWHERE.to_owned(),
             Some(Value::Source(ValueSource::Cibsecret(false))) => {
                 return Err(path.error("`cibsecret` can only be true"));
             }

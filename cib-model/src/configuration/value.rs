@@ -103,23 +103,9 @@ macro_rules! from_scalars {
 }
 from_scalars!(&str, String, bool, i32, i64, Score);
 
-/// What the CIB holds in place of a value that `cibsecret` stores.
-pub(super) const STORED_SECRET: &str = "lrm://";
-
-/// What a planned CIB holds in place of a secret that is not available.
-pub(super) const MISSING_SECRET: &str = "(not set)";
-
 /// Whether a parameter of this name usually holds a password or a key.
 pub fn is_secret_name(name: &str) -> bool {
-    // Its name ends with a subject, such as a resource called `token-server`.
-    if name.starts_with(super::Suppression::OPTION) {
-        return false;
-    }
-    let name = name.to_ascii_lowercase().replace('-', "_");
-    let is_location =
-        ["script", "file", "path", "dir", "url"].iter().any(|end| name.ends_with(end));
-    let words = ["passw", "passphrase", "secret", "token", "api_key", "apikey", "community"];
-    !is_location && (words.iter().any(|word| name.contains(word)) || name.ends_with("_pass"))
+    cib_text::secret::is_secret_name(name)
 }
 
 /// A score: an integer, `INFINITY` or `-INFINITY`.

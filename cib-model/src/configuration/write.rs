@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cib_text::secret::{MISSING, has_placeholder, mask_value};
+
 use super::error::suggestion;
 use super::ownership::{Key, Owners, entries};
 use super::read::modernised;
@@ -9,8 +11,8 @@ use super::record::Record;
 use super::rename::rename;
 use super::resource::{is_resource, outermost};
 use super::run_time::RunTimeState;
+use super::secrets::setting_name;
 use super::sets::{OPTION_SET, main_option_set};
-use super::value::MISSING_SECRET;
 use super::{Configuration, Error, KeyPath, OnConflict, ValueSource, conflicts, ids};
 use crate::nvpair::BOOTSTRAP_OPTIONS;
 use crate::schema::{Schema, SchemaSet, claimed};
@@ -43,7 +45,10 @@ pub struct Rendered {
     pub kept: Vec<String>,
     /// Secrets whose file or environment variable does not exist.
     pub unresolved: Vec<UnresolvedSecret>,
-    /// The names of the values that were given as secrets.
+    /// The keys with a placeholder for a secret, such as `****`, that the current CIB does not have there.
+    #[doc(hidden)]
+    pub placeholders: Vec<KeyPath>,
+    /// The names of the values, and the ids of the recipients, that were given as secrets.
     pub secret_names: BTreeSet<String>,
     /// Notes on settings that were dropped or changed while upgrading the current CIB's schema.
     pub notes: Vec<String>,
@@ -127,12 +132,11 @@ impl Configuration {
         let mut writer = Writer::new(&base);
         writer.configuration(self, &base)?;
         let counterparts = ids::adopt(&mut writer.cib, &base, &state);
-        let names = writer
-            .secrets
-            .iter()
-            .filter_map(|(pair, _)| writer.cib.element(*pair).attribute("name"));
+        let names =
+            writer.secrets.iter().filter_map(|(pair, _)| setting_name(writer.cib.element(*pair)));
         let secret_names = names.map(str::to_owned).collect();
         let unresolved = writer.resolve_secrets(secrets, &counterparts)?;
+        let placeholders = writer.resolve_placeholders(&counterparts);
         let conflicts = conflicts::find(&base, &writer.cib, &owners, &state.agents);
         if on_conflict == OnConflict::Keep {
             writer.omit(&conflicts);
@@ -173,6 +177,7 @@ impl Configuration {
             cib,
             kept,
             unresolved,
+            placeholders,
             secret_names,
             notes,
             replaced,
@@ -220,7 +225,7 @@ struct Origin {
 
 pub(super) struct Writer {
     pub(super) cib: Document,
-    /// Pairs that have no value yet.
+    /// Pairs and recipients that have no value yet.
     pub(super) secrets: Vec<(ElementId, ValueSource)>,
     origins: BTreeMap<ElementId, Origin>,
     replaced: BTreeSet<String>,
@@ -401,17 +406,40 @@ impl Writer {
             let path = self.origins[&pair].path.clone();
             let found = lookup(&source).map_err(|message| path.error(message))?;
             let current = counterparts.get(&pair).and_then(|old| old.attribute("value"));
-            self.attribute(
-                pair,
-                "value",
-                found.as_deref().or(current).unwrap_or(MISSING_SECRET),
-                &path,
-            )?;
+            self.attribute(pair, "value", found.as_deref().or(current).unwrap_or(MISSING), &path)?;
             if found.is_none() {
                 unresolved.push(UnresolvedSecret { path, source, is_kept: current.is_some() });
             }
         }
         Ok(unresolved)
+    }
+
+    /// Restores the secrets that an export can only mask, and returns the keys that have any other new placeholder.
+    fn resolve_placeholders(
+        &mut self,
+        counterparts: &BTreeMap<ElementId, Element<'_>>,
+    ) -> Vec<KeyPath> {
+        let (mut restored, mut left) = (Vec::new(), Vec::new());
+        for (id, Origin { path, keys }) in &self.origins {
+            let element = self.cib.element(*id);
+            for (name, value) in element.attributes().filter(|(_, value)| has_placeholder(value)) {
+                let takes_reference = name == "value" && setting_name(element).is_some();
+                match counterparts.get(id).and_then(|old| old.attribute(name)) {
+                    Some(old) if old == value => {}
+                    Some(old) if !takes_reference && mask_value("", old) == value => {
+                        restored.push((*id, name.to_owned(), old))
+                    }
+                    _ => {
+                        let key = keys.iter().find(|(attribute, _)| *attribute == name);
+                        left.push(key.map_or_else(|| path.clone(), |(_, field)| path.field(field)));
+                    }
+                }
+            }
+        }
+        for (id, name, value) in restored {
+            self.cib.set_attribute(id, &name, value);
+        }
+        left
     }
 
     /// The oldest schema from `current` on to which the CIB conforms; without a current one, the newest.

@@ -1,33 +1,22 @@
 //! Exports the configuration of a what-if as a policy file for `verify`, `plan`, `apply` and `simulate`.
 
 use crate::change::{Change, command};
-use crate::secrets::{MASK, mask, mask_sentence};
+use crate::secrets::mask_sentence;
 use crate::whatif::changed;
 use cib_model::Document;
 use cib_model::configuration::{Configuration, ExportOptions, is_secret_name};
 use std::fmt::Write;
 
-/// Stands for a value in the CIB until the TOML is printed.
-const PLACEHOLDER: &str = "understudy-secret-reference:";
-
 /// The whole configuration after the changes. A secret is a reference to an environment variable, so that applying the
 /// file leaves it as it is.
 pub(crate) fn export(cib: &Document, changes: &[Change]) -> Result<String, String> {
     let (changed, _) = changed(cib, changes).map_err(|error| error.to_string())?;
-    let (hidden, secrets) = without_embedded_secrets(&changed);
     let mut options = ExportOptions::default();
     options.hide_secrets = true;
-    let export = Configuration::export(&hidden, options).map_err(|error| error.to_string())?;
-    let mut toml = export.configuration.to_toml();
-    for variable in &secrets.variables {
-        let reference = format!("{{ env = \"{variable}\" }}");
-        toml = toml.replace(&format!("\"{PLACEHOLDER}{variable}\""), &reference);
-    }
+    let export = Configuration::export(&changed, options).map_err(|error| error.to_string())?;
+    let toml = export.configuration.to_toml();
     let mut notes = introduction(&changed, changes);
     notes.extend(export.notes);
-    notes.extend(secrets.masked.iter().map(|place| {
-        format!("WARNING: a secret in {place} is masked as {MASK}. Restore it before you apply this file.")
-    }));
     let mut text = String::new();
     for note in notes {
         // A line break in a name would end the comment.
@@ -65,35 +54,4 @@ fn introduction(changed: &Document, changes: &[Change]) -> Vec<String> {
         );
     }
     [notes, commands].concat()
-}
-
-#[derive(Default)]
-struct Secrets {
-    variables: Vec<String>,
-    /// Attributes that the format has no references for.
-    masked: Vec<String>,
-}
-
-/// The export hides values by their name. This hides those with a secret inside, such as a URL with a password.
-fn without_embedded_secrets(cib: &Document) -> (Document, Secrets) {
-    let (mut copy, mut secrets) = (cib.clone(), Secrets::default());
-    let configured = cib.root().children_named("configuration").flat_map(|all| all.descendants());
-    for element in configured {
-        let id = element.xml_id().unwrap_or(element.name());
-        for (name, value) in element.attributes() {
-            let masked = mask_sentence(value);
-            if element.name() == "nvpair" && name == "value" {
-                if mask(value).contains(MASK) {
-                    let stem = id.replace(|c: char| !c.is_ascii_alphanumeric(), "_").to_uppercase();
-                    let variable = format!("SECRET_{}_{stem}", secrets.variables.len() + 1);
-                    copy.set_attribute(element.id(), name, &format!("{PLACEHOLDER}{variable}"));
-                    secrets.variables.push(variable);
-                }
-            } else if masked.contains(MASK) {
-                copy.set_attribute(element.id(), name, &masked);
-                secrets.masked.push(format!("'{name}' of {id}"));
-            }
-        }
-    }
-    (copy, secrets)
 }

@@ -3,7 +3,8 @@
 use crate::board::Seen;
 use crate::change::command;
 use crate::picture::{Column, Row};
-use crate::secrets::{mask_sentence, mask_value};
+use crate::secrets::{MASK, mask_sentence, mask_value};
+use cib_model::configuration::Secrets;
 use policy_engine::explain::{Contribution, NodeStory, Placement};
 use policy_engine::report::profile::{Graph, Primitive, profile};
 use serde::Serialize;
@@ -120,8 +121,9 @@ pub(crate) fn detailed(seen: &Seen, id: &str) -> Option<Detailed> {
     let profile = profile(&seen.cib, seen.now, id);
     let (primitives, graph) = profile.map(|profile| (profile.primitives, profile.graph)).unzip();
     let mut primitives = primitives.unwrap_or_default();
+    let private = Secrets::of(&seen.cib).names;
     for (name, value) in primitives.iter_mut().flat_map(|primitive| &mut primitive.parameters) {
-        *value = mask_value(name, value);
+        *value = if private.contains(name) { MASK.to_owned() } else { mask_value(name, value) };
     }
     Some(Detailed { why, reason: reason.map(mask_sentence), primitives, graph })
 }

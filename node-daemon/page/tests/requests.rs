@@ -380,6 +380,11 @@ fn no_answer_has_a_secret() {
         7,
         &[
             ("type='fence_dummy'>", &set("f")),
+            (
+                "type='fence_dummy'>",
+                "<instance_attributes id='p'><nvpair id='p1' name='pin' value='xyzzy'/></instance_attributes>",
+            ),
+            ("<lrm_rsc_op ", "op-secure-params=' pin ' "),
             ("expected='member'>", &attributes),
             ("<cluster_property_set id='o'>", "<nvpair id='o2' name='api-token' value='xyzzy'/>"),
             ("no process", " at db://me:xyzzy@anna"),

@@ -2,10 +2,10 @@ use std::io::{ErrorKind, Read};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use cib_model::DateTime;
-use cib_model::configuration::{OnConflict, ValueSource};
+use cib_model::configuration::{OnConflict, Secrets, ValueSource};
+use cib_model::{DateTime, Document};
 use cluster_infrastructure::Votes;
-use policy_engine::lint::{Agents, NoAgents};
+use policy_engine::lint::{AgentLookup, Agents, NoAgents};
 
 /// Longest secret that is read from a file, in bytes.
 const MAX_SECRET: u64 = 64 * 1024;
@@ -72,6 +72,21 @@ impl<'c> Context<'c> {
     #[must_use]
     pub fn secrets(self, directory: impl Into<PathBuf>) -> Context<'c> {
         Context { directory: Some(directory.into()), ..self }
+    }
+
+    /// Recognises the secrets of a CIB, with the parameters that its agents mark as private.
+    #[doc(hidden)]
+    pub fn secrets_in(&self, cib: &Document) -> Secrets {
+        let mut secrets = Secrets::of(cib);
+        for resource in cib.elements().filter(|it| matches!(it.name(), "primitive" | "template")) {
+            let parts =
+                ["class", "provider", "type"].iter().filter_map(|it| resource.attribute(it));
+            if let AgentLookup::Found(agent) = self.agents.lookup(&Vec::from_iter(parts).join(":"))
+            {
+                secrets.names.extend(agent.private_parameters().map(str::to_owned));
+            }
+        }
+        secrets
     }
 
     /// CI systems pass a secret that is not configured as an empty variable, so that counts as unset.

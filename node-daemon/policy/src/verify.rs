@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use cib_model::configuration::{Position, Rendered};
+use cib_model::configuration::{Position, Rendered, Secrets};
 use cib_model::{Document, schema};
 use policy_engine::expect::{Checked, check};
 use policy_engine::forecast::settle;
@@ -93,17 +93,6 @@ impl Verification {
             None => Some(Position { line: cib.get_by_id(id)?.line() as usize, column: 1 })
                 .filter(|at| at.line > 0),
         };
-        // A finding may quote the value that it objects to.
-        let is_secret =
-            |name| rendered.is_some_and(|rendered| rendered.secret_names.contains(name));
-        let pairs = cib.elements().filter(|pair| pair.attribute("name").is_some_and(is_secret));
-        let secrets: Vec<&str> = pairs.filter_map(|pair| pair.attribute("value")).collect();
-        let mask = |mut lint: lint::Finding| {
-            for secret in &secrets {
-                lint.message = lint.message.replace(&format!("'{secret}'"), "a secret");
-            }
-            lint
-        };
         let locate = |lint: lint::Finding| Finding {
             position: lint
                 .element
@@ -113,11 +102,26 @@ impl Verification {
             lint,
         };
         Ok(Verification {
-            findings: open.into_iter().map(mask).map(locate).collect(),
+            findings: open.into_iter().map(locate).collect(),
             suppressed: suppressed.len(),
             expectations: Vec::new(),
             notes: policy.notes.iter().cloned().chain(notes).collect(),
         })
+    }
+}
+
+/// A finding may quote the value that it objects to.
+pub(crate) fn mask<'f>(
+    findings: impl IntoIterator<Item = &'f mut Finding>,
+    cib: &Document,
+    secrets: &Secrets,
+) {
+    let values = cib.elements().flat_map(|element| secrets.attributes(element));
+    let quoted: Vec<String> = values.map(|(_, value)| format!("'{value}'")).collect();
+    for Finding { lint, .. } in findings {
+        for secret in &quoted {
+            lint.message = lint.message.replace(secret, "a secret");
+        }
     }
 }
 
@@ -144,6 +148,9 @@ pub fn verify(policy: &Policy, context: &Context<'_>) -> Result<Verification, Er
     let (cib, rendered) = policy.offline(&|_| Ok(None))?;
     let mut verification =
         Verification::lint(policy, &cib, rendered.as_ref(), context, Vec::new())?;
+    let mut secrets = context.secrets_in(&cib);
+    secrets.names.extend(rendered.into_iter().flat_map(|it| it.secret_names));
+    mask(&mut verification.findings, &cib, &secrets);
     let expectations = checks::expectations(&policy.configuration);
     // Settling also rejects an assumption with a misspelt name.
     if !expectations.is_empty() || policy.configuration.assume.is_some() {

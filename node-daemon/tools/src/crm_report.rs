@@ -12,11 +12,12 @@ use std::process::{self, Stdio};
 use std::time::{Duration, SystemTime};
 
 use anstream::println;
+use cib_model::configuration::Secrets;
 use cib_model::{DateTime, Document};
+use cib_text::secret::mask_with;
 use clap::{Arg, ArgMatches, Command};
 use cluster_client::controller::Request;
 use cluster_configuration::settings::default_state;
-use cluster_page::secrets::mask_with;
 use regex::bytes::Regex;
 
 use super::commands::{self, flag, given, long_value, text, tool, value};
@@ -25,8 +26,8 @@ use super::{exit, source};
 
 /// Most of a log that is taken, from its end.
 const MAX_LOG: u64 = 64 << 20;
-/// Always masked: the default of Pacemaker's tool, and the ring's key in corosync.conf.
-const MASKED: &str = "passw.*|key";
+/// Always masked: the ring's key in corosync.conf.
+const MASKED: &str = "key";
 
 pub fn command() -> Command {
     tool("crm_report", "Collect logs, configuration and state from a cluster for troubleshooting")
@@ -99,7 +100,9 @@ fn collect(matches: &ArgMatches) -> Result<PathBuf, Failed> {
     builder.mode(0o700).create(&root).map_err(at(&root))?;
     let here = root.join(&own);
     builder.create(&here).map_err(at(&here))?;
-    Collector { matches, directory: here, span, secret_names }.all().map_err(at(&root))?;
+    Collector { matches, directory: here, span, secret_names, private: Secrets::default() }
+        .all()
+        .map_err(at(&root))?;
     for other in others {
         if let Err(error) = fetch(matches, &other, &root) {
             eprintln!(
@@ -216,11 +219,14 @@ struct Collector<'a> {
     directory: PathBuf,
     span: (SystemTime, SystemTime),
     secret_names: Regex,
+    private: Secrets,
 }
 
 impl Collector<'_> {
     fn masked(&self, text: &str) -> String {
-        mask_with(text, &|name| self.secret_names.is_match(name.as_bytes()))
+        mask_with(text, &|name| {
+            self.private.names.contains(name) || self.secret_names.is_match(name.as_bytes())
+        })
     }
 
     fn put(&self, name: impl AsRef<Path>, text: &str) -> io::Result<()> {
@@ -239,21 +245,19 @@ impl Collector<'_> {
         self.put(file, &text)
     }
 
-    fn all(&self) -> io::Result<()> {
+    fn all(mut self) -> io::Result<()> {
         let state = text(self.matches, "state").map_or(default_state(), Path::new);
         let config = text(self.matches, "config").map_or(Path::new("/etc/corosync"), Path::new);
         let configuration = config.join("corosync.conf");
         let settings = fs::read_to_string(&configuration).unwrap_or_default();
         self.put("corosync.conf", &settings)?;
         let cib = source::Source::open("crm_report").and_then(|mut source| source.whole());
-        match cib {
-            Ok(cib) => self.put("cib.xml", &cib.to_xml())?,
-            // A node that is down has its last one on disk.
-            Err(_) => {
-                let last = fs::read_to_string(state.join("cib/cib.xml")).unwrap_or_default();
-                self.put("cib.xml", &last)?;
-            }
-        }
+        // A node that is down has its last one on disk.
+        let last = |_| fs::read_to_string(state.join("cib/cib.xml")).unwrap_or_default();
+        let cib = cib.map_or_else(last, |cib| cib.to_xml());
+        self.private =
+            Document::parse(&cib).map(|cib| crate::policy::secrets_in(&cib)).unwrap_or_default();
+        self.put("cib.xml", &cib)?;
         // Called by the names of tools, this program is them.
         let tools = self.directory.join(".tools");
         fs::create_dir(&tools)?;

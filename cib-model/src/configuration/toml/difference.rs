@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use cib_text::secret::MISSING;
 use indexmap::IndexSet;
 use toml::{Table, Value};
 
 use super::print::{inline, key, tree};
+use crate::Document;
 use crate::configuration::read::without_status;
 use crate::configuration::resource::outermost;
-use crate::configuration::value::{MISSING_SECRET, STORED_SECRET};
-use crate::configuration::{Configuration, Error, Node, is_secret_name};
-use crate::{Document, Element};
+use crate::configuration::{Configuration, Error, Node, Secrets};
 
 /// How a value differs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
@@ -59,7 +59,7 @@ impl fmt::Display for Difference {
 }
 
 impl Difference {
-    /// Compares the configurations of two CIBs, as read by [`Configuration::from_cib`]. [Passwords](is_secret_name) and
+    /// Compares the configurations of two CIBs, as read by [`Configuration::from_cib`]. Secrets and
     /// the values of `secret_names` are masked with numbered placeholders.
     ///
     /// # Errors
@@ -69,10 +69,10 @@ impl Difference {
         after: &Document,
         secret_names: &BTreeSet<String>,
     ) -> Result<Vec<Difference>, Error> {
-        let mut secrets = IndexSet::new();
+        let names = &(&Secrets::of(before).names | &Secrets::of(after).names) | secret_names;
+        let (secrets, mut values) = (Secrets { names }, IndexSet::new());
         let mut read = |cib| -> Result<Configuration, Error> {
-            let mut configuration =
-                Configuration::from_cib(&masked(cib, secret_names, &mut secrets))?;
+            let mut configuration = Configuration::from_cib(&masked(cib, &secrets, &mut values))?;
             let plain_nodes = configuration.nodes.drain(..).map(|name| (name, Node::default()));
             configuration.node.extend(plain_nodes);
             Ok(configuration)
@@ -97,17 +97,16 @@ impl Difference {
     }
 }
 
-fn masked(cib: &Document, names: &BTreeSet<String>, secrets: &mut IndexSet<String>) -> Document {
+fn masked(cib: &Document, secrets: &Secrets, values: &mut IndexSet<String>) -> Document {
     let mut cib = without_status(cib);
-    let secret = |pair: Element<'_>| {
-        pair.attribute("name").filter(|name| is_secret_name(name) || names.contains(*name))?;
-        let value = pair
-            .attribute("value")
-            .filter(|value| ![STORED_SECRET, MISSING_SECRET].contains(value))?;
-        Some((pair.id(), secrets.insert_full(value.to_owned()).0 + 1))
-    };
-    for (pair, number) in cib.root().descendants().filter_map(secret).collect::<Vec<_>>() {
-        cib.set_attribute(pair, "value", &format!("(secret {number})"));
+    for element in cib.clone().root().descendants() {
+        // A number that was copied from a plan must not compare equal to the secret.
+        let copied = element.attributes().filter(|(_, value)| value.starts_with("(secret "));
+        for (name, value) in secrets.attributes(element).chain(copied).filter(|it| it.1 != MISSING)
+        {
+            let number = values.insert_full(value.to_owned()).0 + 1;
+            cib.set_attribute(element.id(), name, &format!("(secret {number})"));
+        }
     }
     cib
 }

@@ -117,12 +117,12 @@ fn the_exported_policy_plans_the_what_if_and_keeps_the_secrets() {
 }
 
 #[test]
-fn a_secret_that_cannot_be_a_reference_is_masked_with_a_warning() {
-    let alert = "[alert.hook]\npath = '/bin/true'\nrecipients = [{ value = 'https://me:xyzzy@example.org/' }]\n";
+fn a_secret_that_cannot_be_a_reference_is_masked_with_a_note() {
+    let alert = "[alert.hook]\npath = '/bin/true'\ndescription = 'password=xyzzy'\nrecipients = [{ value = 'https://me:xyzzy@example.org/' }]\n";
     let address = of_file(at_rest(&format!("{STORE}\n{alert}")));
     let text = ask_for_text(address, "/api/policy", &json!({}));
     assert!(
-        !text.contains("xyzzy") && text.contains("# WARNING: a secret in 'value' of"),
+        !text.contains("xyzzy") && text.contains("# a secret in `description` of hook"),
         "{text}"
     );
     Policy::parse(text.as_bytes()).expect("TOML");

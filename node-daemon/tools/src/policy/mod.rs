@@ -13,7 +13,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anstream::{eprintln, print, println};
-use cib_model::configuration::{Configuration, ExportOptions, OnConflict, Positions};
+use cib_model::configuration::{Configuration, ExportOptions, OnConflict, Positions, Secrets};
 use cib_model::operation::Operation;
 use cib_model::{DateTime, Document};
 use cluster_client::cib::CibError;
@@ -192,6 +192,11 @@ fn show(plan: &Plan) {
     plan.verification.notes.iter().for_each(|note| eprintln!("note: {note}"));
 }
 
+/// Recognises the secrets of a CIB with the metadata of the installed agents.
+pub(crate) fn secrets_in(cib: &Document) -> Secrets {
+    Context::at(source::now()).agents(&InstalledAgents::default()).secrets_in(cib)
+}
+
 /// Prints a configuration as TOML.
 pub fn export(arguments: &ExportArguments) -> ExitCode {
     let run = || {
@@ -202,7 +207,8 @@ pub fn export(arguments: &ExportArguments) -> ExitCode {
         let mut options = ExportOptions::default();
         options.hide_secrets = !arguments.show_secrets;
         options.omit_run_time_state = arguments.no_run_time_state;
-        let export = Configuration::export(&cib, options).map_err(|error| error.to_string())?;
+        let export = Configuration::export_with(&cib, options, &secrets_in(&cib))
+            .map_err(|error| error.to_string())?;
         export.notes.iter().for_each(|note| eprintln!("note: {note}"));
         io::Write::write_all(&mut io::stdout(), export.configuration.to_toml().as_bytes())
             .or_else(
