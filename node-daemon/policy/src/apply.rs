@@ -76,6 +76,11 @@ impl Plan {
                 format!("{}, and the cluster has no value for it", absence(&secret.source));
             return Err(secret.path.error(message).into());
         }
+        if let Some(path) = rendered.placeholders.first() {
+            let message =
+                "this has a placeholder for a secret; give the real value, or a reference to it";
+            return Err(path.error(message).into());
+        }
         if self.proposal.on_conflict == OnConflict::Refuse && !rendered.conflicts.is_empty() {
             return Err(Error::Conflict(rendered.conflicts.clone()));
         }

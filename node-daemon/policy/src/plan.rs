@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cib_model::Document;
 use cib_model::configuration::stage::Stage;
 use cib_model::configuration::trial::{self, Census, Instances};
-use cib_model::configuration::{Difference, Rendered, UnresolvedSecret, ValueSource};
+use cib_model::configuration::{Difference, Rendered, Secrets, UnresolvedSecret, ValueSource};
 use cluster_mailbox::census::census;
 use policy_engine::expect::check;
 use policy_engine::forecast::{Change, Forecast};
@@ -16,7 +16,7 @@ use crate::assume::{Assumed, option};
 use crate::effects::{Effects, StopStage, after_maintenance};
 use crate::policy::for_scheduler;
 use crate::proposal::Proposal;
-use crate::verify::lost_in_upgrade;
+use crate::verify::{lost_in_upgrade, mask};
 use crate::{Context, Error, Finding, Policy, Verification, checks};
 
 /// The effects of applying a policy to one version of a cluster's configuration.
@@ -72,7 +72,9 @@ pub struct Stranded {
 /// When the policy or the CIB is invalid, or a secret cannot be read. Broken expectations are not errors, but part of
 /// the result.
 pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Result<Plan, Error> {
-    let (proposal, rendered) = Proposal::new(policy, current, context)?;
+    let (proposal, mut rendered) = Proposal::new(policy, current, context)?;
+    let private = [current, &rendered.cib].map(|cib| context.secrets_in(cib).names);
+    rendered.secret_names.extend(private.into_iter().flatten());
     let [old, new] = [current, &rendered.cib].map(|cib| rendered.without_agent_state(cib));
     let mut plan = Plan {
         differences: Difference::between(&old, &new, &rendered.secret_names)?,
@@ -160,6 +162,8 @@ impl Plan {
             };
             self.verification.findings = self.existing_findings.extract_if(.., is_new).collect();
         }
+        let findings = self.verification.findings.iter_mut().chain(&mut self.existing_findings);
+        mask(findings, after, &Secrets { names: self.rendered.secret_names.clone() });
         Ok(())
     }
 

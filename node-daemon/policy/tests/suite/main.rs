@@ -5,6 +5,7 @@ mod apply;
 mod cluster;
 mod dependencies;
 mod recorded;
+mod secrets;
 mod stages;
 mod verdicts;
 mod verify;
