@@ -39,6 +39,7 @@ mod read;
 mod records;
 mod rename;
 mod resource;
+mod revert;
 mod rule;
 mod rule_text;
 mod run_time;

@@ -16,7 +16,7 @@ use crate::digest::md5_hex;
 use crate::{Document, Element};
 
 const APPLIED: &str = "understudy-applied";
-const AGENTS: &str = "understudy-agents";
+pub(super) const AGENTS: &str = "understudy-agents";
 /// Entries of [`AGENTS`]. They outlast a deletion, so that a file cannot undo it.
 const MAX_AGENT_ENTRIES: usize = 4096;
 
@@ -131,7 +131,7 @@ fn short_digest(text: &str) -> String {
 }
 
 /// A password stays out of it, because ACLs that hide the password may not hide the record.
-fn digest(key: &Key, pair: Element<'_>) -> String {
+pub(super) fn digest(key: &Key, pair: Element<'_>) -> String {
     let is_public = !pair.attribute("name").is_some_and(is_secret_name);
     let value = pair.attribute("value").filter(|_| is_public).unwrap_or_default();
     short_digest(&format!("{key}={value}"))

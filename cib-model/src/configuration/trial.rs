@@ -1,23 +1,28 @@
-//! A change on trial: the DC reverts it at a deadline unless the required resources are running.
+//! A change on trial: the DC reverts it at a failure, or at a deadline unless the required resources are running.
 //!
 //! The trial is a set of cluster options that is committed together with the change. So it is on every node's disk,
-//! outlives the client and the DC, and needs no message that an older release would not understand. The DC removes the
-//! set and records the outcome in the status, both in the same transaction as the revert.
+//! outlives the client and the DC, and needs no message that an older release would not understand. [`Baseline`] and
+//! [`Revert`] are further pairs in the set, which older releases neither write nor read. The DC removes the set when it
+//! is done, and records the outcome in the status.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use lz4_flex::block::{compress_prepend_size, decompress, uncompressed_size};
 
 use super::read::without_status;
 use super::records::{self, value};
-use crate::patch::{AttributeOrder, Patch};
-use crate::schema::claimed;
-use crate::validate::validate;
+use super::revert;
+use super::stage::Stage;
+use crate::patch::{AttributeOrder, Change, Patch};
 use crate::{Document, Element};
 
 /// Id of the set, and prefix of the names in it. Also the name of the outcome's element.
 pub const ID: &str = "understudy-trial";
 /// LZ4 expands a block by less than this factor.
 const MAX_EXPANSION: usize = 256;
+/// More instances than any resource has.
+const UNATTAINABLE: usize = 1_000_000;
 
 /// How many instances of a primitive run, or have to.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,7 +45,7 @@ impl Census {
     pub fn shortfall(&self, actual: &Census) -> Vec<String> {
         let lost_nodes = self.online_nodes.saturating_sub(actual.online_nodes);
         let at_least = |count: usize| count.saturating_sub(lost_nodes).max(count.min(1));
-        let found: std::collections::BTreeMap<_, _> =
+        let found: BTreeMap<_, _> =
             actual.resources.iter().map(|found| (&found.resource, found)).collect();
         let missing = |Instances { resource, active, promoted }: &Instances| {
             // Otherwise an operator has stopped, unmanaged or deleted it since.
@@ -74,6 +79,139 @@ pub enum Outcome {
     Reverted(String),
     /// With both causes.
     RevertFailed(String),
+}
+
+/// The facts at the commit that distinguish the effects of a trial from other events.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Baseline {
+    /// The ids of the failed operations.
+    pub failures: BTreeSet<String>,
+    /// The values of the fail counts and failure times, by id.
+    pub attributes: BTreeMap<String, String>,
+    /// The primitives that the change affects.
+    pub touched: BTreeSet<String>,
+    /// The primitives whose failures neither count nor are cleared.
+    pub exempt: BTreeSet<String>,
+    /// The new ids of renamed resources, by their old ones.
+    pub(super) renames: BTreeMap<String, String>,
+    pub(super) copies: BTreeSet<String>,
+    members: BTreeSet<String>,
+}
+
+/// The DC's progress with a trial that has failed.
+#[derive(Debug, Clone)]
+pub struct Revert {
+    pub cause: String,
+    pub phase: Phase,
+    /// When the phase began, in seconds since 1970.
+    pub since: i64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Phase {
+    /// The resources that the revert deletes or replaces are stopping.
+    Stopping,
+    /// The configuration is restored, and the fail counts are being reset.
+    Resetting,
+    /// The failed operations with these ids are being erased.
+    Erasing(BTreeSet<String>),
+}
+
+fn joined(words: &BTreeSet<String>) -> String {
+    Vec::from_iter(words.iter().map(String::as_str)).join(" ")
+}
+
+fn words(set: Element<'_>, name: &str) -> Option<BTreeSet<String>> {
+    Some(value(set, name)?.split_whitespace().map(str::to_owned).collect())
+}
+
+fn append(cib: &mut Document, pairs: impl IntoIterator<Item = (&'static str, String)>) {
+    let Some(set) = records::find(cib, ID).map(Element::id) else { return };
+    for pair in records::new(ID, pairs).root().children() {
+        cib.copy_subtree(set, pair);
+    }
+}
+
+/// The id of each member, with the time at which it became one.
+fn members(cib: &Document) -> BTreeSet<String> {
+    let states = cib.root().child("status").into_iter().flat_map(Element::children);
+    let member = |state: Element<'_>| {
+        let since = state.attribute("in_ccm").filter(|it| !matches!(*it, "0" | "false"))?;
+        Some(format!("{}@{since}", state.xml_id()?))
+    };
+    states.filter_map(member).collect()
+}
+
+impl Baseline {
+    /// The public fields are left empty.
+    pub fn new(before: &Document, after: &Document, renames: BTreeMap<String, String>) -> Baseline {
+        let copies = revert::copies(before, after);
+        Baseline { renames, copies, members: members(before), ..Baseline::default() }
+    }
+
+    /// Whether a node has left since the commit, even if it is back.
+    pub fn has_lost_node(&self, cib: &Document) -> bool {
+        !self.members.is_subset(&members(cib))
+    }
+
+    /// Adds the baseline to the trial in a CIB.
+    pub fn write(&self, cib: &mut Document) {
+        let table = |map: &BTreeMap<String, String>| {
+            joined(&map.iter().map(|(key, value)| format!("{key}={value}")).collect())
+        };
+        let pairs = [
+            ("failures", joined(&self.failures)),
+            ("attributes", table(&self.attributes)),
+            ("touched", joined(&self.touched)),
+            ("exempt", joined(&self.exempt)),
+            ("renames", table(&self.renames)),
+            ("copies", joined(&self.copies)),
+            ("members", joined(&self.members)),
+        ];
+        append(cib, pairs);
+    }
+
+    pub fn read(cib: &Document) -> Option<Baseline> {
+        let set = records::find(cib, ID)?;
+        let table = |name| {
+            let pairs = value(set, name)?.split_whitespace().filter_map(|it| it.split_once('='));
+            Some(pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect())
+        };
+        Some(Baseline {
+            failures: words(set, "failures")?,
+            attributes: table("attributes")?,
+            touched: words(set, "touched")?,
+            exempt: words(set, "exempt")?,
+            renames: table("renames")?,
+            copies: words(set, "copies")?,
+            members: words(set, "members")?,
+        })
+    }
+}
+
+impl Revert {
+    fn write(&self, cib: &mut Document) {
+        let (phase, ids) = match &self.phase {
+            Phase::Stopping => ("stopping", None),
+            Phase::Resetting => ("resetting", None),
+            Phase::Erasing(ids) => ("erasing", Some(("erase", joined(ids)))),
+        };
+        let (cause, since) = (self.cause.clone(), self.since.to_string());
+        append(cib, [("cause", cause), ("phase", phase.to_owned()), ("since", since)]);
+        append(cib, ids);
+    }
+
+    pub fn read(cib: &Document) -> Option<Revert> {
+        let set = records::find(cib, ID)?;
+        let phase = match value(set, "phase")? {
+            "stopping" => Phase::Stopping,
+            "resetting" => Phase::Resetting,
+            _ => Phase::Erasing(words(set, "erase")?),
+        };
+        let since = value(set, "since")?.parse().ok()?;
+        Some(Revert { cause: value(set, "cause")?.to_owned(), phase, since })
+    }
 }
 
 /// The deadline of the trial that is pending in a `configuration` element.
@@ -153,32 +291,50 @@ impl Trial {
         if cause.is_empty() {
             return (kept, Outcome::Kept);
         }
-        match self.revert(kept.clone()) {
+        match self.revert(cib) {
             Ok(reverted) => (reverted, Outcome::Reverted(cause)),
             Err(error) => (kept, Outcome::RevertFailed(format!("{cause}; {error}"))),
         }
     }
 
-    fn revert(&self, mut cib: Document) -> Result<Document, String> {
+    /// The CIB without the change, the trial and the status.
+    pub fn revert(&self, cib: &Document) -> Result<Document, String> {
         let undo = Patch::read(self.undo.root()).map_err(|error| error.to_string())?;
-        // The patch goes on after a change whose element has been deleted since.
-        if let Err(error) = undo.apply_changes(&mut cib) {
-            log::warn!("part of the change on trial was overwritten and is not reverted: {error}");
-        }
-        // A move or a ban during the trial may name a resource that the revert deletes.
-        let is_orphan = |element: &Element<'_>| {
-            super::run_time::RunTimeState::default().includes(*element)
-                && element.attribute("rsc").is_some_and(|id| cib.get_by_id(id).is_none())
-        };
-        for orphan in cib.elements().filter(is_orphan).map(Element::id).collect::<Vec<_>>() {
-            cib.remove(orphan);
-        }
-        match validate(&cib, claimed(&cib).map_err(|error| error.to_string())?).first() {
-            Some(finding) => {
-                Err(format!("a later change conflicts with the revert: {}", finding.problem))
-            }
-            None => Ok(cib),
-        }
+        revert::revert(cib, &undo, &Baseline::read(cib).unwrap_or_default())
+    }
+
+    /// The CIB with the stop stage of a revert.
+    pub fn stopping(&self, cib: &Document, stage: &Stage, revert: &Revert) -> Document {
+        let plain = without_status(cib);
+        let mut staged = plain.clone();
+        stage.write(&mut staged);
+        // A DC of an older release does not know stages, so the patch removes this one.
+        let undo = Patch::between(&staged, &plain, AttributeOrder::Ignored).into_iter();
+        let changes = undo.chain(Patch::read(self.undo.root())).flat_map(|patch| patch.changes);
+        self.write_failed(cib, &mut staged, changes.collect(), revert);
+        staged
+    }
+
+    /// Carries the trial of `cib` over to `reverted`, with nothing left to undo.
+    pub fn write_reverted(&self, cib: &Document, reverted: &mut Document, revert: &Revert) {
+        self.write_failed(cib, reverted, Vec::new(), revert);
+    }
+
+    fn write_failed(
+        &self,
+        cib: &Document,
+        new: &mut Document,
+        changes: Vec<Change>,
+        revert: &Revert,
+    ) {
+        // A DC of an older release only counts instances, and must not keep the change.
+        let mut required = self.required.clone();
+        required.resources.iter_mut().for_each(|it| it.active = UNATTAINABLE);
+        let undo = Patch { changes, ..Patch::default() }.to_document();
+        remove(new);
+        Trial { deadline: self.deadline, required, undo }.write(new);
+        Baseline::read(cib).inspect(|baseline| baseline.write(new));
+        revert.write(new);
     }
 }
 

@@ -1,3 +1,5 @@
 #[cfg(feature = "toml")]
 mod conversion;
 mod json_schema;
+#[cfg(feature = "toml")]
+mod revert;
