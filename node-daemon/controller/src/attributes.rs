@@ -28,6 +28,14 @@ pub fn set_together(cx: &mut Context, node: &str, values: &[(&str, &str)]) {
     send(cx, message);
 }
 
+/// Gives an existing attribute of a cluster node or remote node its former value, or deletes it.
+pub fn restore(cx: &mut Context, node: &str, name: &str, former: Option<&str>) {
+    let mut pairs = vec![("task", "update"), ("attr_name", name), ("attr_host", node)];
+    pairs.extend(former.map(|value| ("attr_value", value)));
+    pairs.extend(cx.remotes.is_up(node).map(|_| IS_REMOTE));
+    tell(cx, &pairs);
+}
+
 /// Asks the attribute managers to delete all attributes of a node.
 pub fn drop_all(cx: &mut Context, node: &str) {
     tell(cx, &[("task", "peer-remove"), ("attr_host", node), ("reap", "0")]);

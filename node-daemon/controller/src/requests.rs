@@ -204,7 +204,7 @@ fn remote_listing(cx: &Context, name: &str) -> Option<PeerListing> {
 }
 
 /// The cluster node whose controller acts for a cluster node or remote node.
-fn host_of(cx: &Context, node: &str) -> Option<NodeId> {
+pub fn host_of(cx: &Context, node: &str) -> Option<NodeId> {
     cx.peers.by_name(node).or_else(|| cx.remotes.host(node))
 }
 

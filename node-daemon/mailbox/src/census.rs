@@ -1,10 +1,13 @@
-//! Counts the running resources in a CIB, for trial changes (`apply --try`), which are reverted if resources fail to
-//! run. The client that starts a trial and the DC that evaluates it share this code, so that their counts agree.
+//! Finds the running resources and the failures in a CIB, for trial changes (`apply --try`). The client that starts a
+//! trial and the DC that evaluates it share this code, so that their counts agree.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use cib_model::configuration::trial::{Census, Instances};
-use cib_model::{DateTime, Document};
+use cib_model::{DateTime, Document, Element};
+use lrm::history::{expected_exit, is_failure};
+use lrm::outcome::{ExecStatus, OcfExit};
 use policy_engine::report::snapshot::{PrimitiveStatus, ResourceStatus};
 use policy_engine::status::{NodeState, Role, Status};
 
@@ -33,6 +36,85 @@ pub fn census(cib: &Document, now: DateTime) -> Census {
             .count(),
         resources: counts.into_iter().map(instances).collect(),
     }
+}
+
+/// A failed operation in the history.
+#[non_exhaustive]
+pub struct Failure<'c> {
+    /// Differs for each run, and needs no clock. It is stored in the record of a trial.
+    pub id: String,
+    pub node: &'c str,
+    /// With the instance number in a globally unique clone.
+    pub resource: &'c str,
+    pub primitive: &'c str,
+    /// False if the node was unreachable, or a probe has only found that the resource cannot run there.
+    pub counts: bool,
+    operation: &'c str,
+}
+
+impl fmt::Display for Failure<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of {} failed on {}", self.operation, self.resource, self.node)
+    }
+}
+
+/// A fail count, or the time of the last failure.
+#[non_exhaustive]
+pub struct FailureAttribute<'c> {
+    pub node: &'c str,
+    pub primitive: &'c str,
+    pub name: &'c str,
+    pub value: &'c str,
+}
+
+impl FailureAttribute<'_> {
+    /// It is stored in the record of a trial.
+    pub fn id(&self) -> String {
+        format!("{}/{}", self.node, self.name)
+    }
+}
+
+/// The elements of the status with this tag, each with the name of its node.
+fn per_node<'c>(cib: &'c Document, tag: &str) -> impl Iterator<Item = (&'c str, Element<'c>)> {
+    let all = cib.root().child("status").into_iter().flat_map(Element::descendants);
+    all.filter(move |it| it.name() == tag)
+        .filter_map(|it| Some((it.ancestors().find_map(|state| state.attribute("uname"))?, it)))
+}
+
+pub fn failures(cib: &Document) -> impl Iterator<Item = Failure<'_>> {
+    use OcfExit::{InvalidParameter, NotInstalled, NotRunning, Ok, Promoted};
+    per_node(cib, "lrm_rsc_op").filter_map(|(node, entry)| {
+        let number = |name| entry.attribute(name)?.parse::<i32>().ok();
+        let (key, operation) = (entry.attribute("transition-key")?, entry.attribute("operation")?);
+        let status = ExecStatus::from_code(number("op-status")?)?;
+        let exit = OcfExit::from_code(number("rc-code")?).map_or(OcfExit::Error, OcfExit::healthy);
+        let is_probe = operation == "monitor" && number("interval") == Some(0);
+        let is_finding =
+            is_probe && status == ExecStatus::Done && matches!(exit, Ok | Promoted | NotRunning);
+        if is_finding || !is_failure(exit, status, expected_exit(key)) {
+            return None;
+        }
+        let (resource, call) = (entry.parent()?.xml_id()?, number("call-id")?);
+        let is_unreachable =
+            call < 0 || matches!(status, ExecStatus::NotConnected | ExecStatus::Invalid);
+        Some(Failure {
+            id: format!("{node}/{resource}/{call}/{}", key.trim()),
+            node,
+            resource,
+            primitive: resource.split(':').next()?,
+            counts: !(is_unreachable
+                || is_probe && matches!(exit, NotInstalled | InvalidParameter)),
+            operation: if is_probe { "probe" } else { operation },
+        })
+    })
+}
+
+pub fn failure_attributes(cib: &Document) -> impl Iterator<Item = FailureAttribute<'_>> {
+    per_node(cib, "nvpair").filter_map(|(node, pair)| {
+        let (name, value) = (pair.attribute("name")?, pair.attribute("value")?);
+        let rest = name.strip_prefix("fail-count-").or(name.strip_prefix("last-failure-"))?;
+        Some(FailureAttribute { node, primitive: rest.split([':', '#']).next()?, name, value })
+    })
 }
 
 /// All primitive resources in `resource`, which may be a group, a clone, a bundle or itself a primitive.

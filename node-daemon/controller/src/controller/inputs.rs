@@ -234,7 +234,9 @@ impl Controller {
                 self.as_leader(|_, cx| refusals::remove_inherited(cx, &cib));
                 self.as_leader(|leader, cx| leader.plan(cx, number, cib));
             }
-            (Call::Trial, Ok(Some(cib))) => self.as_leader(|leader, cx| leader.end_trial(cx, &cib)),
+            (Call::Trial, Ok(Some(cib))) => {
+                self.as_leader(|leader, cx| leader.trial_polled(cx, &cib))
+            }
             (Call::Scores { number }, Ok(Some(cib))) => {
                 self.as_leader(|leader, cx| leader.scores_read(cx, number, &cib))
             }

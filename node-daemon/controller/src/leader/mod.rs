@@ -72,7 +72,7 @@ enum Timer {
     Pass,
     /// Actions were refused by the gate.
     Recovery,
-    /// A change on trial may have reached its deadline.
+    /// A change on trial is due for a check.
     Trial,
     /// A client is cleaning up.
     Cleanup,
@@ -109,8 +109,8 @@ pub(crate) struct Leader {
     paced: Duration,
     /// What the CIB was last told of quorum.
     told_quorum: Option<bool>,
-    /// The deadline of a change on trial, in seconds since 1970.
-    trial: Option<i64>,
+    /// Until when scheduling waits for the steps of a trial.
+    trial_pause: Option<Duration>,
 }
 
 impl Leader {
@@ -142,7 +142,7 @@ impl Leader {
             wanted: false,
             paced: cx.now.elapsed,
             told_quorum: None,
-            trial: None,
+            trial_pause: None,
         };
         leader.offer_to_all(cx);
         leader
@@ -213,7 +213,7 @@ impl Leader {
             Some(Timer::Recovery) => self.recover_from_refusals(cx),
             Some(Timer::Overtake) => self.overtake(),
             Some(Timer::Scores) => self.restart_transition(cx, "Timeout reading promotion scores"),
-            Some(Timer::Trial) => self.trial_timed_out(cx),
+            Some(Timer::Trial) => self.poll_trial(cx),
             Some(
                 Timer::Pace
                 | Timer::Count

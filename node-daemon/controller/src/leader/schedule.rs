@@ -144,6 +144,9 @@ impl Leader {
             }
         }
         self.patience = None;
+        if self.pause_for_trial(cx, &cib) {
+            return;
+        }
         let rules = self.start_rules(cx, &cib);
         cx.tenures.startup_fencing = rules.startup_fencing();
         self.refusals.read_nodes(&cib);
