@@ -115,6 +115,7 @@ impl Plan {
         self.check_applicable(options.trial.is_some())?;
         let mut applied = Applied {
             required: self.expected.clone(),
+            ran_before: self.running()?,
             deadline: None,
             utc_offset: options.utc_offset,
             later_transitions: 0,
@@ -134,6 +135,7 @@ impl Plan {
                 if let Some(time) = options.trial {
                     let deadline = epoch(time.saturating_add(Duration::from_millis(999)));
                     self.trial(current, &proposed, deadline)?.write(&mut proposed);
+                    self.baseline(current, &proposed)?.write(&mut proposed);
                     applied.deadline = Some(deadline);
                 }
                 if (options.is_cancelled)() { Err(Error::Cancelled) } else { Ok(proposed) }

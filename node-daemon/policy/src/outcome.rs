@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use cib_model::configuration::trial::{self, Census};
+use cib_model::configuration::stage;
+use cib_model::configuration::trial::{self, Census, Phase, Revert};
 use cib_model::{DateTime, Document};
 use cluster_client::{in_flight, scheduled, summary};
 use cluster_mailbox::census::census;
@@ -16,6 +17,7 @@ use crate::{Error, Store};
 #[derive(Debug, Clone)]
 pub struct Applied {
     pub(crate) required: Census,
+    pub(crate) ran_before: Census,
     /// Seconds since 1970.
     pub(crate) deadline: Option<i64>,
     pub(crate) utc_offset: i32,
@@ -32,7 +34,8 @@ pub enum Outcome {
     Running,
     /// The change was kept, but the resources named in the text are not running as predicted.
     Degraded(String),
-    /// The DC has reverted the trial change; the text gives the reason.
+    /// The DC has reverted the trial change; the text gives the reason, and says whether the resources that ran before
+    /// run again.
     Reverted(String),
     /// The trial change failed and could not be reverted; the text gives the reasons.
     RevertFailed(String),
@@ -63,13 +66,31 @@ impl Applied {
         if self.deadline.is_some()
             && cib.root().child("configuration").and_then(trial::deadline) == self.deadline
         {
-            return Ok((Outcome::TimedOut("the DC has not ended the trial".to_owned()), false));
+            let outcome = match Revert::read(cib) {
+                None => Outcome::TimedOut("the DC has not ended the trial".to_owned()),
+                Some(Revert { cause, phase: Phase::Stopping, .. }) => Outcome::TimedOut(format!(
+                    "{cause}; the DC is stopping resources for the revert"
+                )),
+                Some(Revert { cause, .. }) => {
+                    Outcome::Reverted(format!("{cause}; the recovery has not finished"))
+                }
+            };
+            return Ok((outcome, false));
         }
-        let upgraded = for_scheduler(cib)?;
+        let mut upgraded = for_scheduler(cib)?;
         let mut pending = scheduled(&upgraded, self.now());
         pending.extend(in_flight(&upgraded));
         let outcome = match self.deadline.and_then(|deadline| trial::Outcome::read(cib, deadline)) {
-            Some(trial::Outcome::Reverted(cause)) => Outcome::Reverted(cause),
+            Some(trial::Outcome::Reverted(cause)) => {
+                // A resource that an incomplete revert keeps stopped is missing, not disabled.
+                stage::remove(&mut upgraded);
+                let missing = self.ran_before.shortfall(&census(&upgraded, self.now()));
+                Outcome::Reverted(match (missing.is_empty(), pending.is_empty()) {
+                    (true, true) => format!("{cause}; everything that ran before is running again"),
+                    (true, false) => format!("{cause}; still pending: {}", summary(&pending)),
+                    (false, _) => format!("{cause}; after the revert, {}", missing.join(", ")),
+                })
+            }
             Some(trial::Outcome::RevertFailed(cause)) => Outcome::RevertFailed(cause),
             _ if !pending.is_empty() => {
                 Outcome::TimedOut(format!("still pending: {}", summary(&pending)))
@@ -123,6 +144,7 @@ mod tests {
         let plan = plan(&policy("resource.web.agent = 'lsb:web'"), &empty, &context).unwrap();
         let applied = Applied {
             required: plan.expected.clone(),
+            ran_before: Census::default(),
             deadline: None,
             utc_offset: 0,
             later_transitions: 1,

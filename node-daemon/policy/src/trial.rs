@@ -1,10 +1,16 @@
 //! Prepares the record from which the DC decides a trial change.
 
+use std::collections::BTreeSet;
+
 use cib_model::configuration::is_secret_name;
-use cib_model::configuration::trial::Trial;
+use cib_model::configuration::trial::{Baseline, Census, Trial};
 use cib_model::{Document, Element, Version};
+use cluster_mailbox::census::{census, failure_attributes, failures};
+use policy_engine::forecast::ChangeKind;
+use policy_engine::status::{InstanceKind, Resource, Status};
 
 use crate::assume::option;
+use crate::policy::for_scheduler;
 use crate::{Error, Plan};
 
 impl Plan {
@@ -46,5 +52,72 @@ impl Plan {
             return Err(Error::NoTrial("its revert would store a password in the cluster options"));
         }
         Ok(trial)
+    }
+
+    /// The resources that ran when the plan was made, and so before any stop stage.
+    pub(crate) fn running(&self) -> Result<Census, Error> {
+        let mut running = census(&for_scheduler(&self.current)?, self.proposal.now());
+        running.resources.retain(|resource| resource.active > 0);
+        Ok(running)
+    }
+
+    pub(crate) fn baseline(
+        &self,
+        current: &Document,
+        proposed: &Document,
+    ) -> Result<Baseline, Error> {
+        let mut baseline = Baseline::new(current, proposed, self.rendered.renames.clone());
+        let mut failing = BTreeSet::new();
+        for failure in failures(current) {
+            failing.extend(failure.counts.then_some(failure.primitive));
+            baseline.failures.insert(failure.id);
+        }
+        for attribute in failure_attributes(current) {
+            failing.insert(attribute.primitive);
+            baseline.attributes.insert(attribute.id(), attribute.value.to_owned());
+        }
+        let status = Status::of_current(&for_scheduler(proposed)?, self.proposal.now());
+        // A failing resource is recovered and started with or without the change.
+        let moved = self.forecast.iter().flat_map(|it| &it.changes).filter(|it| {
+            !(matches!(it.kind, ChangeKind::Recover | ChangeKind::Start)
+                && failing.contains(&*it.resource))
+        });
+        let ids =
+            moved.map(|it| &*it.resource).chain(self.edited(current)).chain(self.edited(proposed));
+        let touched = ids.filter_map(|id| status.resource(id)).flat_map(Resource::instances);
+        baseline.touched = touched.map(|it| it.primitive.clone()).collect();
+        // Connections and fence devices fail when their node is lost.
+        let unreliable = status.instances().filter(|it| {
+            failing.contains(&*it.primitive)
+                || !it.managed
+                || matches!(it.kind, InstanceKind::Connection | InstanceKind::FenceDevice)
+        });
+        baseline.exempt =
+            &BTreeSet::from_iter(unreliable.map(|it| it.primitive.clone())) - &baseline.touched;
+        Ok(baseline)
+    }
+
+    /// The ids of the resources whose definition, template, defaults or constraints differ, among other ids.
+    fn edited<'c>(&self, cib: &'c Document) -> Vec<&'c str> {
+        let (mut ids, mut has_defaults) = (BTreeSet::new(), false);
+        for difference in &self.differences {
+            let (table, rest) = difference.key.split_once('.').unwrap_or((&difference.key, ""));
+            has_defaults |= table.ends_with("defaults");
+            ids.extend(match rest.strip_prefix('"') {
+                Some(quoted) => quoted.split('"').next(),
+                None => rest.split(['.', '[']).next(),
+            });
+        }
+        let all = cib.root().child("configuration").into_iter().flat_map(Element::descendants);
+        let edited = all.filter(|it| {
+            let is_listed = |name| it.attribute(name).is_some_and(|id| ids.contains(id));
+            has_defaults && it.name() == "resources" || is_listed("id") || is_listed("template")
+        });
+        let names = ["id", "rsc", "with-rsc", "first", "then"];
+        edited
+            .flat_map(Element::descendants)
+            .flat_map(|it| names.map(|name| it.attribute(name)))
+            .flatten()
+            .collect()
     }
 }

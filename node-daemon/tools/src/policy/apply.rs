@@ -58,7 +58,7 @@ pub(super) fn run(
     let applied = commit(&plan, &mut source, arguments, resume)?;
     match arguments.trial {
         Some(time) => println!(
-            "\nApplied on trial. The cluster reverts it in {time:?} unless everything is running."
+            "\nApplied on trial. The cluster reverts it at the first failure, or in {time:?} unless everything is running."
         ),
         None => println!("\nApplied."),
     }
