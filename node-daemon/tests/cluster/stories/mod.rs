@@ -27,3 +27,4 @@ mod start;
 mod subsystem;
 mod tickets;
 mod transient_attributes;
+mod trial;

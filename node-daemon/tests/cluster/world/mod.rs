@@ -55,7 +55,7 @@ use crate::agents::{PowerCut, Reality, VirtualExecutor, VirtualFence};
 use crate::oracle::Policy;
 
 /// Seconds since 1970 at the origin of the virtual clock.
-const EPOCH: u64 = 1_700_000_000;
+pub const EPOCH: u64 = 1_700_000_000;
 
 /// The time at which a simulation begins.
 pub const FIRST_START: Duration = Duration::from_secs(1);

@@ -94,7 +94,9 @@ fn a_trial_is_reverted_if_a_resource_does_not_start_and_kept_otherwise() {
     };
 
     let (is_ok, text) = trial(&changed(&original));
-    assert!(!is_ok && text.contains("the change was reverted: e is not running"), "{text}");
+    assert!(!is_ok && text.contains("the change was reverted: start of e failed on"), "{text}");
+    assert!(text.contains("everything that ran before is running again"), "{text}");
+    assert!(!cluster.run("cibadmin -Q -o status").contains("fail-count"));
     assert_eq!(export(&cluster), original);
     assert_eq!(cluster.place(), "node2");
 
@@ -111,9 +113,8 @@ fn a_trial_is_reverted_if_a_resource_does_not_start_and_kept_otherwise() {
 fn a_trial_is_reverted_after_its_client_and_the_dc_have_died() {
     let cluster = Bed::three().settled();
     let (original, dc) = (export(&cluster), cluster.settle());
-    break_new_service(&cluster);
 
-    let command = apply(&cluster, &dc, &changed(&original), &["--yes", "--try", "30s"]);
+    let command = apply(&cluster, &dc, &changed(&original), &["--yes", "--try", "10m"]);
     let client = started(command, "Applied on trial");
     cluster.kill(&dc);
     assert!(!result(client).0, "the client dies with its node");
@@ -123,6 +124,7 @@ fn a_trial_is_reverted_after_its_client_and_the_dc_have_died() {
     let (is_ok, text) = result(apply(&cluster, &survivor, &original, &["--yes"]).spawn().unwrap());
     assert!(!is_ok && text.contains("still on trial"), "{text}");
 
+    cluster.agents().inject("e.monitor", Fault::Exit(7));
     cluster.wait("the change is reverted", || export(&cluster) == original);
     assert!(cluster.run("cibadmin -Q -o status").contains("outcome=\"reverted\""));
     assert_ne!(cluster.settle(), dc);
