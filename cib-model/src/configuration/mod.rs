@@ -55,6 +55,8 @@ mod toml;
 #[doc(hidden)]
 pub mod trial;
 mod value;
+#[doc(hidden)]
+pub mod versions;
 mod write;
 
 #[cfg(feature = "toml")]

@@ -46,7 +46,7 @@ pub trait OpenFile: Debug {
 
 /// A directory on the real file system. Its files belong to the directory's owner, and no other user can read them.
 #[derive(Debug)]
-pub struct SystemDirectory(PathBuf);
+pub struct SystemDirectory(pub(super) PathBuf);
 
 impl SystemDirectory {
     pub(super) fn create(path: &Path) -> io::Result<SystemDirectory> {

@@ -9,6 +9,7 @@
 //! own journal, which halves the time to make a record durable. The salt in the header distinguishes records from stale
 //! data.
 
+use std::collections::VecDeque;
 use std::io::{self, Write};
 
 use cib_model::patch::{Change, Patch};
@@ -253,6 +254,31 @@ pub fn replay(directory: &impl Directory, base: Document) -> (Document, Certific
     let root = document.root_id();
     document.set_attribute(root, "num_updates", "0");
     (document, certificate, turn)
+}
+
+/// Both journals, for a reader that only lists versions.
+pub struct Journals([Vec<u8>; 2]);
+
+impl Journals {
+    pub fn read(directory: &impl Directory) -> Journals {
+        Journals([0, 1].map(|file| read(directory, file).unwrap_or_default()))
+    }
+
+    /// The last `limit` versions that follow `base`.
+    pub fn versions_after(&self, base: &Document, limit: usize) -> VecDeque<Document> {
+        let (header, mut versions) = (header(base), VecDeque::new());
+        for found in [0, 1].into_iter().filter_map(|file| continued(&self.0[file], &header, file)) {
+            let (mut document, mut rest) = (base.clone(), &found.records[..]);
+            while let Some((record, behind)) = next(rest, &found.salt)
+                && let Ok(changed) = applied(&record.patch, &document)
+            {
+                versions.push_front(changed.clone());
+                versions.truncate(limit);
+                (document, rest) = (changed, behind);
+            }
+        }
+        versions
+    }
 }
 
 /// The first line, and what is behind it.

@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use cib_model::configuration::versions;
 pub use cib_model::manager::Health;
 use cib_model::manager::LocalChanges;
 use cib_model::{Document, digest};
@@ -12,7 +13,7 @@ use cluster_mailbox::SharedPatch;
 use cluster_mailbox::mutation::Mistake;
 
 use super::directory::{Directory, OpenFile, SystemDirectory};
-use super::journal::{self, Journal, Record, Turn};
+use super::journal::{self, Journal, Journals, Record, Turn};
 
 /// How many former versions are kept.
 const BACKUPS: u32 = 100;
@@ -111,6 +112,8 @@ pub struct CibFiles<D: Directory = SystemDirectory> {
     journal: Option<Journal<D::File>>,
     /// That of the journal on disk, once it was looked at.
     turn: Option<Turn>,
+    /// The [`versions::digest`] of `cib.xml`, and how many of the latest backups are known to share it.
+    repeats: Option<(String, usize)>,
 }
 
 impl CibFiles {
@@ -121,12 +124,37 @@ impl CibFiles {
     pub fn new(directory: &Path) -> io::Result<CibFiles> {
         SystemDirectory::create(directory).map(CibFiles::in_directory)
     }
+
+    /// Reads the versions in a directory's CIB, backups and journals, the latest files first, and the errors of damaged
+    /// files. It changes nothing, so the node may be running.
+    ///
+    /// # Errors
+    /// When the directory cannot be read.
+    #[doc(hidden)]
+    pub fn versions(directory: &Path) -> io::Result<(Vec<Document>, Vec<LoadError>)> {
+        directory.read_dir()?;
+        let files = CibFiles::in_directory(SystemDirectory(directory.to_owned()));
+        let journals = Journals::read(&files.directory);
+        let latest = files.half_replaced().map_or_else(|| files.read("cib.xml"), |it| Ok(Some(it)));
+        let (mut versions, mut damaged) = (Vec::new(), Vec::new());
+        for result in [latest].into_iter().chain(files.backups().iter().map(|it| files.read(it))) {
+            match result {
+                Ok(Some(cib)) => {
+                    versions.extend(journals.versions_after(&cib, BACKUPS as usize));
+                    versions.push(cib);
+                }
+                Ok(None) => {}
+                Err(error) => damaged.push(error),
+            }
+        }
+        Ok((versions, damaged))
+    }
 }
 
 impl<D: Directory> CibFiles<D> {
     /// Uses the files in any [`Directory`] implementation, such as a simulated disk.
     pub fn in_directory(directory: D) -> Self {
-        CibFiles { directory, journal: None, turn: None }
+        CibFiles { directory, journal: None, turn: None, repeats: None }
     }
 
     fn read_text(&self, name: &str) -> io::Result<String> {
@@ -198,8 +226,8 @@ impl<D: Directory> CibFiles<D> {
     }
 
     /// Keeps the present CIB among the former ones.
-    fn back_up(&self) -> io::Result<()> {
-        let number = self.next_backup();
+    fn back_up(&self, replaces_latest: bool) -> io::Result<()> {
+        let number = (self.next_backup() + BACKUPS - u32::from(replaces_latest)) % BACKUPS;
         for suffix in ["", ".sig"] {
             let (source, copy) = (format!("cib.xml{suffix}"), format!("cib-{number}.raw{suffix}"));
             match self.directory.remove(&copy) {
@@ -238,8 +266,12 @@ impl<D: Directory> CibFiles<D> {
     }
 
     /// Puts the new CIB in the place of the present one.
-    fn replace(&self) -> io::Result<()> {
-        if let Err(error) = self.back_up() {
+    fn replace(&mut self, new: &Document) -> io::Result<()> {
+        // Of versions that differ only in agents' state, the first and the last stay. Otherwise an agent that writes
+        // every few seconds would displace all earlier configurations.
+        let mut repeats = self.repeats.take();
+        if let Err(error) = self.back_up(repeats.as_ref().is_some_and(|(_, count)| *count >= 2)) {
+            repeats = None;
             log::warn!(
                 "cib: failed to back up the previous CIB: {error}; replacing it without a backup"
             );
@@ -247,6 +279,9 @@ impl<D: Directory> CibFiles<D> {
         // Between the two renames the digest is the former one's: then the new pair is completed.
         self.directory.rename("cib.new", "cib.xml")?;
         self.directory.rename("cib.new.sig", "cib.xml.sig")?;
+        let digest = versions::digest(new);
+        let count = repeats.filter(|(old, _)| *old == digest).map_or(0, |(_, count)| count + 1);
+        self.repeats = Some((digest, count));
         if Mistake::DirectoryNotSynced.is_planted() { Ok(()) } else { self.directory.sync() }
     }
 
@@ -419,11 +454,11 @@ impl<D: Directory> CibFiles<D> {
         self.journal = None;
         let too_early = Mistake::ReplaceBeforeJournal.is_planted();
         if too_early {
-            self.replace()?;
+            self.replace(document)?;
         }
         let (journal, turn) = Journal::begin(&self.directory, document, certificate, before)?;
         if !too_early {
-            self.replace()?;
+            self.replace(document)?;
         }
         (self.journal, self.turn) = (Some(journal), Some(turn));
         Ok(())
@@ -516,6 +551,32 @@ mod tests {
         fs::write(&path, &bytes).unwrap();
         assert_eq!(epoch(&mut CibFiles::new(&directory).unwrap()).as_deref(), Some("9"));
         fs::remove_dir_all(directory).unwrap();
+    }
+
+    #[test]
+    fn agents_do_not_displace_backups_and_listing_skips_damaged_ones() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut files = CibFiles::new(directory.path()).unwrap();
+        let version = |epoch: u32| {
+            let text = format!(
+                "<cib epoch='{epoch}' num_updates='0'><configuration><crm_config><cluster_property_set id='s'>\
+                 <nvpair id='a' name='batch-limit' value='{}'/><nvpair id='b' name='db_REPL_INFO' value='{epoch}'/>\
+                 </cluster_property_set></crm_config></configuration></cib>",
+                epoch.min(3)
+            );
+            Document::parse(&text).unwrap()
+        };
+        (1..=120).for_each(|it| files.write_whole(&version(it), certificate(1)).unwrap());
+        let patch =
+            Patch::between(&version(120), &version(121), AttributeOrder::Significant).unwrap();
+        assert!(files.append(&[Record::of(&patch, certificate(1)).unwrap()]).unwrap());
+        fs::write(directory.path().join("cib-2.raw"), "<cib").unwrap();
+        let (found, damaged) = CibFiles::versions(directory.path()).unwrap();
+        let mut epochs = Vec::from_iter(
+            found.iter().filter_map(|it| it.root().attribute("epoch")?.parse::<u32>().ok()),
+        );
+        epochs.sort_unstable();
+        assert_eq!((epochs, damaged.len()), (vec![1, 3, 119, 120, 121], 1));
     }
 
     #[test]

@@ -73,17 +73,23 @@ impl Step {
 struct Work {
     steps: Vec<Step>,
     /// The CIB before all of them, if it is known.
-    base: Option<Arc<Document>>,
+    base: Option<(Arc<Document>, Certificate)>,
     latest: (Arc<Document>, Certificate),
     /// How many steps there have ever been.
     given: u64,
 }
 
 impl Work {
+    /// Whether the last change is a commit of `apply` or `rollback`.
+    fn is_apply(&self) -> bool {
+        matches!(self.steps.last(), Some(Step::Changed(..)))
+            && self.latest.0.root().attribute("update-client") == Some("apply")
+    }
+
     /// What goes to the journal: one record for many steps. Nothing if only the whole CIB will do.
     fn records(&mut self) -> Option<Vec<Record>> {
         let base = self.base.take().filter(|_| self.steps.len() > 1);
-        let Some(base) = base else { return self.steps.iter().map(Step::record).collect() };
+        let Some((base, _)) = base else { return self.steps.iter().map(Step::record).collect() };
         if self.steps.iter().any(|step| matches!(step, Step::Missed)) {
             return None;
         }
@@ -104,7 +110,7 @@ struct State {
     /// When the first of them came.
     since: Option<Instant>,
     /// The CIB before all of them, if it is known.
-    base: Option<Arc<Document>>,
+    base: Option<(Arc<Document>, Certificate)>,
     /// The CIB after all of them.
     latest: Option<(Arc<Document>, Certificate)>,
     /// How many there were.
@@ -167,7 +173,7 @@ impl BackgroundStore {
             return;
         }
         if state.waiting.is_empty() {
-            state.base = before.map(|(document, _)| document);
+            state.base = before;
             state.since = Some(Instant::now());
             self.asleep = true;
         }
@@ -273,10 +279,19 @@ impl<T: Fn()> Writer<T> {
 
     /// Makes the latest CIB durable.
     fn write(&mut self, work: &mut Work) -> Written {
+        // Only a full write leaves a backup, and `rollback` needs the versions before and after each `apply`.
+        let needs_backups = self.overdue.is_none() && work.is_apply();
+        if let Some((base, certificate)) =
+            work.base.as_ref().filter(|_| needs_backups && self.whole_at.is_some())
+            && let Err(error) = self.files.write_whole(base, *certificate)
+        {
+            log::warn!("cib: failed to back up the CIB before a change: {error}");
+        }
         let records = work.records().filter(|records| !records.is_empty());
         // Whether the disk takes the whole CIB has to be known before the journal is full.
         let whole_first = self.overdue.is_none() && self.files.room() < RESERVE;
-        if !whole_first && self.append(records.as_deref()) {
+        let is_appended = !whole_first && self.append(records.as_deref());
+        if is_appended && !needs_backups {
             let pause = if self.overdue.is_some() { self.retry } else { QUIET };
             self.whole_at = Some(Instant::now() + pause);
             return Written { kept: true, failure: None };
@@ -284,7 +299,9 @@ impl<T: Fn()> Writer<T> {
         let (document, certificate) = &work.latest;
         if let Err(error) = self.files.write_whole(document, *certificate) {
             self.whole_at = Some(Instant::now() + self.retry);
-            let kept = work.steps.is_empty() || whole_first && self.append(records.as_deref());
+            let kept = is_appended
+                || work.steps.is_empty()
+                || whole_first && self.append(records.as_deref());
             return Written { kept, failure: Some(error) };
         }
         self.whole_at = None;
@@ -480,6 +497,34 @@ mod tests {
             ["cib.journal", "cib.journal.2"].map(|name| fs::read(scratch.path().join(name)));
         let text: Vec<u8> = journals.into_iter().flatten().flatten().collect();
         assert_eq!(String::from_utf8_lossy(&text).matches("<diff").count(), 1);
+    }
+
+    #[test]
+    fn the_versions_around_quick_applies_are_backed_up() {
+        let scratch = tempfile::tempdir().unwrap();
+        let files = CibFiles::new(scratch.path()).unwrap();
+        let (sender, receiver) = channel();
+        let mut store = BackgroundStore::new(files, move || sender.send(()).unwrap()).unwrap();
+        let mut old = numbered(0);
+        for (epoch, client) in (1..).zip(["crmd", "cibadmin", "apply", "apply", "apply", "apply"]) {
+            let mut new = numbered(epoch);
+            new.set_attribute(new.root_id(), "update-client", client);
+            let nodes = new.elements().find(|it| it.name() == "nodes").unwrap().id();
+            let node = new.append_element(nodes, "node");
+            new.set_attribute(node, "id", &epoch.to_string());
+            let patch = Patch::between(&old, &new, AttributeOrder::Significant).unwrap();
+            store.save(&Arc::new(new.clone()), &SharedPatch::new(patch), Certificate::default());
+            store.announce();
+            store.begin();
+            while store.kept() < u64::from(epoch) {
+                receiver.recv().unwrap();
+            }
+            old = new;
+        }
+        for epoch in 1..6 {
+            let text = fs::read_to_string(scratch.path().join(format!("cib-{epoch}.raw"))).unwrap();
+            assert!(text.contains(&format!(" epoch=\"{epoch}\"")), "{text}");
+        }
     }
 
     #[test]
