@@ -434,3 +434,32 @@ fn resources_and_settings() {
             &[(Warning, RestartDue), (Warning, ReloadDue)], &["totem.token. $ understudy ring reload"]),
     ]);
 }
+
+#[test]
+fn a_stop_stage_is_one_finding_with_the_command_that_ends_it() {
+    use cib_model::configuration::stage::Stage;
+    use cib_model::configuration::trial::{Census, Trial};
+
+    let again = "understudy apply '/root/a b.toml'";
+    for (command, is_trial, fix) in [
+        (again, false, Some(again)),
+        ("", false, Some("understudy rollback --unfinished")),
+        ("", true, None),
+    ] {
+        let mut case = Case::healthy();
+        case.meta("web", "target-role", "Started");
+        ["web", "db"].iter().for_each(|id| case.stop(id));
+        let (mut cib, resources) = (case.cib(), ["web".into(), "db".into()].into());
+        Stage { resources, node: "bert".into(), command: command.into() }.write(&mut cib);
+        if is_trial {
+            Trial::new(&cib, &cib, 0, Census::default()).write(&mut cib);
+        }
+        let findings = assess(&Facts { cib: Probe::Known(cib), ..case.facts }).findings;
+        let usual = Case::healthy().assess().findings;
+        let new = Vec::from_iter(findings.iter().filter(|it| !usual.contains(it)));
+        let [only] = new[..] else { panic!("{new:#?}") };
+        assert_eq!((only.severity, only.code), (Warning, ApplyUnfinished));
+        assert!(only.reason.contains("db, web"), "{only:?}");
+        assert_eq!(only.fix.as_ref().map(|it| &*it.command), fix);
+    }
+}

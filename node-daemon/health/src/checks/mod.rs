@@ -9,6 +9,7 @@ mod settings;
 
 use std::cmp::Reverse;
 
+use cib_model::configuration::stage::Stage;
 use cib_model::{Document, Element};
 use policy_engine::report::monitor::{Monitored, monitor_with_status};
 use policy_engine::status::Status;
@@ -27,6 +28,7 @@ struct Cluster<'f> {
     cib: &'f Document,
     status: Monitored,
     typed: Status,
+    stage: Option<Stage>,
 }
 
 /// Assesses the facts. The result is not [`Health::Ok`] if a probe failed, or if nothing was checked.
@@ -34,7 +36,7 @@ pub fn assess(facts: &Facts) -> Assessment {
     let mut findings = host::check(facts);
     let cluster = facts.cib.known().map(|cib| {
         let (status, typed) = monitor_with_status(cib, facts.now);
-        Cluster { facts, cib, status, typed }
+        Cluster { facts, cib, status, typed, stage: Stage::read(cib) }
     });
     if let Some(membership) = facts.membership.known() {
         quorum::check(membership, facts, &mut findings);

@@ -1,12 +1,16 @@
 //! Settings that are easily forgotten, and errors in the configuration.
 
+use std::borrow::Cow;
+
+use cib_model::configuration::stage::{self, Stage};
+use cib_model::configuration::trial;
 use cluster_client::edit::location::{self, Existing};
 use policy_engine::Level;
 use policy_engine::lint::{self, Agents, NoAgents, Suppression, Urgency, lint_all};
 
-use super::{Cluster, ROLL_SUMMARY, counted, fencing};
+use super::{Cluster, ROLL_SUMMARY, counted, fencing, listed};
 use crate::Severity::{Critical, Note, Unknown, Warning};
-use crate::{Code, Finding, Probe};
+use crate::{Code, Finding, Fix, Probe};
 
 pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     let switch = |code, name: &str, title: &str, reason: &str| {
@@ -27,13 +31,47 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
         let finding = Finding::new(Warning, Code::RollUnfinished, "cluster", title, reason);
         out.push(finding.fix("Show it", &[cluster.facts.program, "roll", "--status"]));
     }
+    out.extend(cluster.stage.as_ref().map(|stage| unfinished(cluster, stage)));
     out.extend(cluster.facts.drill_alarm.map(|time| drill_alarm(cluster, time)));
     configuration(cluster, out);
 }
 
+fn unfinished(cluster: &Cluster<'_>, stage: &Stage) -> Finding {
+    let (program, resources) = (cluster.facts.program, listed(&Vec::from_iter(&stage.resources)));
+    let new =
+        |title, reason| Finding::new(Warning, Code::ApplyUnfinished, "cluster", title, reason);
+    if cluster.cib.root().child("configuration").and_then(trial::deadline).is_some() {
+        let reason =
+            format!("The DC stops {resources} first, and then restores the configuration.");
+        return Finding {
+            remedy: "Wait for the DC.",
+            ..new("A change on trial is being reverted", reason)
+        };
+    }
+    let title = "A configuration change is unfinished";
+    let reason = format!("An `apply` is running or was interrupted. It keeps {resources} stopped.");
+    if stage.command.is_empty() {
+        return new(title, reason)
+            .fix("If it was interrupted, undo it", &[program, "rollback", "--unfinished"]);
+    }
+    let on = if stage.node.is_empty() { String::new() } else { format!(" on {}", stage.node) };
+    let fix = Fix {
+        advice: format!("If it was interrupted, finish it{on}"),
+        command: stage.command.clone(),
+    };
+    Finding {
+        fix: Some(fix),
+        ..new(title, format!("{reason} `{program} rollback --unfinished` undoes that."))
+    }
+}
+
 /// The findings of `verify`.
 pub(super) fn configuration(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
-    let (facts, cib) = (cluster.facts, cluster.cib);
+    let mut cib = Cow::Borrowed(cluster.cib);
+    if cluster.stage.is_some() {
+        stage::remove(cib.to_mut());
+    }
+    let (facts, cib) = (cluster.facts, &*cib);
     let agents = facts.agents.known().map_or(&NoAgents as &dyn Agents, |known| known);
     let assumptions = facts.environment.clone().assumptions();
     let mut all = lint_all(cib, facts.now, &assumptions, agents, &facts.ring_addresses);

@@ -38,6 +38,10 @@ fn of_resources() -> Vec<Case> {
         case("leftover-constraint cli-ban-web-on-n1", "--clear", "crm_resource -r web --ban -N n1"),
         case("leftover-constraint cli-prefer-web", "--clear", "settle; crm_resource -r web --move -N n1"),
         case("resource-disabled web", "target-role", "meta web target-role Stopped"),
+        // Another agent makes `apply` stop `web` first. A policy from a pipe cannot be applied again.
+        case("apply-unfinished cluster", "--unfinished", "settle; hold web.stop; understudy export | sed s/lab:App/lab:Service/ \
+            | understudy apply - --yes --force >/dev/null 2>&1 & echo $! >/run/apply.pid; \
+            until test -e /share/delayed/web.stop; kill -KILL $(</run/apply.pid); repair web.stop; settle").then("settle; healthy"),
         case("resource-disabled dbs", "target-role", "meta dbs target-role Stopped"),
         case("resource-unmanaged web", "is-managed", "meta web is-managed false"),
         case("resource-unmanaged dbs", "maintenance", "meta dbs maintenance true"),

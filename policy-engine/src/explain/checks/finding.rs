@@ -309,13 +309,19 @@ codes! {
     /// Actions are pending; a warning if an action of a running resource is refused.
     Transition = "transition", Note, Note,
         "Wait for the actions to complete.";
+    /// An `apply` or `rollback` has stopped resources, and has not committed its change yet.
+    ApplyUnfinished = "apply-unfinished", Warning, Warning,
+        "Wait for it; if it was interrupted, run it again or undo it with `rollback --unfinished`.";
+    /// A node lacks an agent or unit that a plan introduces; a warning unless the resource would start there.
+    MissingAgent = "missing-agent", Error, Warning,
+        "Correct the name, install it on that node, or ban the resource from the node.";
 }
 
 impl Code {
     /// Whether the finding is about the state of a cluster. `lint` reports only the others.
     #[doc(hidden)]
     pub fn is_run_time(self) -> bool {
-        (Code::NotRunning as u8..=Code::Transition as u8).contains(&(self as u8))
+        (Code::NotRunning as u8..=Code::ApplyUnfinished as u8).contains(&(self as u8))
     }
 }
 

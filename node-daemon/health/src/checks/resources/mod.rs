@@ -227,7 +227,13 @@ fn holder<'s>(whole: &'s Resource, has_it: bool, primitive: &'s Instance) -> &'s
 }
 
 fn disabled(cluster: &Cluster<'_>, resource: &Resource) -> Option<Finding> {
-    let primitive = resource.instances().find(|one| one.is_disabled() && !one.removed)?;
+    // A stop stage overrides any target role, and has a finding of its own.
+    let is_staged = |one: &Instance| {
+        let mut ids = one.bundle.iter().chain([&one.primitive]);
+        cluster.stage.as_ref().is_some_and(|stage| ids.any(|id| stage.resources.contains(id)))
+    };
+    let primitive =
+        resource.instances().find(|one| one.is_disabled() && !one.removed && !is_staged(one))?;
     let id = holder(resource, resource.target_role == Some(Role::Stopped), primitive);
     let (severity, code, consequence) = match primitive.is_fence_device() {
         true if cluster.status.facts.fencing_enabled => {
