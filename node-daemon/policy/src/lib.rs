@@ -7,6 +7,9 @@ mod checks;
 mod context;
 mod effects;
 mod error;
+pub mod history;
+#[doc(hidden)]
+pub mod installed;
 mod outcome;
 mod plan;
 mod policy;

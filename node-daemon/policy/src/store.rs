@@ -30,6 +30,11 @@ pub trait Store {
     fn is_live(&self) -> bool {
         false
     }
+
+    /// The user and the node that the CIB names as the author of a change, if they are known.
+    fn author(&self) -> (Option<String>, Option<String>) {
+        (None, None)
+    }
 }
 
 impl Store for Cib {
@@ -54,6 +59,7 @@ pub(crate) fn commit(
     fn configuration(cib: &Document) -> Option<String> {
         cib.root().child("configuration").map(|it| it.to_xml_compact())
     }
+    let author = store.author();
     let mut current = store.query()?;
     let (mut basis, mut proposed) = (configuration(&current), propose(&current)?);
     for _ in 0..COMMIT_ATTEMPTS {
@@ -61,7 +67,9 @@ pub(crate) fn commit(
         if configuration(&current) != basis {
             (basis, proposed) = (configuration(&current), propose(&current)?);
         }
-        let Some(patch) = patch_for(&current, &proposed, wall_clock(0)) else { return Ok(()) };
+        let Some(patch) = signed_patch(&current, &proposed, wall_clock(0), &author) else {
+            return Ok(());
+        };
         match store.patch(patch.to_document()) {
             Err(CibError::Refused { code, .. }) if code == OperationError::OldData.code() => {}
             result => return Ok(result?),
@@ -83,6 +91,15 @@ pub(crate) fn epoch(later: Duration) -> i64 {
 
 /// The patch that gives this version of `current` the configuration and the schema of `proposed`.
 pub(crate) fn patch_for(current: &Document, proposed: &Document, now: DateTime) -> Option<Patch> {
+    signed_patch(current, proposed, now, &(None, None))
+}
+
+fn signed_patch(
+    current: &Document,
+    proposed: &Document,
+    now: DateTime,
+    (user, node): &(Option<String>, Option<String>),
+) -> Option<Patch> {
     let [old, mut new] = [current, proposed].map(|source| {
         let mut cib = Document::new("cib");
         current
@@ -100,7 +117,11 @@ pub(crate) fn patch_for(current: &Document, proposed: &Document, now: DateTime) 
     // Our CIB manager does not sign a patch that brings its own version.
     new.set_attribute(root, "cib-last-written", &now.ctime());
     new.set_attribute(root, "update-client", "apply");
-    new.remove_attribute(root, "update-origin");
-    new.remove_attribute(root, "update-user");
+    for (name, value) in [("update-origin", node), ("update-user", user)] {
+        match value {
+            Some(value) => new.set_attribute(root, name, value),
+            None => _ = new.remove_attribute(root, name),
+        }
+    }
     patch::complete(Patch::between(&old, &new, AttributeOrder::Ignored)?, &old, &mut new)
 }

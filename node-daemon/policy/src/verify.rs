@@ -82,6 +82,8 @@ impl Verification {
         findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
         let (open, suppressed) = Suppression::split(findings, cib, &unstored);
         let accepted = Suppression::stored(cib).into_iter().chain(unstored);
+        // Only the nodes of a running cluster can report that.
+        let accepted = accepted.filter(|entry| entry.code != lint::Code::MissingAgent);
         let unused =
             accepted.filter(|entry| !suppressed.iter().any(|finding| entry.covers(finding)));
         let notes = unused.map(|Suppression { code, subject }| {

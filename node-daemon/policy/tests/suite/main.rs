@@ -4,6 +4,8 @@ mod agent_state;
 mod apply;
 mod cluster;
 mod dependencies;
+mod history;
+mod installed;
 mod recorded;
 mod secrets;
 mod stages;
