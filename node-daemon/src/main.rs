@@ -42,6 +42,8 @@ enum Command {
     Plan(policy::PlanArguments),
     /// Apply a policy file to the running cluster as one change
     Apply(policy::ApplyArguments),
+    /// List earlier configurations, or plan and apply one of them
+    Rollback(policy::RollbackArguments),
     /// Serve the web UI: health, placement and its reasons, incidents, and simulations
     Page(page::Arguments),
     /// Demonstrate a failover in a three-node cluster on this host
@@ -146,6 +148,7 @@ fn main() -> ExitCode {
             Command::Verify(arguments) => policy::verify(&arguments),
             Command::Plan(arguments) => policy::plan(&arguments),
             Command::Apply(arguments) => policy::apply(&arguments),
+            Command::Rollback(arguments) => policy::rollback(&arguments),
             Command::Page(arguments) => page::run(&arguments),
             Command::Demo(arguments) => {
                 let links: Vec<&str> =

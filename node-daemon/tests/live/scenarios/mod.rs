@@ -15,6 +15,7 @@ mod partition;
 mod policy;
 mod remote;
 mod roll;
+mod rollback;
 mod start;
 mod subsystem;
 mod upgrade;

@@ -6,9 +6,10 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use cluster_drill::answer::NoAnswer;
-use cluster_drill::question::ResourceQuestion;
+use cluster_drill::answer::{NoAnswer, ResourceAnswer, Validation};
+use cluster_drill::question::{ResourceQuestion, Role};
 use cluster_drill::{Answers, Drill, Hosts, Report};
+use cluster_policy::installed::{self, Presence, Questions};
 
 use super::inspect::{InspectDevice, InspectHost, InspectResources, Terms};
 use super::store;
@@ -23,12 +24,15 @@ const BATCH_BYTES: usize = 96 << 10;
 const OVERHEAD: Duration = Duration::from_secs(30);
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(20);
 const LONGEST_CALL: Duration = Duration::from_secs(600);
+/// For a call that runs no agent.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 const BUSY_PAUSE: Duration = Duration::from_millis(500);
 const BUSY_ATTEMPTS: usize = 20;
 
 pub(super) struct Asker<'a> {
     state: &'a Path,
     terms: Terms,
+    longest_call: Duration,
 }
 
 pub(super) fn reason(cause: &NoAnswer) -> String {
@@ -45,12 +49,12 @@ impl Asker<'_> {
             timeout: timeout.unwrap_or(DEFAULT_TIMEOUT),
             prefers_configured: timeout.is_none(),
         };
-        Asker { state, terms }
+        Asker { state, terms, longest_call: LONGEST_CALL }
     }
 
     /// `agents` is how long the call's agents may take.
     fn ask<C: Call>(&self, node: &str, call: &C, agents: Duration) -> Result<C::Answer, NoAnswer> {
-        let timeout = OVERHEAD.saturating_add(agents).min(LONGEST_CALL);
+        let timeout = OVERHEAD.saturating_add(agents).min(self.longest_call);
         let mut attempts = 1..BUSY_ATTEMPTS;
         loop {
             match calls::ask(self.state, node, call, timeout) {
@@ -127,7 +131,38 @@ impl Asker<'_> {
     }
 }
 
-type ResourceEntry = ((String, String), Result<cluster_drill::answer::ResourceAnswer, NoAnswer>);
+/// Asks whether agents and units exist, without running them.
+pub(crate) fn installed(state: &Path, questions: Questions<'_>) -> installed::Answers {
+    let asker = Asker { longest_call: LOOKUP_TIMEOUT, ..Asker::new(state, Some(LOOKUP_TIMEOUT)) };
+    let question = |agent: &str| ResourceQuestion {
+        id: agent.to_owned(),
+        agent: agent.to_owned(),
+        parameters: BTreeMap::new(),
+        role: Role::Bystander,
+        timeout: None,
+        may_validate: false,
+    };
+    in_parallel(questions, |(node, agents)| {
+        let batches = batches(agents.into_iter().map(question).collect());
+        let answers = batches.into_iter().flat_map(|batch| asker.resources(node, batch));
+        answers.map(|(key, answer)| (key, presence(answer))).collect()
+    })
+}
+
+fn presence(answer: Result<ResourceAnswer, NoAnswer>) -> Presence {
+    match answer.map(|it| (it.unusable, it.validation)) {
+        Err(cause) => Presence::Unknown(reason(&cause)),
+        // Older releases answer "stonith:NAME is not installed" for every fence agent.
+        Ok((Some(fault), _)) if fault.starts_with("stonith:") => {
+            presence(Err(NoAnswer::OlderRelease))
+        }
+        Ok((Some(fault), _)) => Presence::Missing(fault),
+        Ok((None, Some(Validation::Inconclusive(reason)))) => Presence::Unknown(reason),
+        Ok(_) => Presence::Installed,
+    }
+}
+
+type ResourceEntry = ((String, String), Result<ResourceAnswer, NoAnswer>);
 
 fn batches(questions: Vec<ResourceQuestion>) -> Vec<Vec<ResourceQuestion>> {
     let (mut batches, mut bytes) = (Vec::<Vec<_>>::new(), 0);
@@ -164,8 +199,6 @@ fn in_parallel<J, R: Send, C: FromIterator<R>>(
 
 #[cfg(test)]
 mod tests {
-    use cluster_drill::question::Role;
-
     use super::*;
 
     #[test]

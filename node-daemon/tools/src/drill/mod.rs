@@ -19,6 +19,7 @@ use cluster_drill::{Drill, Report, Start, Verdict};
 use cluster_messaging::report_socket;
 
 use self::ask::Asker;
+pub(crate) use self::ask::installed;
 pub use self::inspect::check;
 pub(crate) use self::store::last_result;
 use crate::source;

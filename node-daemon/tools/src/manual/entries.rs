@@ -106,6 +106,12 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
             ("Apply a file after confirmation", "apply cluster.toml"),
             ("Apply it on trial", "apply --try 60s cluster.toml"),
         ]),
+        "rollback" => (USUAL, &[CIB, AGENTS], &[
+            ("Show who changed what and when", "rollback"),
+            ("Undo the last change after confirmation", "rollback previous"),
+            ("Show the effect of restoring a version", "rollback 0.42 --dry-run"),
+            ("Start what an interrupted apply has stopped", "rollback --unfinished"),
+        ]),
         "page" => (USUAL, &[STATE, INPUTS], &[]),
         "demo" => (USUAL, &[("$TMPDIR", "Holds the temporary directory with the nodes' files.")], &[
             ("Watch a failover, and keep the cluster running afterwards", "demo --keep"),

@@ -3,13 +3,15 @@
 mod apply;
 mod arguments;
 mod installed;
+mod rollback;
 mod text;
 
 pub use apply::apply;
 pub use arguments::{ApplyArguments, ExportArguments, PlanArguments, VerifyArguments};
+pub use rollback::{RollbackArguments, rollback};
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anstream::{eprintln, print, println};
@@ -65,6 +67,14 @@ fn connect() -> Result<(Source, Document), String> {
         return Err("ACLs hide part of the CIB from this user".to_owned());
     }
     Ok((source, cib))
+}
+
+/// The state directory of the node that [`connect`] reaches.
+fn state_directory() -> PathBuf {
+    match cluster_client::Place::from_environment() {
+        cluster_client::Place::Directory(path) if path.join("cib").is_dir() => path,
+        _ => cluster_configuration::settings::default_state().to_owned(),
+    }
 }
 
 /// The time at which a saved CIB was scheduled, if it has one.
@@ -303,6 +313,12 @@ pub fn plan(arguments: &PlanArguments) -> ExitCode {
 impl Store for Source {
     fn is_live(&self) -> bool {
         Source::is_live(self)
+    }
+
+    fn author(&self) -> (Option<String>, Option<String>) {
+        let user = nix::unistd::User::from_uid(nix::unistd::geteuid()).ok().flatten();
+        let node = self.is_live().then(|| crate::node::local("apply").ok()).flatten();
+        (user.map(|user| user.name), node)
     }
 
     fn query(&mut self) -> Result<Document, CibError> {

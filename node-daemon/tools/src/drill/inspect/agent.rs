@@ -11,6 +11,7 @@ use cib_model::configuration::is_secret_name;
 use cluster_configuration::settings::secrets_of;
 use cluster_drill::answer::{Origin, ResourceAnswer, Validation};
 use cluster_drill::question::{ResourceQuestion, Role};
+use fencing::name::AgentName;
 use fencing::outcome::bounded;
 use lrm::agent::{AgentSpec, Standard};
 use lrm::driver::AgentPaths;
@@ -79,6 +80,7 @@ impl Inspector<'_> {
             }
             (Standard::Ocf, Some(path)) => (Standard::Ocf, path),
             (Standard::Lsb | Standard::Service, Some(path)) => (Standard::Lsb, path),
+            (Standard::Stonith, _) => return self.fence_agent(spec.kind()),
             _ => return Err(format!("{name} is not installed")),
         };
         let is_executable = path.metadata().is_ok_and(|it| it.permissions().mode() & 0o111 != 0);
@@ -101,6 +103,16 @@ impl Inspector<'_> {
             _ => self.init_script(&agent, &text, &mut answer),
         }
         Ok(answer)
+    }
+
+    fn fence_agent(&self, name: &str) -> Result<ResourceAnswer, String> {
+        match self.here.fence_agents.join(name) {
+            path if path.is_file() => Ok(ResourceAnswer::default()),
+            _ if AgentName::new(name).is_ok_and(|it| it.is_plugin()) => {
+                Ok(unknown("it is a Linux-HA plugin"))
+            }
+            path => Err(format!("{} is not installed", path.display())),
+        }
     }
 
     fn ocf(&self, agent: &Agent<'_>, answer: &mut ResourceAnswer) -> Result<(), NotRun> {

@@ -1,0 +1,200 @@
+//! `rollback`: lists the configurations that this node retains, and applies one of them.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anstream::{eprintln, println};
+use cib_model::Document;
+use cib_model::configuration::stage::Stage;
+use cib_model::configuration::{DifferenceKind, OnConflict, trial};
+use clap::Args;
+use cluster_configuration::{directories, program};
+use cluster_policy::history::{History, Revision, Version};
+use cluster_subsystems::cib::CibFiles;
+
+use super::arguments::{CheckArguments, CommitArguments, PolicyArguments};
+use super::{apply, connect, finish, installed, print_json, show, state_directory, text};
+use crate::source::Source;
+
+/// Changes in a row of the list before the rest is counted.
+const MOST_CHANGES: usize = 3;
+
+/// Options of `rollback`.
+#[derive(Debug, Clone, Args)]
+#[command(
+    mut_arg("yes", |it| it.requires("action")),
+    mut_arg("trial", |it| it.requires("target").conflicts_with("unfinished"))
+)]
+pub struct RollbackArguments {
+    /// A version from the list, or `previous` for the latest configuration that differs from the current one
+    #[arg(value_name = "VERSION", value_parser = target, group = "action")]
+    target: Option<Target>,
+    /// List the configurations that this node retains, newest first (the default)
+    #[arg(long, conflicts_with = "action")]
+    list: bool,
+    /// Print the list as JSON
+    #[arg(long, conflicts_with = "action")]
+    json: bool,
+    /// Undo the stop stage of an interrupted `apply` or `rollback`, without asking
+    #[arg(long, group = "action")]
+    unfinished: bool,
+    /// Show what would happen, and change nothing
+    #[arg(long, requires = "action")]
+    dry_run: bool,
+    #[command(flatten)]
+    commit: CommitArguments,
+    #[command(flatten)]
+    checks: CheckArguments,
+    /// State directory of the node whose backups are read [default: /var/lib/understudy]
+    #[arg(long, value_name = "DIR")]
+    state: Option<PathBuf>,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Target {
+    Previous,
+    Version(Version),
+}
+
+fn target(text: &str) -> Result<Target, String> {
+    match text {
+        "previous" => Ok(Target::Previous),
+        _ => text.parse().map(Target::Version).map_err(|hint| format!("{hint}, or `previous`")),
+    }
+}
+
+/// Lists earlier configurations, applies one, or undoes an unfinished change.
+pub fn rollback(arguments: &RollbackArguments) -> ExitCode {
+    let run = || {
+        let (source, current) = connect()?;
+        if arguments.unfinished {
+            return undo(source, &current, arguments.dry_run).map(|()| ExitCode::SUCCESS);
+        }
+        let history = arguments.history(&current)?;
+        history.notes.iter().for_each(|note| eprintln!("note: {note}"));
+        match arguments.target {
+            Some(target) => return arguments.restore(&history, target, &current, source.is_live()),
+            None if arguments.json => print_json(&history)?,
+            None => print_list(&history),
+        }
+        Ok(ExitCode::SUCCESS)
+    };
+    finish("rollback", run())
+}
+
+impl RollbackArguments {
+    fn history(&self, current: &Document) -> Result<History, String> {
+        let path =
+            directories::existing(&self.state.clone().unwrap_or_else(state_directory), "cib");
+        let (saved, damaged) = CibFiles::versions(&path).map_err(|error| {
+            format!(
+                "failed to read {}: {error}; run this command as root on a cluster node",
+                path.display()
+            )
+        })?;
+        let mut history = History::new(current, saved).map_err(|error| error.to_string())?;
+        history.notes.extend(damaged.iter().map(|error| format!("skipped {error}")));
+        Ok(history)
+    }
+
+    fn restore(
+        &self,
+        history: &History,
+        target: Target,
+        current: &Document,
+        is_live: bool,
+    ) -> Result<ExitCode, String> {
+        let revision = match target {
+            Target::Previous => history.previous().map_err(|error| error.to_string())?,
+            Target::Version(version) => history.find(version),
+        };
+        let revision =
+            revision.ok_or("this node retains no such version; see `rollback --list`")?;
+        let name = format!("version {}", revision.version);
+        let mut policy = history.policy(revision).map_err(|error| format!("{name}: {error}"))?;
+        for (code, subject) in &self.checks.suppress {
+            policy = policy.suppress(code, subject);
+        }
+        let [_, time, user, client, node, _] = row(revision);
+        println!("Rollback to {name} of {time}, by {user} via {client} on {node}.\n");
+        let input = PolicyArguments { file: name.into(), checks: self.checks.clone() };
+        if !self.dry_run {
+            return apply::run(
+                &policy,
+                &input,
+                OnConflict::Keep,
+                &self.commit,
+                &repeated(revision),
+            );
+        }
+        let mut plan = input.plan(&policy, current, is_live, OnConflict::Keep)?;
+        if is_live && !self.checks.no_agents {
+            installed::check(current, &mut plan);
+        }
+        show(&plan);
+        Ok(if plan.verification.passes() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    }
+}
+
+/// This command line with a version in place of `previous`, whose meaning changes.
+fn repeated(revision: &Revision) -> Vec<String> {
+    let words = std::env::args_os().skip(1).map(|word| match word.to_string_lossy() {
+        word if word == "previous" => revision.last_version.to_string(),
+        word => word.into_owned(),
+    });
+    [program::name().to_owned()].into_iter().chain(words).collect()
+}
+
+fn undo(mut source: Source, current: &Document, is_dry_run: bool) -> Result<(), String> {
+    let mut resources = Stage::read(current).map(|stage| stage.resources).unwrap_or_default();
+    if !resources.is_empty()
+        && current.root().child("configuration").and_then(trial::deadline).is_some()
+    {
+        return Err("the DC is reverting a change on trial, and finishes that itself".to_owned());
+    }
+    if !is_dry_run && Stage::read(current).is_some() {
+        resources =
+            cluster_policy::undo_stop_stage(&mut source).map_err(|error| error.to_string())?;
+        source.close().map_err(|error| format!("failed to save the CIB: {error}"))?;
+    }
+    match text::listed(&resources) {
+        names if names.is_empty() => println!("No change is unfinished."),
+        names if is_dry_run => {
+            println!("Undoing the unfinished change would let {names} start again.")
+        }
+        names => println!("The unfinished change is undone, so {names} can start again."),
+    }
+    Ok(())
+}
+
+fn row(revision: &Revision) -> [String; 6] {
+    let Revision { version, time, user, client, node, changes, .. } = revision;
+    let mut summary = Vec::from_iter(changes.iter().take(MOST_CHANGES).map(|it| match it.kind {
+        DifferenceKind::Added => format!("+ {}", it.key),
+        DifferenceKind::Removed => format!("- {}", it.key),
+        _ => format!("~ {}", it.key),
+    }));
+    match changes.len() {
+        0 => summary.push("(oldest retained)".to_owned()),
+        1..=MOST_CHANGES => {}
+        count => summary.push(format!("and {} more", count - MOST_CHANGES)),
+    }
+    // Clients choose their own names.
+    [&Some(version.to_string()), time, user, client, node, &Some(summary.join(", "))]
+        .map(|cell| cell.as_deref().unwrap_or("-").replace(char::is_control, "?"))
+}
+
+fn print_list(history: &History) {
+    let heading = ["VERSION", "TIME (UTC)", "USER", "CLIENT", "NODE", "CHANGES"].map(str::to_owned);
+    let mut rows = Vec::from_iter([heading].into_iter().chain(history.revisions.iter().map(row)));
+    rows[1][0].push_str(" (current)");
+    let widths: [usize; 6] =
+        std::array::from_fn(|column| rows.iter().map(|row| row[column].len()).max().unwrap_or(0));
+    for row in &rows {
+        let cells = row
+            .iter()
+            .zip(widths)
+            .map(|(cell, width)| cell.clone() + &" ".repeat(width + 2 - cell.len()));
+        println!("{}", String::from_iter(cells).trim_end());
+    }
+}
