@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use super::is_secret_name;
+use super::Secrets;
 use super::records;
 use super::run_time::{RunTimeState, matches};
 use super::sets::OPTION_SET;
@@ -132,7 +132,7 @@ fn short_digest(text: &str) -> String {
 
 /// A password stays out of it, because ACLs that hide the password may not hide the record.
 pub(super) fn digest(key: &Key, pair: Element<'_>) -> String {
-    let is_public = !pair.attribute("name").is_some_and(is_secret_name);
+    let is_public = !Secrets::default().is_in(pair);
     let value = pair.attribute("value").filter(|_| is_public).unwrap_or_default();
     short_digest(&format!("{key}={value}"))
 }

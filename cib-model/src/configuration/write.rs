@@ -408,7 +408,11 @@ impl Writer {
             let current = counterparts.get(&pair).and_then(|old| old.attribute("value"));
             self.attribute(pair, "value", found.as_deref().or(current).unwrap_or(MISSING), &path)?;
             if found.is_none() {
-                unresolved.push(UnresolvedSecret { path, source, is_kept: current.is_some() });
+                unresolved.push(UnresolvedSecret {
+                    path,
+                    source,
+                    is_kept: current.is_some_and(|it| it != MISSING),
+                });
             }
         }
         Ok(unresolved)

@@ -41,9 +41,10 @@ pub(crate) fn active(
         return BTreeSet::new();
     }
     let status = Status::of_current(cib, now);
-    let may_run = |it: &Instance| !it.nodes.is_empty() || !it.lost_on.is_empty();
-    let is_active =
-        |id: &&String| status.resource(id).is_some_and(|it| it.instances().any(may_run));
+
+    let is_active = |id: &&String| {
+        status.resource(id).is_some_and(|it| it.instances().any(Instance::may_be_active))
+    };
     resources.iter().filter(is_active).cloned().collect()
 }
 
@@ -74,14 +75,19 @@ impl Effects {
         if unstoppable == running {
             return one_commit(unstoppable);
         }
+        let configured =
+            after.root().child("configuration").into_iter().flat_map(Element::descendants);
+        let configured = BTreeSet::from_iter(configured.filter_map(Element::xml_id));
         for change in &mut first.changes {
             let id = change.resource.split(':').next().unwrap_or_default();
             if retired.contains(id) {
-                change.reason = Some(match (renames.get(id), after.get_by_id(id)) {
+                change.reason = Some(match (renames.get(id), configured.get(id)) {
                     (Some(new), _) => format!("it is renamed to {new}"),
                     (None, Some(_)) => "its agent changes".to_owned(),
                     (None, None) => "it is no longer configured".to_owned(),
                 });
+            } else if change.reason.as_ref().is_some_and(|it| it.contains("target-role")) {
+                change.reason = Some("it depends on a resource that stops first".to_owned());
             }
         }
         let stage =

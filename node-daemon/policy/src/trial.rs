@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cib_model::configuration::is_secret_name;
+use cib_model::configuration::Secrets;
 use cib_model::configuration::trial::{Baseline, Census, Trial};
 use cib_model::{Document, Element, Version};
 use cluster_mailbox::census::{census, failure_attributes, failures};
@@ -42,13 +42,8 @@ impl Plan {
         }
         let trial = Trial::new(current, proposed, deadline, required);
         // ACLs and report sanitising would not find it there.
-        let is_secret = |pair: Element<'_>| {
-            pair.attribute("name").is_some_and(|name| {
-                is_secret_name(name) || self.rendered.secret_names.contains(name)
-            }) && pair.name() == "nvpair"
-                && pair.attribute("value") != Some("lrm://")
-        };
-        if trial.undo.elements().any(is_secret) {
+        let secrets = Secrets { names: self.rendered.secret_names.clone() };
+        if trial.undo.elements().any(|element| secrets.is_in(element)) {
             return Err(Error::NoTrial("its revert would store a password in the cluster options"));
         }
         Ok(trial)

@@ -262,6 +262,12 @@ impl Resource {
 }
 
 impl Instance {
+    /// Whether it is active on a node, or was so on one that is lost.
+    #[doc(hidden)]
+    pub fn may_be_active(&self) -> bool {
+        !self.nodes.is_empty() || !self.lost_on.is_empty()
+    }
+
     /// The id that listings show: without the number if it is anonymous.
     pub fn name(&self) -> &str {
         if self.anonymous { &self.primitive } else { &self.id }

@@ -311,7 +311,7 @@ fn stage(resources: BTreeSet<String>) -> Stage {
 
 fn active<'s>(status: &'s Status, id: &str) -> impl Iterator<Item = &'s Instance> + use<'s> {
     let all = status.resource(id).into_iter().flat_map(Resource::instances);
-    all.filter(|it| !it.nodes.is_empty() || !it.lost_on.is_empty())
+    all.filter(|it| it.may_be_active())
 }
 
 /// False for an unclean node, whose failures must stay until it is fenced.

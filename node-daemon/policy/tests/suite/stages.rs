@@ -124,3 +124,14 @@ fn the_file_of_another_cluster_is_refused() {
         Err(Error::OtherCluster(_))
     ));
 }
+
+#[test]
+fn the_stop_stage_names_the_edit_as_its_reason() {
+    let plan = Cluster::new(STACK).plan(&STACK.replace("db", "pg"));
+    let reasons =
+        Vec::from_iter(plan.forecast.unwrap().changes.into_iter().filter_map(|it| it.reason));
+    assert_eq!(
+        reasons,
+        ["it depends on a resource that stops first", "it is no longer configured"]
+    );
+}

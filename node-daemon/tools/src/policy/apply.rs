@@ -7,12 +7,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anstream::{eprint, println};
 use cib_model::configuration::OnConflict;
-use cluster_policy::{Applied, ApplyOptions, Outcome, Plan, Policy};
+use cluster_policy::{Applied, ApplyOptions, Outcome, Plan, Policy, Store};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::flag;
 
 use super::arguments::{ApplyArguments, CommitArguments, PolicyArguments};
-use super::{connect, finish, installed, show, text, with_advice};
+use super::{connect, finish, show, text, with_advice};
 use crate::source::{self, Source};
 
 /// Shows the plan, asks, commits it and reports the outcome.
@@ -34,10 +34,7 @@ pub(super) fn run(
     if arguments.trial.is_some() && !source.is_live() {
         return Err("--try needs a running cluster, but CIB_file or CIB_shadow is set".to_owned());
     }
-    let mut plan = input.plan(policy, &current, source.is_live(), on_conflict)?;
-    if source.is_live() && !input.checks.no_agents {
-        installed::check(&current, &mut plan);
-    }
+    let plan = input.plan(policy, &current, source.is_live(), on_conflict)?;
     show(&plan);
     plan.check_applicable(arguments.trial.is_some()).map_err(|error| with_advice(&error))?;
     if !plan.verification.passes() && !arguments.force {
@@ -110,8 +107,8 @@ fn commit(
     let mut options = ApplyOptions::default();
     (options.trial, options.stop_timeout) = (arguments.trial, arguments.timeout);
     (options.utc_offset, options.is_cancelled) = (source::now().offset(), &is_cancelled);
-    let host = nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned();
-    options.resume = shlex::try_join(resume.iter().map(String::as_str)).ok().map(|it| (host, it));
+    let node = source.author().1.unwrap_or_default();
+    options.resume = shlex::try_join(resume.iter().map(String::as_str)).ok().map(|it| (node, it));
     if let Some(stage) = plan.stop_stage.as_ref().filter(|_| source.is_live()) {
         println!("\nStopping {} first.", text::listed(&stage.resources));
     }

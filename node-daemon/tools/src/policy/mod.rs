@@ -2,7 +2,6 @@
 
 mod apply;
 mod arguments;
-mod installed;
 mod rollback;
 mod text;
 
@@ -181,7 +180,13 @@ impl PolicyArguments {
                 &context.ring_addresses(ring).on_conflict(on_conflict),
             )
         });
-        plan.map_err(|error| about(&self.file, error))
+        let mut plan = plan.map_err(|error| about(&self.file, error))?;
+        if is_live && !self.checks.no_agents {
+            plan.check_installed(|questions| {
+                crate::drill::installed(&state_directory(), questions)
+            });
+        }
+        Ok(plan)
     }
 }
 
@@ -283,10 +288,7 @@ pub fn plan(arguments: &PlanArguments) -> ExitCode {
         };
         let is_live = arguments.against.is_none() && source::file().is_none();
         let on_conflict = arguments.conflicts.action();
-        let mut plan = arguments.policy.plan(&policy, &current, is_live, on_conflict)?;
-        if is_live && !arguments.policy.checks.no_agents {
-            installed::check(&current, &mut plan);
-        }
+        let plan = arguments.policy.plan(&policy, &current, is_live, on_conflict)?;
         if arguments.json {
             print_json(&plan)?;
         } else {

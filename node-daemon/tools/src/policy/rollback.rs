@@ -13,7 +13,7 @@ use cluster_policy::history::{History, Revision, Version};
 use cluster_subsystems::cib::CibFiles;
 
 use super::arguments::{CheckArguments, CommitArguments, PolicyArguments};
-use super::{apply, connect, finish, installed, print_json, show, state_directory, text};
+use super::{apply, connect, finish, print_json, show, state_directory, text};
 use crate::source::Source;
 
 /// Changes in a row of the list before the rest is counted.
@@ -127,10 +127,7 @@ impl RollbackArguments {
                 &repeated(revision),
             );
         }
-        let mut plan = input.plan(&policy, current, is_live, OnConflict::Keep)?;
-        if is_live && !self.checks.no_agents {
-            installed::check(current, &mut plan);
-        }
+        let plan = input.plan(&policy, current, is_live, OnConflict::Keep)?;
         show(&plan);
         Ok(if plan.verification.passes() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }
