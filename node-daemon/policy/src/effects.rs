@@ -86,7 +86,9 @@ impl Effects {
                     (None, Some(_)) => "its agent changes".to_owned(),
                     (None, None) => "it is no longer configured".to_owned(),
                 });
-            } else if change.reason.as_ref().is_some_and(|it| it.contains("target-role")) {
+            } else if change.kind == ChangeKind::Demote
+                || change.reason.as_ref().is_some_and(|it| it.contains("target-role"))
+            {
                 change.reason = Some("it depends on a resource that stops first".to_owned());
             }
         }

@@ -62,7 +62,8 @@ use std::sync::{Arc, OnceLock};
 pub struct Forecast {
     /// The changes to resources, in order.
     pub changes: Vec<Change>,
-    /// The calls of resource agents, in an order in which they can run.
+    /// The calls of resource agents, in an order in which they can run. `cancel` and `delete` call no agent: they end
+    /// a recurring operation, and erase a history.
     pub operations: Vec<Operation>,
     /// Nodes that are fenced, in order.
     pub fenced: Vec<String>,
