@@ -3,6 +3,7 @@
 //! [`bed`] is the usual cluster; [`scenarios`] are what operators meet in its life; [`directed`] are faults at the worst
 //! moment; [`postgresql`] is a real service with a client that must not lose what was acknowledged.
 
+mod apply;
 mod bed;
 mod differential;
 mod directed;
