@@ -155,13 +155,18 @@ pub(super) fn is_record(set: Element<'_>) -> bool {
 pub(super) struct Owners {
     applied: Option<BTreeSet<String>>,
     agents: BTreeSet<Key>,
+    /// The ids of resources by their former ones, so that an earlier file undoes a rename.
+    pub(super) renamed: BTreeMap<String, String>,
 }
 
 impl Owners {
     pub(super) fn of(cib: &Document) -> Owners {
         let digests = records::find(cib, APPLIED).and_then(|set| records::value(set, "1"));
         let pairs = records::find(cib, AGENTS).into_iter().flat_map(Element::children);
+        let renamed = records::find(cib, APPLIED).and_then(|set| records::value(set, "renamed"));
+        let renamed = renamed.unwrap_or_default().split(' ').filter_map(|it| it.split_once('='));
         Owners {
+            renamed: renamed.map(|(old, new)| (old.to_owned(), new.to_owned())).collect(),
             applied: digests.map(|text| text.split_whitespace().map(str::to_owned).collect()),
             agents: pairs
                 .filter_map(|pair| Some(Key(pair.attribute("value")?.to_owned())))
@@ -214,17 +219,25 @@ impl Owners {
                 digests.insert(digest(&key, element));
             }
         }
-        Owners { applied: Some(digests), agents }
+        let ids = BTreeSet::from_iter(new.elements().filter_map(Element::xml_id));
+        let mut renamed = self.renamed.clone();
+        renamed.retain(|old, new| ids.contains(&**new) && !ids.contains(&**old));
+        Owners { applied: Some(digests), agents, renamed }
+    }
+
+    pub(super) fn note_rename(&mut self, old: &str, new: &str) {
+        self.renamed.values_mut().filter(|id| *id == old).for_each(|id| new.clone_into(id));
+        self.renamed.insert(old.to_owned(), new.to_owned());
     }
 
     pub(super) fn write(&self, cib: &mut Document, with_applied: bool) {
         [APPLIED, AGENTS].iter().for_each(|id| records::remove(cib, id));
         if let Some(digests) = self.applied.as_ref().filter(|_| with_applied) {
-            records::write(
-                cib,
-                APPLIED,
-                [("1", Vec::from_iter(digests.iter().cloned()).join(" "))],
-            );
+            let digests = Vec::from_iter(digests.iter().cloned()).join(" ");
+            let renamed =
+                Vec::from_iter(self.renamed.iter().map(|(old, new)| format!("{old}={new}")));
+            let renamed = (!renamed.is_empty()).then(|| ("renamed", renamed.join(" ")));
+            records::write(cib, APPLIED, [("1", digests)].into_iter().chain(renamed));
         }
         if !self.agents.is_empty() {
             records::write(cib, AGENTS, self.agents.iter().map(agent_entry));

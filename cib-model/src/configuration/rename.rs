@@ -1,8 +1,9 @@
-//! Declared renames. They are made in a copy of the current CIB, so that a resource inherits its run-time state.
+//! Renames. They are made in a copy of the current CIB, so that a resource inherits its run-time state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::ownership::{Key, entries};
+use super::error::suggestion;
+use super::ownership::{Key, Owners, entries};
 use super::resource::is_resource;
 use super::run_time::RunTimeState;
 use super::{Configuration, Error, KeyPath};
@@ -10,7 +11,9 @@ use crate::{Document, Element};
 
 impl Configuration {
     /// The new ids by the old ones, for the renames that `current` has yet to undergo.
-    pub(super) fn renames(&self, current: &Document) -> Result<BTreeMap<String, String>, Error> {
+    #[doc(hidden)]
+    pub fn renames_in(&self, current: &Document) -> Result<BTreeMap<String, String>, Error> {
+        let owners = Owners::of(current);
         let error = |table, id, message: String| {
             Err(KeyPath::default().key(table).key(id).key("renamed-from").error(message))
         };
@@ -20,6 +23,7 @@ impl Configuration {
         let existing = BTreeSet::from_iter(
             current.elements().filter(|it| is_resource(*it)).filter_map(Element::xml_id),
         );
+        let gone = existing.iter().copied().filter(|id| !self.resource.contains_key(*id));
         let mut renames = BTreeMap::new();
         for (new, resource) in &self.resource {
             let Some(old) = &resource.renamed_from else { continue };
@@ -32,8 +36,49 @@ impl Configuration {
             if existing.contains(&**old) && existing.contains(&**new) {
                 return error("resource", new, format!("the cluster has both `{old}` and `{new}`"));
             }
+
+            if !existing.contains(&**old) && !existing.contains(&**new) {
+                let hint = suggestion(old, gone.clone());
+                if !hint.is_empty() && !owners.renamed.contains_key(new) {
+                    return error(
+                        "resource",
+                        new,
+                        format!("the cluster has no resource `{old}`{hint}"),
+                    );
+                }
+            }
         }
         renames.retain(|old, _| existing.contains(&**old));
+        let (gone, added) = (
+            BTreeSet::from_iter(gone),
+            self.resource.keys().filter(|id| !existing.contains(&***id)),
+        );
+        let infer = |renames: &mut BTreeMap<String, String>, old: &str, new: &String| {
+            if gone.contains(old) && !renames.values().any(|id| id == new) {
+                renames.entry(old.to_owned()).or_insert_with(|| new.clone());
+            }
+        };
+        for new in added.clone() {
+            owners.renamed.get(new).inspect(|old| infer(&mut renames, old, new));
+        }
+        // The members of a group or clone keep running when only its id changes, so its bans have to stay.
+        for tag in ["group", "clone"] {
+            let parents = added.clone().filter(|id| self.resource[*id].kind().0 == tag);
+            let parents = BTreeMap::from_iter(
+                parents.flat_map(|id| self.resource[id].members().map(move |it| (it, id))),
+            );
+            for old in current.root().descendants().filter(|it| it.name() == tag) {
+                let members =
+                    old.children().filter(|it| is_resource(*it)).filter_map(Element::xml_id);
+                let new =
+                    BTreeSet::from_iter(members.filter_map(|id| {
+                        parents.get(renames.get(id).map_or(id, |it| it)).copied()
+                    }));
+                if let (Some(old), Some(new), 1) = (old.xml_id(), new.first(), new.len()) {
+                    infer(&mut renames, old, new);
+                }
+            }
+        }
         Ok(renames)
     }
 }

@@ -166,7 +166,7 @@ impl Resource {
     }
 
     /// The XML element, and the key that selects it.
-    fn kind(&self) -> (&'static str, &'static str) {
+    pub(super) fn kind(&self) -> (&'static str, &'static str) {
         match self {
             Resource { clone_of: Some(_), .. } => ("clone", "clone"),
             Resource { bundle: Some(_), .. } => ("bundle", "bundle"),

@@ -45,16 +45,31 @@ fn agents(cib: &Document) -> BTreeMap<&str, [Option<&str>; 3]> {
         .collect()
 }
 
-/// The primitives and bundles that `after` deletes or gives another agent. Fence devices are left out, because a
-/// stopped one cannot fence.
+/// The parameters of each primitive that has any.
+fn parameters(cib: &Document) -> BTreeMap<&str, BTreeSet<(&str, &str)>> {
+    let all = section(cib, "resources").filter(|it| it.name() == "primitive").filter_map(|it| {
+        let pairs = it.children_named("instance_attributes").flat_map(Element::children);
+        let pairs = pairs.filter_map(|pair| pair.attribute("name").zip(pair.attribute("value")));
+        Some((it.xml_id()?, BTreeSet::from_iter(pairs)))
+    });
+    all.filter(|(_, pairs)| !pairs.is_empty()).collect()
+}
+
+/// The primitives and bundles that `after` deletes or gives another agent, or whose agent and parameters it hands to
+/// another id. Fence devices are left out, because a stopped one cannot fence.
 pub fn retired(before: &Document, after: &Document) -> BTreeSet<String> {
     let leaves_running = section(after, "crm_config").any(|pair| {
         matches!(pair.attribute("name"), Some("stop-orphan-resources" | "stop-removed-resources"))
             && pair.attribute("value").and_then(parse_boolean) == Some(false)
     });
-    let new = agents(after);
+    let (new, [old_values, new_values]) = (agents(after), [before, after].map(parameters));
+    let changed = new_values.iter().filter(|(id, values)| old_values.get(*id) != Some(values));
+    let taken = BTreeSet::from_iter(changed.map(|(id, values)| (new.get(id), Some(values))));
     let old = agents(before).into_iter().filter(|(id, agent)| {
-        agent[0] != Some("stonith") && new.get(id).map_or(!leaves_running, |new| new != agent)
+        let values = old_values.get(id);
+        let is_handed_over = values != new_values.get(id) && taken.contains(&(Some(agent), values));
+        agent[0] != Some("stonith")
+            && new.get(id).map_or(!leaves_running, |new| new != agent || is_handed_over)
     });
     old.map(|(id, _)| id.to_owned()).collect()
 }

@@ -50,7 +50,7 @@ pub struct Rendered {
     pub placeholders: Vec<KeyPath>,
     /// The names of the values, and the ids of the recipients, that were given as secrets.
     pub secret_names: BTreeSet<String>,
-    /// Notes on settings that were dropped or changed while upgrading the current CIB's schema.
+    /// Notes on renames, and on settings that were dropped with a resource or in the upgrade of the current CIB's schema.
     pub notes: Vec<String>,
     /// The key paths at which one builder call has replaced the value of another.
     #[doc(hidden)]
@@ -121,14 +121,18 @@ impl Configuration {
         secrets: SecretLookup<'_>,
         on_conflict: OnConflict,
     ) -> Result<Rendered, Error> {
-        let (mut base, notes) = match current {
+        let (mut base, mut notes) = match current {
             Some(cib) => modernised(cib)?,
             None => (empty(), Vec::new()),
         };
-        let owners = Owners::of(&base);
+        let mut owners = Owners::of(&base);
         let mut state = RunTimeState { further: &self.keep, agents: owners.agent_state(&base) };
-        let renames = self.renames(&base)?;
-        renames.iter().for_each(|(old, new)| rename(&mut base, old, new, &mut state));
+        let renames = self.renames_in(&base)?;
+        for (old, new) in &renames {
+            rename(&mut base, old, new, &mut state);
+            owners.note_rename(old, new);
+            notes.push(format!("{old} is renamed to {new}, and keeps its run-time state"));
+        }
         let mut writer = Writer::new(&base);
         writer.configuration(self, &base)?;
         let counterparts = ids::adopt(&mut writer.cib, &base, &state);
@@ -143,9 +147,19 @@ impl Configuration {
         } else {
             state.agents = &state.agents - &conflicts;
         }
-        let applied = &writer.keys() - &state.agents;
+        let mut applied = &writer.keys() - &state.agents;
+        // An agent's constraint that comes back with its resource is still the agent's.
+        applied.retain(|key| !owners.reserves(key) || conflicts.contains(key));
         let kept = state.carry_over(&base, &mut writer.cib);
         ids::generate(&mut writer.cib);
+        let dropped = entries(&base).filter(|(key, it)| {
+            it.name() != "nvpair"
+                && state.agents.contains(key)
+                && it.xml_id().is_some_and(|id| writer.cib.get_by_id(id).is_none())
+        });
+        notes.extend(
+            dropped.map(|(key, _)| format!("an agent's {key} is removed with its resource")),
+        );
         let (is_recorded, owners) =
             (owners.is_recorded(), owners.after(&writer.cib, &applied, &state.agents));
         owners.write(&mut writer.cib, is_recorded);

@@ -17,7 +17,7 @@ use crate::{Error, checks};
 pub(crate) struct Assumed {
     pub now: DateTime,
     environment: Environment,
-    is_real: bool,
+    pub is_real: bool,
     table: Table,
 }
 

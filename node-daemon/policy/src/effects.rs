@@ -83,7 +83,7 @@ impl Effects {
             if retired.contains(id) {
                 change.reason = Some(match (renames.get(id), configured.get(id)) {
                     (Some(new), _) => format!("it is renamed to {new}"),
-                    (None, Some(_)) => "its agent changes".to_owned(),
+                    (None, Some(_)) => "it is replaced".to_owned(),
                     (None, None) => "it is no longer configured".to_owned(),
                 });
             } else if change.kind == ChangeKind::Demote

@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 use cib_model::Document;
 use cib_model::configuration::{
-    Configuration, Difference, DifferenceKind, ExportOptions, OnConflict, versions,
+    Configuration, Difference, DifferenceKind, ExportOptions, OnConflict, trial, versions,
 };
 use cib_model::model::CibVersion;
 use serde::{Serialize, Serializer};
@@ -67,6 +67,8 @@ pub struct Revision {
     pub node: Option<String>,
     /// The changes since the revision before; empty for the oldest.
     pub changes: Vec<ChangedKey>,
+    /// Whether it has only ever been on trial, as when the DC has reverted it.
+    pub only_on_trial: bool,
     /// The last version.
     #[serde(skip)]
     cib: Document,
@@ -154,7 +156,10 @@ impl History {
         let mut restored = Configuration::export(&revision.cib, options)?.configuration;
         let today = Configuration::from_cib(&self.current)?;
         let mut old = Configuration::from_cib(&revision.cib)?;
-        old.resource.retain(|id, _| !today.resource.contains_key(id));
+        let renames = restored.renames_in(&self.current)?;
+        old.resource.retain(|id, _| {
+            !today.resource.contains_key(id) && !renames.values().any(|new| new == id)
+        });
         old.location.retain(|it| {
             it.resource.as_ref().is_some_and(|id| old.resource.contains_key(id))
                 && !restored.location.contains(it)
@@ -196,6 +201,7 @@ impl Revision {
                 .into_iter()
                 .map(|it| ChangedKey { kind: it.kind, key: it.key })
                 .collect(),
+            only_on_trial: last.root().child("configuration").and_then(trial::deadline).is_some(),
             cib: last.clone(),
         }
     }

@@ -109,11 +109,18 @@ pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Resul
         plan.verification.expectations =
             check(&assumed.settle(&before)?, &expectations, context.progress);
     }
-    if let Some(stage) = Stage::read(current) {
-        let resources = Vec::from_iter(stage.resources).join(", ");
+    if !plan.has_changes() && assumed.is_real {
+        let down = census(&before, context.now).resources.into_iter().filter(|it| it.active == 0);
+        let down = Vec::from_iter(down.map(|it| it.resource)).join(", ");
         plan.verification
             .notes
-            .push(format!("this plan replaces an unfinished change, which stops {resources}"));
+            .extend((!down.is_empty()).then(|| format!("enabled, but not running: {down}")));
+    }
+    if let Some(stage) = Stage::read(current) {
+        let resources = Vec::from_iter(stage.resources).join(", ");
+        plan.verification.notes.push(format!(
+            "this plan replaces a running or interrupted change, which stops {resources}"
+        ));
     }
     plan.verification.notes.extend(plan.rendered.unresolved.iter().map(describe));
     if plan.has_pending_trial() {
@@ -146,7 +153,10 @@ impl Plan {
         after: &Document,
         context: &Context<'_>,
     ) -> Result<(), Error> {
-        let renamed = Vec::from_iter(other_cluster(before, after));
+        let renamed = other_cluster(before, after)
+            .into_iter()
+            .chain(secrets_left_behind(&self.rendered))
+            .collect();
         self.verification =
             Verification::lint(policy, after, Some(&self.rendered), context, renamed)?;
         self.existing_findings = std::mem::take(&mut self.verification.findings);
@@ -202,14 +212,28 @@ impl Plan {
             running.resources.iter().any(|old| old.resource == id)
                 && forecast.before.nodes_of(id).is_empty()
         };
-        for Instances { resource, .. } in
-            self.expected.resources.iter().filter(|new| new.active == 0 && !was_idle(&new.resource))
-        {
+        for Instances { resource, .. } in self.expected.resources.iter().filter(|new| {
+            new.active == 0
+                && forecast.after.nodes_of(&new.resource).is_empty()
+                && !was_idle(&new.resource)
+        }) {
             self.stranded
                 .push(Stranded { resource: resource.clone(), reason: forecast.reason(resource) });
         }
         Ok(forecast)
     }
+}
+
+/// Nodes store the values of `cibsecret` under the resource's id.
+fn secrets_left_behind(rendered: &Rendered) -> impl Iterator<Item = lint::Finding> {
+    rendered.renames.iter().filter_map(|(old, new)| {
+        let sets = rendered.cib.get_by_id(new)?.children_named("instance_attributes");
+        sets.flat_map(|set| set.children()).find(|it| it.attribute("value") == Some("lrm://"))?;
+        let text = format!("the secrets of {new} are stored under the id {old}; copy that directory on every node, then pass --force");
+        let mut finding = lint::Finding::new(Code::IneffectiveSetting, new, text);
+        finding.severity = lint::Severity::Error;
+        Some(finding)
+    })
 }
 
 fn other_cluster(before: &Document, after: &Document) -> Option<lint::Finding> {

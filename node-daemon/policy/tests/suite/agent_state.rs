@@ -2,6 +2,7 @@
 
 use cib_model::configuration::OnConflict;
 use cluster_policy::Error;
+use cluster_policy::history::History;
 
 use crate::cluster::Cluster;
 
@@ -114,4 +115,61 @@ fn a_declared_rename_keeps_the_run_time_state() {
         .map(|name| cluster.value(name));
     assert_eq!(values, [Some("1"), Some("1"), Some("1"), Some("4"), None]);
     assert!(!cluster.plan(renamed).has_changes());
+}
+
+#[test]
+fn a_rollback_undoes_renames_with_the_latest_state() {
+    let mut cluster = Cluster::new(DB);
+    cluster.attribute("master-db", "1");
+    let saved = vec![cluster.cib.clone()];
+    cluster.apply("resource.pg = { agent = 'lsb:db', renamed-from = 'db' }").unwrap();
+    cluster.apply("resource.sql = { agent = 'lsb:db', renamed-from = 'pg', meta.target-role = 'Stopped' }").unwrap();
+    cluster.as_agent(|it| it.merge("constraints", &GUARD.replace("'db'", "'sql'")));
+    let history = History::new(&cluster.cib, saved).unwrap();
+    cluster
+        .apply(&history.policy(&history.revisions[1]).unwrap().configuration().to_toml())
+        .unwrap();
+    assert_eq!(
+        ["master-db", "target-role"].map(|it| cluster.value(it)),
+        ["1", "Stopped"].map(Some)
+    );
+    assert_eq!(cluster.cib.get_by_id("guard").unwrap().attribute("rsc"), Some("db"));
+}
+
+#[test]
+fn a_new_id_for_a_clone_or_group_is_a_rename() {
+    let file = |n| format!("{DB}resource.g{n}.group = ['db']\nresource.c{n}.clone = 'g{n}'");
+    let mut cluster = Cluster::new(&file(1));
+    cluster.as_agent(|it| it.merge("constraints", &GUARD.replace("'db'", "'c1'")));
+    cluster.apply(&file(2)).unwrap();
+    assert_eq!(cluster.commits, [[""; 0]]);
+}
+
+#[test]
+fn a_constraint_that_comes_back_with_its_resource_is_still_the_agents() {
+    let mut cluster = Cluster::new(DB);
+    cluster.as_agent(|it| it.merge("constraints", GUARD));
+    let (backup, plan) = (cluster.export(false), cluster.plan(""));
+    assert_eq!(
+        plan.verification.notes,
+        ["an agent's constraint guard is removed with its resource"]
+    );
+    cluster.commit(&plan).unwrap();
+    cluster.apply(&backup).unwrap();
+    assert!(cluster.cib.get_by_id("guard").is_some() && !cluster.plan(DB).has_changes());
+}
+
+#[test]
+fn a_rename_that_is_misspelt_or_leaves_a_secret_behind_is_an_error() {
+    let file = |id, more| {
+        format!("resource.{id} = {{ agent = 'ocf:a:b', params.key.cibsecret = true{more} }}")
+    };
+    let cluster = Cluster::new(&file("postgres", ""));
+    assert!(!cluster.plan(&file("db", ", renamed-from = 'postgres'")).verification.passes());
+    let misspelt = cib_model::configuration::Configuration::from_toml(&file(
+        "db",
+        ", renamed-from = 'postgers'",
+    ));
+    let error = misspelt.unwrap().render(Some(&cluster.cib), &|_| Ok(None)).unwrap_err();
+    assert!(error.message.contains("`postgres`"), "{error}");
 }

@@ -135,3 +135,15 @@ fn the_stop_stage_names_the_edit_as_its_reason() {
         ["it depends on a resource that stops first", "it is no longer configured"]
     );
 }
+
+#[test]
+fn resources_that_swap_their_parameters_stop_first() {
+    let file = |x, y| {
+        format!(
+            "resource.x = {{ agent = 'ocf:a:ip', params.ip = {x} }}\nresource.y = {{ agent = 'ocf:a:ip', params.ip = {y} }}"
+        )
+    };
+    let cluster = Cluster::new(&file(1, 2));
+    let stopped = |x, y| cluster.plan(&file(x, y)).stop_stage.map_or(0, |it| it.resources.len());
+    assert_eq!([stopped(2, 1), stopped(2, 3), stopped(3, 4)], [2, 1, 0]);
+}

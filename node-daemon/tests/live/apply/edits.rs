@@ -104,6 +104,7 @@ fn the_agent_calls_and_their_order_are_the_plans() {
         while policy.to_toml() == old.to_toml() || random.bool() {
             policy.edit(&mut random);
         }
+        policy.rebase(&old);
         for id in policy.primitives() {
             for action in ["start", "stop"] {
                 agents.inject(&format!("{id}.{action}"), Fault::Slow(delay(action)));

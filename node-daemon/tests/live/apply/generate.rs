@@ -134,6 +134,17 @@ impl Policy {
         self.units.retain(|_, unit| !unit.members.is_empty());
     }
 
+    /// Undeclares renames from ids that were never applied, which `apply` may take for typing errors.
+    pub fn rebase(&mut self, applied: &Policy) {
+        let file = applied.to_toml();
+        let exists = |id: &str| file.contains(&format!("[resource.{id}]"));
+        for Unit { members, group, clone, .. } in self.units.values_mut() {
+            for name in members.iter_mut().map(|it| &mut it.name).chain(group).chain(clone) {
+                name.renamed_from.take_if(|old| !exists(old) && !exists(&name.id));
+            }
+        }
+    }
+
     pub fn primitives(&self) -> impl Iterator<Item = &str> {
         self.units.values().flat_map(|unit| &unit.members).map(|it| &*it.name.id)
     }

@@ -97,6 +97,11 @@ fn a_trial_is_reverted_if_a_resource_does_not_start_and_kept_otherwise() {
     assert!(!is_ok && text.contains("the change was reverted: start of e failed on"), "{text}");
     assert!(text.contains("everything that ran before is running again"), "{text}");
     assert!(!cluster.run("cibadmin -Q -o status").contains("fail-count"));
+    assert!(
+        cluster
+            .run("! node-daemon rollback previous --yes 2>&1")
+            .contains("did not pass its trial")
+    );
     assert_eq!(export(&cluster), original);
     assert_eq!(cluster.place(), "node2");
 

@@ -1,11 +1,12 @@
 //! `apply`, and the steps that it shares with `rollback`.
 
+use std::collections::BTreeSet;
 use std::io::{self, BufRead, Read};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use anstream::{eprint, println};
+use anstream::{eprint, eprintln, println};
 use cib_model::configuration::OnConflict;
 use cluster_policy::{Applied, ApplyOptions, Outcome, Plan, Policy, Store};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
@@ -48,6 +49,17 @@ pub(super) fn run(
     }
     if !plan.has_changes() {
         return Ok(ExitCode::SUCCESS);
+    }
+    let operations = plan.forecast.iter().flat_map(|it| &it.operations);
+    let unmonitored = operations.filter(|it| {
+        it.action == "monitor"
+            && arguments.trial.is_some_and(|time| time.as_millis() <= it.interval_ms.into())
+    });
+    let unmonitored = text::listed(BTreeSet::from_iter(unmonitored.map(|it| &it.resource)));
+    if !unmonitored.is_empty() {
+        eprintln!(
+            "note: the trial ends before the second monitor of {unmonitored}, and may miss a failure"
+        );
     }
     if !arguments.yes && !confirm() {
         return Err("not confirmed; nothing was applied (--yes skips the question)".to_owned());

@@ -111,6 +111,11 @@ impl RollbackArguments {
         let revision =
             revision.ok_or("this node retains no such version; see `rollback --list`")?;
         let name = format!("version {}", revision.version);
+        if revision.only_on_trial && matches!(target, Target::Previous) {
+            return Err(format!(
+                "the previous configuration, {name}, did not pass its trial; name the version that you want"
+            ));
+        }
         let mut policy = history.policy(revision).map_err(|error| format!("{name}: {error}"))?;
         for (code, subject) in &self.checks.suppress {
             policy = policy.suppress(code, subject);
@@ -176,6 +181,7 @@ fn row(revision: &Revision) -> [String; 6] {
         1..=MOST_CHANGES => {}
         count => summary.push(format!("and {} more", count - MOST_CHANGES)),
     }
+    summary.extend(revision.only_on_trial.then(|| "(only on trial)".to_owned()));
     // Clients choose their own names.
     [&Some(version.to_string()), time, user, client, node, &Some(summary.join(", "))]
         .map(|cell| cell.as_deref().unwrap_or("-").replace(char::is_control, "?"))
