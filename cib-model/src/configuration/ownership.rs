@@ -157,17 +157,22 @@ pub(super) struct Owners {
     agents: BTreeSet<Key>,
     /// The ids of resources by their former ones, so that an earlier file undoes a rename.
     pub(super) renamed: BTreeMap<String, String>,
+    /// Digests of the values that a rename has copied.
+    pub(super) copies: BTreeSet<String>,
 }
 
 impl Owners {
     pub(super) fn of(cib: &Document) -> Owners {
-        let digests = records::find(cib, APPLIED).and_then(|set| records::value(set, "1"));
+        let words = |name| {
+            let text = records::value(records::find(cib, APPLIED)?, name)?;
+            Some(BTreeSet::from_iter(text.split_whitespace().map(str::to_owned)))
+        };
+        let ids = |it: &String| it.split_once('=').map(|(old, new)| (old.into(), new.into()));
         let pairs = records::find(cib, AGENTS).into_iter().flat_map(Element::children);
-        let renamed = records::find(cib, APPLIED).and_then(|set| records::value(set, "renamed"));
-        let renamed = renamed.unwrap_or_default().split(' ').filter_map(|it| it.split_once('='));
         Owners {
-            renamed: renamed.map(|(old, new)| (old.to_owned(), new.to_owned())).collect(),
-            applied: digests.map(|text| text.split_whitespace().map(str::to_owned).collect()),
+            applied: words("1"),
+            renamed: words("renamed").iter().flatten().filter_map(ids).collect(),
+            copies: words("copies").unwrap_or_default(),
             agents: pairs
                 .filter_map(|pair| Some(Key(pair.attribute("value")?.to_owned())))
                 .collect(),
@@ -222,7 +227,9 @@ impl Owners {
         let ids = BTreeSet::from_iter(new.elements().filter_map(Element::xml_id));
         let mut renamed = self.renamed.clone();
         renamed.retain(|old, new| ids.contains(&**new) && !ids.contains(&**old));
-        Owners { applied: Some(digests), agents, renamed }
+        let kept = entries(new).filter(|(key, _)| state.contains(key));
+        let copies = &self.copies & &kept.map(|(key, it)| digest(&key, it)).collect();
+        Owners { applied: Some(digests), agents, renamed, copies }
     }
 
     pub(super) fn note_rename(&mut self, old: &str, new: &str) {
@@ -233,11 +240,15 @@ impl Owners {
     pub(super) fn write(&self, cib: &mut Document, with_applied: bool) {
         [APPLIED, AGENTS].iter().for_each(|id| records::remove(cib, id));
         if let Some(digests) = self.applied.as_ref().filter(|_| with_applied) {
-            let digests = Vec::from_iter(digests.iter().cloned()).join(" ");
-            let renamed =
-                Vec::from_iter(self.renamed.iter().map(|(old, new)| format!("{old}={new}")));
-            let renamed = (!renamed.is_empty()).then(|| ("renamed", renamed.join(" ")));
-            records::write(cib, APPLIED, [("1", digests)].into_iter().chain(renamed));
+            let renamed = self.renamed.iter().map(|(old, new)| format!("{old}={new}")).collect();
+            let more = [("renamed", &renamed), ("copies", &self.copies)];
+            let pairs =
+                [("1", digests)].into_iter().chain(more.into_iter().filter(|it| !it.1.is_empty()));
+            records::write(
+                cib,
+                APPLIED,
+                pairs.map(|(name, words)| (name, Vec::from_iter(words.clone()).join(" "))),
+            );
         }
         if !self.agents.is_empty() {
             records::write(cib, AGENTS, self.agents.iter().map(agent_entry));

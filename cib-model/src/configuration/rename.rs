@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::error::suggestion;
-use super::ownership::{Key, Owners, entries};
+use super::ownership::{Key, Owners, digest, entries};
 use super::resource::is_resource;
 use super::run_time::RunTimeState;
 use super::{Configuration, Error, KeyPath};
@@ -94,7 +94,14 @@ fn with_id(name: &str, old: &str, new: &str) -> Option<String> {
 }
 
 /// Renames a resource and its run-time state, and adds the new keys to the agents' state.
-pub(super) fn rename(cib: &mut Document, old: &str, new: &str, state: &mut RunTimeState<'_>) {
+pub(super) fn rename(
+    cib: &mut Document,
+    old: &str,
+    new: &str,
+    state: &mut RunTimeState<'_>,
+    owners: &mut Owners,
+) {
+    owners.note_rename(old, new);
     let mut agents = Vec::from_iter(
         entries(cib).filter(|(key, _)| state.agents.contains(key)).map(|(_, it)| it.id()),
     );
@@ -131,17 +138,27 @@ pub(super) fn rename(cib: &mut Document, old: &str, new: &str, state: &mut RunTi
             }
         }
     }
+    let mut stale = BTreeSet::new();
     for (set, original, name) in copies {
-        let stale = cib.element(set).children().find(|it| it.attribute("name") == Some(&name));
-        stale.map(Element::id).into_iter().for_each(|pair| {
-            agents.retain(|other| *other != pair);
-            cib.remove(pair);
-        });
+        let digest_of = |cib: &Document, pair| {
+            Key::of(cib.element(pair)).map(|key| digest(&key, cib.element(pair)))
+        };
+        let existing = cib.element(set).children().find(|it| it.attribute("name") == Some(&name));
+        if let Some(existing) = existing.map(Element::id) {
+            // A copy that no agent has changed is not newer than the value that it was made from.
+            let is_unused = digest_of(cib, original).is_some_and(|it| owners.copies.contains(&it));
+            stale.insert(if is_unused { original } else { existing });
+            if is_unused {
+                continue;
+            }
+        }
         let copy = cib.duplicate(set, original);
         cib.remove_attribute(copy, "id");
-        edits.push((copy, "name", name));
+        cib.set_attribute(copy, "name", &name);
+        owners.copies.extend(digest_of(cib, copy));
         agents.push(copy);
     }
     edits.iter().for_each(|(element, name, value)| cib.set_attribute(*element, name, value));
     state.agents.extend(agents.into_iter().filter_map(|it| Key::of(cib.element(it))));
+    stale.into_iter().for_each(|pair| cib.remove(pair));
 }

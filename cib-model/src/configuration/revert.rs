@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::ownership::{AGENTS, Key, Owners, content, digest, entries};
+use super::ownership::{AGENTS, Key, Owners, content, entries};
 use super::read::without_status;
 use super::rename::rename;
-use super::resource::is_resource;
 use super::run_time::RunTimeState;
 use super::trial::Baseline;
 use super::{conflicts, ids};
@@ -44,17 +43,6 @@ fn keys(cib: &Document, is_meant: impl Fn(&Key, Element<'_>) -> bool) -> BTreeSe
     entries(cib).filter(|(key, it)| is_meant(key, *it)).map(|(key, _)| key).collect()
 }
 
-/// Digests of the values that [`rename`] has copied rather than moved.
-pub(super) fn copies(before: &Document, after: &Document) -> BTreeSet<String> {
-    let added = &Owners::of(after).agent_state(after) - &keys(before, |_, _| true);
-    let copies = entries(after).filter(|(key, it)| {
-        added.contains(key)
-            && it.attribute("name").is_some_and(|name| !name.starts_with("master-"))
-            && !it.ancestors().any(is_resource)
-    });
-    copies.map(|(key, it)| digest(&key, it)).collect()
-}
-
 /// A tool may have recreated a set or a pair that the patch restores, with the same id.
 fn merge_recreated(cib: &mut Document) {
     let (mut sets, mut pairs, mut strays) = (BTreeMap::new(), BTreeSet::new(), Vec::new());
@@ -79,12 +67,12 @@ fn keep_agent_state(
     reverted: &mut Document,
     baseline: &Baseline,
 ) -> RunTimeState<'static> {
-    // No agent has used these copies, so their originals are at least as recent.
-    let unused = keys(&current, |key, it| baseline.copies.contains(&digest(key, it)));
-    conflicts::remove(&mut current, &unused);
-    let owners = Owners::of(&current);
+    let mut owners = Owners::of(&current);
     let mut state = RunTimeState { further: &[], agents: owners.agent_state(&current) };
-    baseline.renames.iter().for_each(|(old, new)| rename(&mut current, new, old, &mut state));
+    baseline
+        .renames
+        .iter()
+        .for_each(|(old, new)| rename(&mut current, new, old, &mut state, &mut owners));
 
     if owners.is_recorded() {
         // The commit carried over all state that still had an owner. If it is missing now, an agent has deleted it.

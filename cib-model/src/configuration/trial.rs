@@ -95,7 +95,6 @@ pub struct Baseline {
     pub exempt: BTreeSet<String>,
     /// The new ids of renamed resources, by their old ones.
     pub(super) renames: BTreeMap<String, String>,
-    pub(super) copies: BTreeSet<String>,
     members: BTreeSet<String>,
 }
 
@@ -145,9 +144,8 @@ fn members(cib: &Document) -> BTreeSet<String> {
 
 impl Baseline {
     /// The public fields are left empty.
-    pub fn new(before: &Document, after: &Document, renames: BTreeMap<String, String>) -> Baseline {
-        let copies = revert::copies(before, after);
-        Baseline { renames, copies, members: members(before), ..Baseline::default() }
+    pub fn new(before: &Document, renames: BTreeMap<String, String>) -> Baseline {
+        Baseline { renames, members: members(before), ..Baseline::default() }
     }
 
     /// Whether a node has left since the commit, even if it is back.
@@ -166,7 +164,6 @@ impl Baseline {
             ("touched", joined(&self.touched)),
             ("exempt", joined(&self.exempt)),
             ("renames", table(&self.renames)),
-            ("copies", joined(&self.copies)),
             ("members", joined(&self.members)),
         ];
         append(cib, pairs);
@@ -184,7 +181,6 @@ impl Baseline {
             touched: words(set, "touched")?,
             exempt: words(set, "exempt")?,
             renames: table("renames")?,
-            copies: words(set, "copies")?,
             members: words(set, "members")?,
         })
     }

@@ -129,8 +129,7 @@ impl Configuration {
         let mut state = RunTimeState { further: &self.keep, agents: owners.agent_state(&base) };
         let renames = self.renames_in(&base)?;
         for (old, new) in &renames {
-            rename(&mut base, old, new, &mut state);
-            owners.note_rename(old, new);
+            rename(&mut base, old, new, &mut state, &mut owners);
             notes.push(format!("{old} is renamed to {new}, and keeps its run-time state"));
         }
         let mut writer = Writer::new(&base);

@@ -61,7 +61,7 @@ impl Plan {
         current: &Document,
         proposed: &Document,
     ) -> Result<Baseline, Error> {
-        let mut baseline = Baseline::new(current, proposed, self.rendered.renames.clone());
+        let mut baseline = Baseline::new(current, self.rendered.renames.clone());
         let mut failing = BTreeSet::new();
         for failure in failures(current) {
             failing.extend(failure.counts.then_some(failure.primitive));

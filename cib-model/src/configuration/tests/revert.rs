@@ -13,7 +13,7 @@ fn on_trial(toml: &str, before: &Document) -> Document {
     let rendered = render(toml, Some(before));
     let mut cib = rendered.recorded();
     Trial::new(before, &cib, 0, Census::default()).write(&mut cib);
-    Baseline::new(before, &cib, rendered.renames).write(&mut cib);
+    Baseline::new(before, rendered.renames).write(&mut cib);
     cib
 }
 

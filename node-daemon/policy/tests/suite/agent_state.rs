@@ -173,3 +173,13 @@ fn a_rename_that_is_misspelt_or_leaves_a_secret_behind_is_an_error() {
     let error = misspelt.unwrap().render(Some(&cluster.cib), &|_| Ok(None)).unwrap_err();
     assert!(error.message.contains("`postgres`"), "{error}");
 }
+
+#[test]
+fn undoing_a_rename_does_not_rewind_a_value_whose_name_has_the_id_by_chance() {
+    let mut cluster = Cluster::new(DB);
+    cluster.attribute("db-site", "1");
+    cluster.apply("resource.pg = { agent = 'lsb:db', renamed-from = 'db' }").unwrap();
+    cluster.attribute("db-site", "2");
+    cluster.apply(DB).unwrap();
+    assert_eq!(["db-site", "pg-site"].map(|it| cluster.value(it)), [Some("2"), None]);
+}

@@ -293,8 +293,7 @@ fn the_record_of_an_older_client_is_decided_at_its_deadline() {
         it.break_action("new", "start", 1);
         it.try_web("[resource.new]\nagent = 'ocf:virtual:Dummy'");
         it.scene.run(1.0);
-        for name in ["failures", "attributes", "touched", "exempt", "renames", "copies", "members"]
-        {
+        for name in ["failures", "attributes", "touched", "exempt", "renames", "members"] {
             it.scene.delete(&format!("//nvpair[@id='understudy-trial-{name}']"));
         }
         assert_eq!(it.reverted(), format!("new is not running; {RESTORED}"));
