@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use cib_model::Document;
+use cib_model::configuration::stage::Stage;
 use cib_model::configuration::{Configuration, OnConflict, Rendered, trial};
 use policy_engine::lint::Code;
 
 use crate::assume::Assumed;
-use crate::effects::{Effects, steps};
+use crate::effects::{Effects, departures};
 use crate::plan::absence;
 use crate::policy::for_scheduler;
 use crate::store::{commit, epoch};
@@ -123,14 +124,16 @@ impl Plan {
         applied.required.resources.retain(|resource| resource.active > 0);
         let Some(planned) = &self.forecast else { return Ok(applied) };
         applied.later_transitions = planned.transitions().saturating_sub(1);
-        let [old, new] = [planned, &self.replan(&store.query()?)?.forecast].map(steps);
-        if old != new {
-            let added = new.difference(&old).map(|step| format!("now {step}"));
-            let dropped = old.difference(&new).map(|step| format!("no longer {step}"));
-            return Err(Error::OtherEffects(added.chain(dropped).collect()));
+        let departures = departures(planned, &self.replan(&store.query()?)?.forecast);
+        if !departures.is_empty() {
+            return Err(Error::OtherEffects(departures));
         }
+        let stop_stage = self.stop_stage.as_ref().filter(|_| store.is_live());
         let mut finish = |store: &mut dyn Store| {
             commit(store, |current| {
+                if stop_stage.is_some() && Stage::read(current).is_none() {
+                    return Err(Error::Outdated);
+                }
                 let mut proposed = self.render_again(current)?.recorded();
                 if let Some(time) = options.trial {
                     let deadline = epoch(time.saturating_add(Duration::from_millis(999)));
@@ -141,7 +144,7 @@ impl Plan {
                 if (options.is_cancelled)() { Err(Error::Cancelled) } else { Ok(proposed) }
             })
         };
-        match self.stop_stage.as_ref().filter(|_| store.is_live()) {
+        match stop_stage {
             Some(stage) => self.stop_then(store, stage, planned, options, &mut finish)?,
             None => finish(store)?,
         }

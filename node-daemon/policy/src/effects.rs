@@ -99,10 +99,18 @@ impl Effects {
     }
 }
 
-/// All that a forecast does to nodes and resources.
-pub(crate) fn steps(forecast: &Forecast) -> BTreeSet<String> {
-    let fenced = forecast.fenced.iter().map(|node| format!("fence {node}"));
-    fenced.chain(forecast.changes.iter().map(Change::to_string)).collect()
+/// How `actual` departs from the plan. Progress with changes that were already due is no departure.
+pub(crate) fn departures(planned: &Forecast, actual: &Forecast) -> Vec<String> {
+    let [old, new] = [planned, actual].map(|forecast| {
+        let fenced = forecast.fenced.iter().map(|node| (format!("fence {node}"), true));
+        let changes = forecast.changes.iter().map(|it| (it.to_string(), it.kind.interrupts()));
+        BTreeSet::from_iter(fenced.chain(changes))
+    });
+    if planned.after == actual.after && new.difference(&old).all(|(_, interrupts)| !interrupts) {
+        return Vec::new();
+    }
+    let added = new.difference(&old).map(|(step, _)| format!("now {step}"));
+    added.chain(old.difference(&new).map(|(step, _)| format!("no longer {step}"))).collect()
 }
 
 /// The harm in `actual` that was not planned. Another choice of nodes is none.

@@ -147,3 +147,12 @@ fn resources_that_swap_their_parameters_stop_first() {
     let stopped = |x, y| cluster.plan(&file(x, y)).stop_stage.map_or(0, |it| it.resources.len());
     assert_eq!([stopped(2, 1), stopped(2, 3), stopped(3, 4)], [2, 1, 0]);
 }
+
+#[test]
+fn a_move_that_was_already_due_may_complete_before_the_commit() {
+    let mut cluster = Cluster::new(STACK);
+    cluster.cib.set_attribute(cluster.cib.get_by_id("g-on-a").unwrap().id(), "node", "b");
+    let plan = cluster.plan(&(STACK.replace("prefers.a", "prefers.b") + "options.batch-limit = 9"));
+    assert_eq!(cluster.run(None), ["move db from a to b", "move web from a to b"]);
+    cluster.commit(&plan).unwrap();
+}
