@@ -133,7 +133,7 @@ impl Server {
         let session = self.clients.connected(endpoint, access, size);
         if let Some(session) = self.clients.sessions.get_mut(&session) {
             session.is_agent = matches!(endpoint, Endpoint::CibWrite | Endpoint::CibShared)
-                && has_agents_environment(session.access.pid);
+                && is_run_by_agent(session.access.pid);
         }
         self.sessions.insert(session, id);
         let assembly = Assembly::default();
@@ -235,6 +235,22 @@ impl Subsystem for Server {
     fn poll_timeout(&self) -> Option<Duration> {
         self.transport.poll_timeout().into_iter().chain(self.clients.poll_timeout()).min()
     }
+}
+
+/// `sudo` and `env -i` clear the environment, so ancestors count. Those in another session do not: an agent may have started
+/// the daemon through which an administrator has logged in.
+fn is_run_by_agent(pid: i32) -> bool {
+    const MAX_ANCESTORS: usize = 16;
+    let read = |pid: i32| {
+        let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+        let mut fields = stat.rsplit_once(") ")?.1.split(' ').map(|it| it.parse::<i32>().ok());
+        let (parent, session) = (fields.nth(1)??, fields.nth(1)??);
+        Some((pid, parent, session))
+    };
+    let lineage = std::iter::successors(read(pid), |(_, parent, session)| {
+        read(*parent).filter(|it| it.2 == *session)
+    });
+    lineage.take(MAX_ANCESTORS).any(|(pid, ..)| has_agents_environment(pid))
 }
 
 fn has_agents_environment(pid: i32) -> bool {

@@ -8,9 +8,11 @@ fn apply_removes_an_administrators_constraint_but_not_an_agents() {
     let cluster = Bed::three().settled();
     let file = cluster.folder().join("policy.toml");
     std::fs::write(&file, cluster.run("node-daemon export -L")).unwrap();
-    for (id, environment) in
-        [("manual", ""), ("guard", "OCF_RESOURCE_INSTANCE=d"), ("hint", "CRM_alert_kind=node")]
-    {
+    for (id, environment) in [
+        ("manual", ""),
+        ("guard", "OCF_RESOURCE_INSTANCE=d"),
+        ("hint", "CRM_alert_kind=node timeout 60 env -u CRM_alert_kind"),
+    ] {
         let xml = format!(r#"<rsc_location id="{id}" rsc="d" node="node1" score="-1"/>"#);
         cluster
             .machine("node2")
