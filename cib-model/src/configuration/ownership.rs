@@ -1,8 +1,8 @@
 //! Who has set what in a configuration, so that applying a file leaves the state of agents alone.
 //!
-//! Two sets of cluster options hold the record. [`APPLIED`] lists digests of the node attributes, utilization and custom
+//! Two sets of cluster options hold the record. `APPLIED` lists digests of the node attributes, utilization and custom
 //! properties that a file has set; any other such value may come from a handler that the cluster does not run.
-//! [`AGENTS`] names the further settings and constraints that a node has seen an agent write. A CIB without the first
+//! `AGENTS` names the further settings and constraints that a node has seen an agent write. A CIB without the first
 //! set is judged by the names that common agents use.
 
 use std::collections::{BTreeMap, BTreeSet};
