@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cib_model::Document;
 use cib_model::configuration::stage::{self, Stage};
 use cluster_client::{Pending, in_flight, scheduled, summary};
-use policy_engine::forecast::Forecast;
+use policy_engine::forecast::{Forecast, settle};
 use policy_engine::status::Status;
 
 use crate::assume::transient;
@@ -76,7 +76,9 @@ impl Plan {
                 )));
             }
             let stopped = self.with_planned_attributes(store.query()?);
-            match unplanned_harm(planned, &self.replan(&stopped)?.forecast) {
+            let facts = self.proposal.environment.clone().assumptions();
+            let due = settle(&for_scheduler(&stopped)?, self.proposal.now(), &facts)?;
+            match unplanned_harm(planned, &due, &self.replan(&stopped)?.forecast) {
                 harm if harm.is_empty() => finish(store),
                 harm => Err(Error::OtherEffects(harm)),
             }

@@ -6,14 +6,14 @@ use cib_model::patch::Patch;
 use cib_model::{DateTime, Document};
 use cluster_client::cib::CibError;
 use cluster_policy::{Context, Error, Plan, Policy, Store, plan};
-use policy_engine::forecast::{Assumptions, Event, settle};
+use policy_engine::forecast::{Assumptions, settle};
 
 pub struct Cluster {
     pub cib: Document,
     /// The changes to resources that each commit has caused.
     pub commits: Vec<Vec<String>>,
-    /// Happens after the next commit.
-    pub next_event: Option<Event>,
+    /// Runs when the next commit has taken effect.
+    pub after_commit: Option<fn(&mut Cluster)>,
 }
 
 fn now() -> DateTime {
@@ -32,8 +32,11 @@ fn policy(text: &str) -> Policy {
 impl Cluster {
     /// One to which no file has been applied.
     pub fn adopted(text: &str) -> Cluster {
-        let mut cluster =
-            Cluster { cib: policy(text).to_cib().unwrap(), commits: Vec::new(), next_event: None };
+        let mut cluster = Cluster {
+            cib: policy(text).to_cib().unwrap(),
+            commits: Vec::new(),
+            after_commit: None,
+        };
         cluster.option("dc-version", "3.0.0");
         cluster.cib.set_attribute(cluster.cib.root_id(), "dc-uuid", "1");
         cluster
@@ -46,16 +49,16 @@ impl Cluster {
         cluster
     }
 
-    pub fn run(&mut self, event: Option<Event>) -> Vec<String> {
+    pub fn run(&mut self) -> Vec<String> {
         let forecast = settle(&self.cib, now(), &Assumptions::default()).unwrap();
-        self.cib = forecast.then(event.as_slice()).unwrap().cib().clone();
+        self.cib = forecast.cib().clone();
         forecast.changes.iter().map(ToString::to_string).collect()
     }
 
     pub fn merge(&mut self, section: &str, xml: &str) {
         let (place, data) = (Place::Section(Some(section)), &Document::parse(xml).unwrap());
         Change::Modify { place, data, create: true, compute: false }.apply(&mut self.cib).unwrap();
-        self.run(None);
+        self.run();
     }
 
     pub fn option(&mut self, name: &str, value: &str) {
@@ -118,9 +121,9 @@ impl Store for Cluster {
         Change::Patch(&Patch::read(patch.root()).unwrap()).apply(&mut self.cib).unwrap();
         let schema = cib_model::schema::claimed(&self.cib).unwrap();
         assert!(cib_model::validate::conforms(&self.cib, schema), "{}", self.cib.to_xml());
-        let event = self.next_event.take();
-        let changes = self.run(event);
+        let changes = self.run();
         self.commits.push(changes);
+        self.after_commit.take().inspect(|event| event(self));
         Ok(())
     }
 

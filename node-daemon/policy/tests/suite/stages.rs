@@ -1,8 +1,8 @@
 //! The plan is what runs, in as many stages as it needs.
 
+use cib_model::Document;
 use cib_model::configuration::stage::Stage;
 use cluster_policy::{Error, Plan};
-use policy_engine::forecast::Event;
 
 use crate::cluster::Cluster;
 
@@ -12,8 +12,12 @@ fn effects(plan: &Plan) -> Vec<String> {
     plan.forecast.iter().flat_map(|it| &it.changes).map(ToString::to_string).collect()
 }
 
-fn standby() -> Option<Event> {
-    Some(Event::Attribute { node: "b".into(), name: "standby".into(), value: Some("on".into()) })
+/// Of node `b`. The cluster has yet to react.
+fn standby(Cluster { cib, .. }: &mut Cluster) {
+    let xml = "<transient_attributes id='2'><instance_attributes id='t'><nvpair id='s' name='standby' value='on'/>\
+               </instance_attributes></transient_attributes>";
+    let state = cib.elements().find(|it| it.name() == "node_state" && it.xml_id() == Some("2"));
+    cib.copy_subtree(state.unwrap().id(), Document::parse(xml).unwrap().root());
 }
 
 #[test]
@@ -57,11 +61,11 @@ fn a_plan_that_no_longer_holds_is_refused_or_undone() {
     let moved = STACK.replace("prefers.a = 5", "avoids = 'a'");
     let mut cluster = Cluster::new(STACK);
     let plan = cluster.plan(&moved);
-    cluster.run(standby());
+    standby(&mut cluster);
     assert!(matches!(cluster.commit(&plan), Err(Error::OtherEffects(_))));
     assert!(cluster.commits.is_empty());
 
-    let mut cluster = Cluster { next_event: standby(), ..Cluster::new(STACK) };
+    let mut cluster = Cluster { after_commit: Some(standby), ..Cluster::new(STACK) };
     assert!(matches!(cluster.apply(&moved.replace("web", "www")), Err(Error::OtherEffects(_))));
     assert_eq!(cluster.commits, [["stop web on a"], ["start web on a"]]);
 }
@@ -75,7 +79,7 @@ fn any_file_ends_an_unfinished_change() {
         let exported = cluster.export(false);
         Stage { resources: ["web".to_owned()].into(), node: String::new(), command: String::new() }
             .write(&mut cluster.cib);
-        cluster.run(None);
+        cluster.run();
         assert_eq!(cluster.export(false), exported);
         cluster.apply(&file).unwrap();
         assert_eq!(cluster.commits, [[effect]]);
@@ -153,6 +157,14 @@ fn a_move_that_was_already_due_may_complete_before_the_commit() {
     let mut cluster = Cluster::new(STACK);
     cluster.cib.set_attribute(cluster.cib.get_by_id("g-on-a").unwrap().id(), "node", "b");
     let plan = cluster.plan(&(STACK.replace("prefers.a", "prefers.b") + "options.batch-limit = 9"));
-    assert_eq!(cluster.run(None), ["move db from a to b", "move web from a to b"]);
+    assert_eq!(cluster.run(), ["move db from a to b", "move web from a to b"]);
     cluster.commit(&plan).unwrap();
+}
+
+#[test]
+fn an_unrelated_move_does_not_undo_the_stop_stage() {
+    let file = format!("{STACK}resource.mail = {{ agent = 'lsb:mail', prefers.b = 5 }}");
+    let mut cluster = Cluster { after_commit: Some(standby), ..Cluster::new(&file) };
+    cluster.apply(&file.replace("web", "www")).unwrap();
+    assert!(cluster.commits[1].contains(&"move mail from b to a".to_owned()));
 }
