@@ -1,11 +1,12 @@
 //! Waiting until a change has taken effect.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::time::{Duration, Instant};
 
 use cib_model::{DateTime, Document, Element};
 use policy_engine::transition::ActionKind;
-use policy_engine::{Options, plan};
+use policy_engine::{Options, plan_live};
 
 use crate::error::Cause;
 use crate::replica::Replica;
@@ -118,12 +119,23 @@ pub enum Pending {
     InFlight { key: String, node: String },
 }
 
-/// The actions that the scheduler calculates from a CIB of the current schema.
+/// The actions that the scheduler calculates from a CIB of the current schema, without those that can never run.
 #[doc(hidden)]
 pub fn scheduled(cib: &Document, now: DateTime) -> Vec<Pending> {
-    let planned = plan(cib, now, &Options::default());
-    let actions = planned.transition.synapses().iter().map(|synapse| &synapse.action.head);
-    actions
+    let planned = plan_live(cib, now, &Options::default());
+    let mut steps = Vec::from_iter(planned.transition.synapses());
+    // As in Pacemaker, an action may wait for one that is blocked, and so is not in the transition.
+    loop {
+        let (present, count) =
+            (BTreeSet::from_iter(steps.iter().map(|it| it.action.head.id)), steps.len());
+        steps.retain(|step| step.inputs.iter().all(|input| present.contains(&input.id)));
+        if steps.len() == count {
+            break;
+        }
+    }
+    steps
+        .into_iter()
+        .map(|step| &step.action.head)
         .filter(|action| action.kind != ActionKind::Pseudo && action.operation != "notify")
         .map(|action| Pending::Scheduled {
             id: action.id,
