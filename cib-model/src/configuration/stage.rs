@@ -74,6 +74,16 @@ pub fn retired(before: &Document, after: &Document) -> BTreeSet<String> {
     old.map(|(id, _)| id.to_owned()).collect()
 }
 
+/// The primitives whose own parameters differ.
+pub fn reconfigured(before: &Document, after: &Document) -> BTreeSet<String> {
+    let [old, new] = [before, after].map(parameters);
+    old.keys()
+        .chain(new.keys())
+        .filter(|id| old.get(*id) != new.get(*id))
+        .map(|id| (*id).to_owned())
+        .collect()
+}
+
 fn override_meta(cib: &mut Document, owner: ElementId, id: &str, name: &str, value: &str) {
     let set = cib.append_element(owner, "meta_attributes");
     cib.set_attribute(set, "id", id);

@@ -17,7 +17,7 @@ use crate::assume::Assumed;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct StopStage {
-    /// The ids of the primitives and bundles that are deleted or replaced.
+    /// The ids of the primitives and bundles that are deleted or replaced, or are promoted and restart for new parameters.
     pub resources: BTreeSet<String>,
     /// How many of the forecast's transitions belong to this stage.
     pub transitions: usize,
@@ -48,6 +48,19 @@ pub(crate) fn active(
     resources.iter().filter(is_active).cloned().collect()
 }
 
+/// The promoted resources that restart for new parameters. The result of a demotion hides those from the scheduler, as in
+/// Pacemaker, so the restart would be lost if the transition were then aborted, for example by a new promotion score.
+fn restarted_primaries(before: &Document, after: &Document, direct: &Forecast) -> BTreeSet<String> {
+    let [demoted, restarted] = [ChangeKind::Demote, ChangeKind::Restart].map(|kind| {
+        let changes = direct.changes.iter().filter(|it| it.kind == kind);
+        BTreeSet::from_iter(
+            changes.filter_map(|it| Some(it.resource.split(':').next()?.to_owned())),
+        )
+    });
+    let unfinished = Stage::read(before).map(|it| it.resources).unwrap_or_default();
+    &(&(&demoted & &restarted) | &unfinished) & &stage::reconfigured(before, after)
+}
+
 impl Effects {
     /// Both CIBs have the current schema.
     pub fn of(
@@ -56,14 +69,15 @@ impl Effects {
         renames: &BTreeMap<String, String>,
         assumed: &Assumed,
     ) -> Result<Effects, Error> {
-        let (now, retired) = (assumed.now, stage::retired(before, after));
+        let direct = assumed.predict(before, after)?;
+        let (now, replaced) = (assumed.now, stage::retired(before, after));
+        let retired = &replaced | &restarted_primaries(before, after, &direct);
         let mut running = active(before, now, &retired);
         if running.is_empty() && !retired.is_empty() {
             running = active(settle(before, now, &assumed.facts())?.cib(), now, &retired);
         }
-        let one_commit = |unstoppable| {
-            Ok(Effects { forecast: assumed.predict(before, after)?, stop_stage: None, unstoppable })
-        };
+        let one_commit =
+            |unstoppable| Ok(Effects { forecast: direct, stop_stage: None, unstoppable });
         if running.is_empty() {
             return one_commit(running);
         }
@@ -83,6 +97,7 @@ impl Effects {
             if retired.contains(id) {
                 change.reason = Some(match (renames.get(id), configured.get(id)) {
                     (Some(new), _) => format!("it is renamed to {new}"),
+                    _ if !replaced.contains(id) => "its parameters change".to_owned(),
                     (None, Some(_)) => "it is replaced".to_owned(),
                     (None, None) => "it is no longer configured".to_owned(),
                 });

@@ -168,3 +168,11 @@ fn an_unrelated_move_does_not_undo_the_stop_stage() {
     cluster.apply(&file.replace("web", "www")).unwrap();
     assert!(cluster.commits[1].contains(&"move mail from b to a".to_owned()));
 }
+
+#[test]
+fn a_primary_stops_before_its_parameters_change() {
+    let file = "resource.db.agent = 'ocf:a:db'\nresource.dbs = { clone = 'db', meta.promotable = true }\nnode.a.attributes.master-db = 1";
+    let mut cluster = Cluster::new(file);
+    cluster.apply(&format!("{file}\nresource.db.params.port = 1")).unwrap();
+    assert_eq!(Vec::from_iter(cluster.commits.iter().map(Vec::len)), [3, 3]);
+}

@@ -95,7 +95,7 @@ fn plan_and_apply(node: &Machine, file: &str) -> (Value, Result<String, String>)
 #[ignore = "needs root"]
 fn the_agent_calls_and_their_order_are_the_plans() {
     let variable = |name, default| std::env::var(name).map_or(default, |it| it.parse().unwrap());
-    let (seed, count) = (variable("CLUSTER_SEED", 1), variable("LAB_EDITS", 12));
+    let (seed, count) = (variable("CLUSTER_SEED", 11), variable("LAB_EDITS", 14));
     let (cluster, mut random, mut policy) = (cluster(), Rng::with_seed(seed), Policy::default());
     let (dc, agents) = (cluster.machine(&cluster.settle()), cluster.agents());
     let (mut seen, mut overlaps, mut staged, mut failed) = (0, 0, 0, BTreeSet::new());
