@@ -40,7 +40,7 @@ enum Command {
     Verify(policy::VerifyArguments),
     /// Show what applying a policy file would change, stop, restart and move
     Plan(policy::PlanArguments),
-    /// Apply a policy file to the running cluster as one change
+    /// Apply a policy file to the running cluster
     Apply(policy::ApplyArguments),
     /// List earlier configurations, or plan and apply one of them
     Rollback(policy::RollbackArguments),
