@@ -6,6 +6,7 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, chown, symlink};
 use std::path::{Path, PathBuf};
 
+use cluster_ipc::Place;
 use cluster_ipc::server::CLUSTER_USER;
 use nix::unistd::User;
 
@@ -17,6 +18,17 @@ pub const UNIT_ALIASES: &str = "/etc/understudy/unit-aliases";
 const CLASSIC: &str = "/var/lib/pacemaker";
 /// What the classic stack has left is renamed to this, if this node has kept something of its own.
 const SET_ASIDE: &str = "before-understudy";
+
+/// The state directory of the node that a command addresses if it has no `--state`: `UNDERSTUDY_STATE_DIRECTORY`, else
+/// the IPC directory if a node keeps its state there, else the default.
+pub fn local_state() -> PathBuf {
+    let named = std::env::var_os("UNDERSTUDY_STATE_DIRECTORY").filter(|path| !path.is_empty());
+    match (named, Place::from_environment()) {
+        (Some(path), _) => path.into(),
+        (None, Place::Directory(path)) if path.join("ring").is_dir() => path,
+        (None, _) => default_state().to_owned(),
+    }
+}
 
 /// The path of a node's data directory: below `state`, or Pacemaker's location if `state` is the default.
 pub fn directory(state: &Path, name: &str) -> PathBuf {

@@ -6,6 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cib_model::configuration::TimeSpan;
 use cib_model::scalar::{is_true, parse_interval_ms};
 use cluster_ipc::Place;
 
@@ -28,7 +29,9 @@ pub fn parse_timeout(text: &str) -> Result<Duration, String> {
     if text.is_empty() {
         return Ok(DEFAULT_TIMEOUT);
     }
-    match parse_interval_ms(text).map_err(|error| error.to_string())? {
+    // sbd's own syntax has a few more units.
+    let millis = TimeSpan::from(text).duration().map(|time| time.as_millis() as u64);
+    match millis.map_or_else(|| parse_interval_ms(text), Ok).map_err(|error| error.to_string())? {
         millis @ 1000.. if millis % 1000 == 0 => Ok(Duration::from_millis(millis)),
         _ => Err("expected a whole number of seconds, at least 1".to_owned()),
     }

@@ -12,7 +12,7 @@
 //! records the decision, so that a node that loses power between two files finishes at its next start.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File, OpenOptions, Permissions};
+use std::fs::{self, OpenOptions, Permissions};
 use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
@@ -72,8 +72,7 @@ fn unless_missing(result: io::Result<()>) -> io::Result<()> {
 }
 
 fn sync_directory(of: &Path) -> io::Result<()> {
-    let directory = directory_of(of);
-    naming(directory, File::open(directory).and_then(|directory| directory.sync_all()))
+    naming(directory_of(of), cluster_files::sync_parent(of))
 }
 
 fn remove(path: &Path) -> io::Result<()> {

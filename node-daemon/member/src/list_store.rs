@@ -2,9 +2,11 @@
 //! has the header line `node-lists 1`, then one list of node ids per line.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::path::Path;
+
+use cluster_files::AtomicFile;
 
 use crate::node_lists::List;
 
@@ -23,11 +25,7 @@ pub(crate) fn load(path: &Path) -> io::Result<BTreeSet<List>> {
 }
 
 pub(crate) fn store(path: &Path, lists: &BTreeSet<List>) -> io::Result<()> {
-    let new = path.with_extension("new");
-    let mut file = File::create(&new)?;
     let line = |list: &List| list.iter().map(u32::to_string).collect::<Vec<_>>().join(" ") + "\n";
-    write!(file, "{HEADER}\n{}", lists.iter().map(line).collect::<String>())?;
-    file.sync_all()?;
-    fs::rename(&new, path)?;
-    File::open(path.with_file_name("."))?.sync_all()
+    let text = format!("{HEADER}\n{}", lists.iter().map(line).collect::<String>());
+    AtomicFile::new(path).mode(0o644).write(text.as_bytes())
 }

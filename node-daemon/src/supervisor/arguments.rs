@@ -40,7 +40,7 @@ pub struct PlaceArguments {
     #[arg(long, value_name = "DEVICE", env = "SBD_WATCHDOG_DEV", value_parser = device)]
     pub watchdog: Option<PathBuf>,
     /// Watchdog timeout in whole seconds: the host is reset this long after the last keepalive
-    #[arg(long, value_name = "TIME", env = "SBD_WATCHDOG_TIMEOUT", default_value = "5s", value_parser = parse_timeout)]
+    #[arg(long, value_name = "DURATION", env = "SBD_WATCHDOG_TIMEOUT", default_value = "5s", value_parser = parse_timeout)]
     pub watchdog_timeout: Duration,
     /// Log level: error, warn, info, debug or trace (default: from corosync.conf, or info)
     #[arg(long, value_name = "LEVEL")]

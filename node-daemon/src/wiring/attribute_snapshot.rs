@@ -1,11 +1,11 @@
 //! The file from which a restarted attribute manager recovers its node's values.
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use cib_model::Document;
+use cluster_files::AtomicFile;
 use cluster_subsystems::attributes::Attributes;
 
 use super::{NodeSettings, rooms};
@@ -42,11 +42,7 @@ pub(super) fn manager(node: &NodeSettings) -> Attributes {
 
 /// Not synced: the file has to outlive a process, not the host.
 pub(super) fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let new = path.with_extension("snapshot.new");
-    let mut file =
-        OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
-    file.write_all(bytes)?;
-    fs::rename(new, path)
+    AtomicFile::new(path).no_sync().write(bytes)
 }
 
 pub(super) fn remove(path: &Path) {

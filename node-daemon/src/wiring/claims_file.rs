@@ -5,6 +5,8 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use cluster_files::AtomicFile;
+
 const FORMAT: &str = "understudy claims 1";
 pub(super) const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
@@ -32,9 +34,9 @@ impl ClaimsFile {
 
     /// Not synced: the file has to outlive a process, not the host.
     pub fn write(&self, claims: &[u8]) -> io::Result<()> {
-        let new = self.path.with_extension("new");
-        fs::write(&new, [&*self.header, claims].concat())
-            .and_then(|()| fs::rename(&new, &self.path))
+        AtomicFile::new(&self.path)
+            .no_sync()
+            .write(&[&*self.header, claims].concat())
             .map_err(|error| self.named(&error))
     }
 

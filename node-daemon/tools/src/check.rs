@@ -1,5 +1,6 @@
 //! `check` and `corosync -t`: test whether a node can start with the current configuration.
 
+use crate::arguments::StateDirectory;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -26,9 +27,8 @@ pub struct Arguments {
     /// This node's name in the nodelist (default: found by host name or address)
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
-    /// State directory, as for `run`
-    #[arg(long, value_name = "DIR", default_value_os_t = default_state().to_owned())]
-    state: PathBuf,
+    #[command(flatten)]
+    state: StateDirectory,
     /// Print a corosync.conf for three nodes, with explanations
     #[arg(long)]
     example: bool,

@@ -14,7 +14,8 @@ use anstream::println;
 use cib_model::digest;
 use clap::{Arg, ArgMatches, Command};
 use cluster_client::controller::Request;
-use cluster_configuration::settings::{default_state, secrets_of};
+use cluster_configuration::directories::local_state;
+use cluster_configuration::settings::secrets_of;
 
 use super::commands::{flag, given, long_value, text, tool};
 use super::node;
@@ -58,7 +59,7 @@ pub fn run(arguments: &[OsString]) -> u8 {
     };
     let words: Vec<&str> =
         matches.get_many::<String>("words").into_iter().flatten().map(String::as_str).collect();
-    let state = text(&matches, "state").map_or(default_state(), Path::new);
+    let state = &text(&matches, "state").map_or_else(local_state, Into::into);
     let done = execute(&matches, &words, secrets_of(state));
     match done {
         Ok(()) => exit::OK,

@@ -1,15 +1,15 @@
 //! `claims`: lists the tenures and claims of a running cluster, and forces the release of a claim.
 
+use crate::arguments::StateDirectory;
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use anstream::{print, println};
 use clap::{Args, Subcommand};
-use cluster_configuration::settings;
 use cluster_mailbox::tenure::{HolderListing, Listing, TenureEvent, TenureRequest};
 use cluster_mailbox::{Address, Envelope, Extension, NodeId, Room, Target};
 use cluster_tenure::State;
@@ -23,9 +23,8 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
-    /// State directory of the node
-    #[arg(long, value_name = "DIR", global = true, default_value_os_t = settings::default_state().to_owned())]
-    state: PathBuf,
+    #[command(flatten)]
+    state: StateDirectory,
 }
 
 #[derive(Debug, Clone, Subcommand)]

@@ -17,7 +17,7 @@ use cib_model::{DateTime, Document};
 use cib_text::secret::mask_with;
 use clap::{Arg, ArgMatches, Command};
 use cluster_client::controller::Request;
-use cluster_configuration::settings::default_state;
+use cluster_configuration::directories::local_state;
 use regex::bytes::Regex;
 
 use super::commands::{self, flag, given, long_value, text, tool, value};
@@ -246,7 +246,7 @@ impl Collector<'_> {
     }
 
     fn all(mut self) -> io::Result<()> {
-        let state = text(self.matches, "state").map_or(default_state(), Path::new);
+        let state = &text(self.matches, "state").map_or_else(local_state, Into::into);
         let config = text(self.matches, "config").map_or(Path::new("/etc/corosync"), Path::new);
         let configuration = config.join("corosync.conf");
         let settings = fs::read_to_string(&configuration).unwrap_or_default();

@@ -1,14 +1,13 @@
 //! `keygen`: a new secret key for the messages between the nodes.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs::{self, File};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anstream::println;
 use clap::Args;
-use rustix::fs::{CWD, RenameFlags, renameat_with};
+use cluster_files::AtomicFile;
 
 /// Bytes of a key, as many as `corosync-keygen` makes by default.
 const LENGTH: usize = 256;
@@ -62,20 +61,8 @@ fn write(path: &Path, replace: bool) -> io::Result<()> {
     if let Some(directory) = path.parent() {
         fs::create_dir_all(directory)?;
     }
-    let key = generate()?;
-    let mut name = path.as_os_str().to_owned();
-    name.push(format!(".{}", std::process::id()));
-    let temporary = PathBuf::from(name);
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o400).open(&temporary)?;
-    let written = file.write_all(&key).and_then(|()| file.sync_all()).and_then(|()| {
-        let flags = if replace { RenameFlags::empty() } else { RenameFlags::NOREPLACE };
-        Ok(renameat_with(CWD, &temporary, CWD, path, flags)?)
-    });
-    if written.is_err() {
-        // The error that is returned says more than a second one about the left-over file.
-        let _ = fs::remove_file(&temporary);
-    }
-    written
+    let file = AtomicFile::new(path).mode(0o400);
+    if replace { file } else { file.no_replace() }.write(&generate()?)
 }
 
 #[cfg(test)]

@@ -20,6 +20,7 @@
 mod access_view;
 #[doc(hidden)]
 pub mod arbiter;
+mod arguments;
 mod attrd_updater;
 #[doc(hidden)]
 pub mod calls;

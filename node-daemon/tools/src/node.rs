@@ -2,6 +2,7 @@
 
 use cluster_client::controller::Controller;
 use cluster_client::{ClientError, Cluster, Place};
+pub use cluster_operations::host_name;
 
 use super::exit;
 
@@ -21,11 +22,6 @@ pub fn of_agent() -> Option<String> {
         variable("OCF_RESKEY_CRM_meta_container_attribute_target").as_deref() == Some("host");
     let physical = variable("OCF_RESKEY_CRM_meta_physical_host").filter(|_| host);
     physical.or_else(|| variable("OCF_RESKEY_CRM_meta_on_node"))
-}
-
-/// The name of this machine.
-pub fn host_name() -> String {
-    rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
 /// The cluster of this node, under the name of a tool.

@@ -2,7 +2,6 @@
 
 use std::fs::OpenOptions;
 use std::io::{Read, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use cib_model::model::CibVersion;
@@ -11,6 +10,7 @@ use cib_model::{Document, schema, validate};
 use cluster_client::cib::{Cib, CibError, with_schema};
 use cluster_client::edit::Edit;
 use cluster_client::{ClientError, Place};
+use cluster_files::AtomicFile;
 use cluster_ipc::parts::MessageError;
 use cluster_ipc::server::groups_of;
 
@@ -369,31 +369,12 @@ impl FileCib {
 /// # Errors
 /// When the file cannot be written or renamed.
 pub fn write(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
-    // What is no regular file, like a pipe, is written to, and a link stays one.
-    let path = match std::fs::metadata(path) {
-        Ok(file) if !file.is_file() => return std::fs::write(path, bytes),
-        Ok(_) => std::fs::canonicalize(path)?,
-        Err(_) => path.to_owned(),
-    };
-    let mut name = path.file_name().unwrap_or_default().to_owned();
-    name.push(format!(".{}", std::process::id()));
-    let new = path.with_file_name(name);
-    // There may be passwords in it.
-    let options = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).clone();
-    let written = options.open(&new).and_then(|mut file| {
-        if let Ok(old) = std::fs::metadata(&path) {
-            std::os::unix::fs::chown(&new, Some(old.uid()), Some(old.gid()))?;
-            std::fs::set_permissions(&new, old.permissions())?;
-        }
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        std::fs::rename(&new, &path)
-    });
-    if written.is_err() {
-        // There is nothing to be done about a leftover.
-        let _ = std::fs::remove_file(&new);
+    // A pipe or device is written to, and a link stays a link.
+    match std::fs::metadata(path) {
+        Ok(old) if !old.is_file() => std::fs::write(path, bytes),
+        Ok(old) => AtomicFile::new(&path.canonicalize()?).like(&old).write(bytes),
+        Err(_) => AtomicFile::new(path).write(bytes),
     }
-    written
 }
 
 fn is_compressed(path: &Path) -> bool {

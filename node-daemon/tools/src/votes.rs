@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use cib_model::Document;
 use clap::Args;
+use cluster_configuration::directories::local_state;
 use cluster_configuration::settings;
 use cluster_infrastructure::{Environment, Voter, Votes};
 use cluster_messaging::{RingReport, report_socket};
@@ -20,12 +21,12 @@ pub struct VotesArguments {
 impl VotesArguments {
     /// For the cluster that runs on this node.
     pub fn of_cluster(&self) -> Result<Option<Votes>, String> {
-        Ok(self.given()?.or_else(|| of_node(settings::default_state())))
+        Ok(self.given()?.or_else(|| of_node(&local_state())))
     }
 
     /// For a file, which may be of any cluster. This node's votes are the last resort, if it has the same nodes.
     pub fn complete(&self, assumed: Environment, cib: &Document) -> Result<Environment, String> {
-        let local = || of_node(settings::default_state()).filter(|votes| votes.are_of(cib));
+        let local = || of_node(&local_state()).filter(|votes| votes.are_of(cib));
         Ok(Environment { votes: self.given()?.or(assumed.votes).or_else(local), ..assumed })
     }
 

@@ -1,5 +1,6 @@
 //! `why`: the last incident of a node or resource, from the records of all nodes.
 
+use crate::arguments::StateDirectory;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime};
@@ -7,7 +8,6 @@ use std::{fs, io};
 
 use anstream::println;
 use clap::Args;
-use cluster_configuration::settings;
 use cluster_incident::exchange::{self, Message, Record, Records, Transport};
 use cluster_incident::report::{Incident, Report};
 use cluster_incident::{analysis, files};
@@ -32,9 +32,8 @@ pub struct Arguments {
     /// Read the records in an unpacked crm_report instead of asking the cluster
     #[arg(long, value_name = "DIR", conflicts_with = "state")]
     report: Option<PathBuf>,
-    /// State directory of the node
-    #[arg(long, value_name = "DIR", default_value_os_t = settings::default_state().to_owned())]
-    state: PathBuf,
+    #[command(flatten)]
+    state: StateDirectory,
 }
 
 /// Prints the report. Fails only if no record can be read.

@@ -7,6 +7,8 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use cluster_files::AtomicFile;
+
 /// Names the boot of a machine.
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
@@ -31,13 +33,8 @@ impl BootMark {
 
     /// Sets the marker. Call it before starting a resource.
     pub fn set(&self) {
-        let new = self.path.with_extension("new");
-        let written = || -> io::Result<()> {
-            fs::write(&new, &self.boot)?;
-            fs::rename(&new, &self.path)
-        };
         if !self.is_set()
-            && let Err(error) = written()
+            && let Err(error) = AtomicFile::new(&self.path).no_sync().write(self.boot.as_bytes())
         {
             log::error!(
                 "fencer: failed to write {}: {error}; a restarted fencer will not know that resources may be running here",

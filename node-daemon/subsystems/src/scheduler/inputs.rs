@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TrySendError, sync_channel};
 use std::thread::JoinHandle;
@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use cib_model::Version;
 use cib_model::model::CibVersion;
+use cluster_files::AtomicFile;
 use cluster_mailbox::SharedDocument;
 
 use crate::clients::legacy::for_old_clients;
@@ -110,8 +111,12 @@ impl InputFiles {
     /// # Errors
     /// When the writer thread cannot be started.
     pub fn new(directory: &Path) -> io::Result<InputFiles> {
+        InputFiles::with_writer(directory, write)
+    }
+
+    fn with_writer(directory: &Path, write: fn(&Job) -> io::Result<()>) -> io::Result<InputFiles> {
         let (writer, jobs) = sync_channel::<Job>(WAITING);
-        let write_all = move || write_all(&jobs);
+        let write_all = move || write_all(&jobs, write);
         let thread = std::thread::Builder::new().name("inputs".to_owned()).spawn(write_all)?;
         let next = Series::ALL.into_iter().map(|series| {
             let text = fs::read_to_string(counter(directory, series)).unwrap_or_default();
@@ -179,7 +184,7 @@ impl Drop for InputFiles {
 }
 
 /// Writes what comes, except for inputs that another one replaces in time.
-fn write_all(jobs: &Receiver<Job>) {
+fn write_all(jobs: &Receiver<Job>, write: fn(&Job) -> io::Result<()>) {
     let mut next = jobs.recv().ok();
     while let Some(job) = next.take() {
         if job.idle {
@@ -224,16 +229,10 @@ fn write(job: &Job) -> io::Result<()> {
 
 /// Writes a whole file or none: what was there stays when the disk is full.
 fn write_new(path: &Path, write: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<()> {
-    let new = path.with_extension("new");
-    // There may be passwords in it.
-    let mut file =
-        fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
-    let shared = path.parent().map_or(Ok(()), |directory| share(&file, directory));
-    let written = shared.and_then(|()| write(&mut file)).and_then(|()| fs::rename(&new, path));
-    if written.is_err() {
-        let _ = fs::remove_file(&new);
-    }
-    written
+    AtomicFile::new(path).no_sync().write_with(|file| {
+        path.parent().map_or(Ok(()), |directory| share(file, directory))?;
+        write(file)
+    })
 }
 
 #[cfg(test)]
@@ -288,12 +287,10 @@ mod tests {
     #[test]
     fn nobody_waits_for_the_disk() {
         let directory = tempfile::tempdir().unwrap();
-        let mut files = InputFiles::new(directory.path()).unwrap();
-        for name in ["pe-input.last", "pe-input-0.new"] {
-            let made =
-                std::process::Command::new("mkfifo").arg(directory.path().join(name)).status();
-            assert!(made.unwrap().success());
-        }
+        let stalled = |_: &Job| loop {
+            std::thread::park();
+        };
+        let mut files = InputFiles::with_writer(directory.path(), stalled).unwrap();
         let (done, told) = std::sync::mpsc::channel();
         std::thread::spawn(move || {
             let kept: Vec<_> =
@@ -347,9 +344,10 @@ mod tests {
             files.keep(input(epoch, Series::Input, 10, false)).unwrap()
         };
         (0..3).for_each(|epoch| drop(keep(epoch)));
-        let new = scratch.path().join(format!("{}.new", Series::Input.name()));
-        std::os::unix::fs::symlink("/dev/full", new).unwrap();
-        let missed = keep(3);
+        let full = |job: &Job| write_new(&job.counter, |_| Err(io::ErrorKind::StorageFull.into()));
+        let mut files = InputFiles::with_writer(scratch.path(), full).unwrap();
+        let missed = files.keep(input(3, Series::Input, 10, false)).unwrap();
+        drop(files);
         assert!(!Path::new(&missed).exists(), "{missed} is there");
         let path = keep(4);
         assert!(path.ends_with("-3.bz2") && Path::new(&path).exists(), "{path}");

@@ -32,6 +32,7 @@ pub(crate) struct Probe {
 impl Call for Probe {
     const NAME: &'static str = "probe-arbiter";
     type Answer = ();
+    type Error = String;
 
     fn answer(self, _: &Here) -> Result<(), String> {
         let mut failure = "the name has no address".to_owned();

@@ -27,8 +27,8 @@ pub struct Arguments {
     /// Leave the cluster running until Ctrl-C
     #[arg(long)]
     pub keep: bool,
-    /// Token timeout in milliseconds, after which a silent node is declared dead
-    #[arg(long, value_name = "MS", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(100..=60_000))]
+    /// Token timeout after which a silent node is declared dead; a bare number is milliseconds
+    #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = crate::arguments::milliseconds_in(100..=60_000))]
     pub token: u32,
     /// Run the subsystems of a node as threads of one process
     #[arg(long)]

@@ -6,7 +6,6 @@ pub(crate) mod store;
 mod text;
 
 use std::io::{self, Write};
-use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -14,7 +13,7 @@ use cib_model::{Document, acl, schema};
 use clap::Args;
 use cluster_client::Place;
 use cluster_client::cib::{Cib, with_schema};
-use cluster_configuration::{program, settings};
+use cluster_configuration::program;
 use cluster_drill::{Drill, Report, Start, Verdict};
 use cluster_messaging::report_socket;
 
@@ -22,6 +21,7 @@ use self::ask::Asker;
 pub(crate) use self::ask::installed;
 pub use self::inspect::check;
 pub(crate) use self::store::last_result;
+use crate::arguments::{StateDirectory, duration_in};
 use crate::source;
 
 /// Options of `drill`.
@@ -36,12 +36,11 @@ pub struct Arguments {
     /// Do not check this primitive, and report it as unknown; may be repeated
     #[arg(long, value_name = "RESOURCE")]
     skip: Vec<String>,
-    /// Seconds that one run of an agent may take, instead of the configured timeouts
-    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=120))]
-    timeout: Option<u64>,
-    /// State directory of the node
-    #[arg(long, value_name = "DIR", default_value_os_t = settings::default_state().to_owned())]
-    state: PathBuf,
+    /// Time that one run of an agent may take, instead of the configured timeouts
+    #[arg(long, value_name = "DURATION", value_parser = duration_in(Duration::from_secs(1)..=Duration::from_secs(120)))]
+    timeout: Option<Duration>,
+    #[command(flatten)]
+    state: StateDirectory,
 }
 
 /// The exit status if there is no result.
@@ -95,7 +94,7 @@ fn drill(arguments: &Arguments) -> Result<Report, String> {
     }
 
     let (cib, now) = (live_cib()?, source::now());
-    let asker = Asker::new(&arguments.state, arguments.timeout.map(Duration::from_secs));
+    let asker = Asker::new(&arguments.state, arguments.timeout);
     let hosts = asker.hosts(&members);
     if let Some(Err(cause)) = hosts.get(local) {
         return Err(format!("this node failed to answer: {}", ask::reason(cause)));

@@ -52,6 +52,7 @@ pub(super) fn pieces(json: &str, is_private: bool) -> Vec<StorePiece> {
 impl Call for StorePiece {
     const NAME: &'static str = "drill-store";
     type Answer = ();
+    type Error = String;
 
     fn answer(self, here: &Here) -> Result<(), String> {
         let directory = directories::directory(&here.state, DIRECTORY);

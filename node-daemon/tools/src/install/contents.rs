@@ -8,17 +8,11 @@ use clap::{Command, ValueEnum};
 use clap_complete::Shell;
 use cluster_configuration::directories::UNIT_ALIASES;
 use cluster_configuration::program::LINK;
+pub use cluster_operations::systemd::{ARBITER_UNIT, MESSAGING_UNIT, REMOTE_UNIT, UNIT};
 
 /// File name of the program, and target of every link.
 pub const PROGRAM: &str = "node-daemon";
-/// The unit of the resource manager, which starts the whole node.
-pub const UNIT: &str = "understudy.service";
-/// The unit of messaging and quorum.
-pub const MESSAGING_UNIT: &str = "understudy-messaging.service";
-/// The unit of a remote node.
-pub const REMOTE_UNIT: &str = "understudy-remote.service";
-/// The unit of the quorum-device server.
-pub const ARBITER_UNIT: &str = "understudy-arbiter.service";
+
 /// The names by which `pcs`, `crmsh`, sbd and other units know a cluster node, and our unit for each.
 pub const CLUSTER_ALIASES: [(&str, &str); 2] =
     [("corosync.service", MESSAGING_UNIT), ("pacemaker.service", UNIT)];

@@ -1,9 +1,11 @@
 //! Recognizes and writes installed files.
 
-use std::fs::{self, OpenOptions, Permissions};
-use std::io::{self, Read};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, symlink};
-use std::path::{Path, PathBuf};
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
+use std::path::Path;
+
+use cluster_files::AtomicFile;
 
 use super::contents::{Content, MARK, PROGRAM};
 
@@ -62,35 +64,21 @@ pub fn put(path: &Path, content: &Content) -> io::Result<()> {
         return Ok(());
     }
     create_directories(path.parent().unwrap_or(Path::new("/")))?;
-    let mut name = path.as_os_str().to_owned();
-    name.push(".new");
-    let temporary = PathBuf::from(name);
-    match fs::remove_file(&temporary) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
-    let program = path.with_file_name(PROGRAM);
-    let written = match content {
-        Content::Link(to) | Content::Obsolete(to) => symlink(to, &temporary),
-        Content::HardLink if program.is_file() => fs::hard_link(program, &temporary),
-        Content::HardLink => symlink(PROGRAM, &temporary),
-        Content::Text(text) => write(&temporary, 0o644, &text[..]),
-        Content::Script(text) => write(&temporary, 0o755, *text),
-        Content::Program => {
-            fs::File::open("/proc/self/exe").and_then(|own| write(&temporary, 0o755, own))
+    cluster_files::remove_leftovers(path)?;
+    let (file, program) = (AtomicFile::new(path), path.with_file_name(PROGRAM));
+    match content {
+        Content::Link(to) | Content::Obsolete(to) => file.create_with(|new| symlink(to, new)),
+        Content::HardLink if program.is_file() => {
+            file.create_with(|new| fs::hard_link(&program, new))
         }
-    };
-    written.and_then(|()| fs::rename(&temporary, path)).inspect_err(|_| {
-        // The first error is the one to report.
-        let _ = fs::remove_file(&temporary);
-    })
-}
-
-fn write(path: &Path, mode: u32, mut content: impl Read) -> io::Result<()> {
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
-    file.set_permissions(Permissions::from_mode(mode))?;
-    io::copy(&mut content, &mut file)?;
-    file.sync_all()
+        Content::HardLink => file.create_with(|new| symlink(PROGRAM, new)),
+        Content::Text(text) => file.mode(0o644).write(text),
+        Content::Script(text) => file.mode(0o755).write(text),
+        Content::Program => {
+            let mut own = fs::File::open("/proc/self/exe")?;
+            file.mode(0o755).write_with(|new| io::copy(&mut own, new).map(drop))
+        }
+    }
 }
 
 fn create_directories(directory: &Path) -> io::Result<()> {

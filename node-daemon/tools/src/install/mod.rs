@@ -7,7 +7,6 @@ mod contents;
 mod files;
 mod names;
 mod stand_ins;
-pub(crate) mod systemd;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -15,6 +14,7 @@ use std::{fs, io};
 
 use anstream::println;
 use clap::Args;
+pub(crate) use cluster_operations::systemd;
 pub(crate) use contents::ARBITER_UNIT;
 pub use contents::Link;
 use contents::{Content, Item, Part};

@@ -14,7 +14,6 @@ use std::time::{Duration, Instant, SystemTime};
 use cib_model::{DateTime, Document, acl};
 use clap::Args;
 use cluster_client::{Event, Status, Watch};
-use cluster_configuration::settings;
 use cluster_health::assess;
 use cluster_infrastructure::Environment;
 use cluster_ipc::server::Authority;
@@ -22,6 +21,7 @@ use cluster_page::access::AccessError;
 use cluster_page::credentials::read_token;
 use cluster_page::{Access, Board, Contact, Server};
 
+use crate::arguments::StateDirectory;
 use crate::crm_verify::advised_timeouts;
 use crate::simulate::{Voice, input};
 use crate::source::{USER_VARIABLE, now};
@@ -68,9 +68,8 @@ pub struct Arguments {
     /// The node's corosync.conf, or its directory, for the check that it is in effect
     #[arg(long, value_name = "PATH", default_value = "/etc/corosync")]
     config: PathBuf,
-    /// State directory of the node
-    #[arg(long, value_name = "DIR", default_value_os_t = settings::default_state().to_owned())]
-    state: PathBuf,
+    #[command(flatten)]
+    state: StateDirectory,
     #[command(flatten)]
     votes: VotesArguments,
 }
@@ -92,19 +91,21 @@ fn serve(arguments: &Arguments) -> Result<(), String> {
         Some(path) => open(path, &arguments.votes)?,
         None if arguments.health_only => {
             access = access.for_health_only();
-            Arc::new(Board::new("").with_health_check(serving::follow(arguments.state.clone())?))
+            Arc::new(
+                Board::new("").with_health_check(serving::follow(arguments.state.to_path_buf())?),
+            )
         }
         None => {
-            let state = arguments.state.clone();
+            let state = arguments.state.to_path_buf();
             let board = Board::new("Cluster").with_ring(move || crate::ring::metrics(&state));
-            let board = board.with_health_check(serving::follow(arguments.state.clone())?);
+            let board = board.with_health_check(serving::follow(arguments.state.to_path_buf())?);
             let board = board.with_drill(crate::drill::last_result(&arguments.state));
             // Only here are agents asked: a file from elsewhere must not choose programs to run.
             let board = Arc::new(with_node(board, arguments).with_agents(advised_timeouts()));
             let shown = Arc::clone(&board);
             let watch =
                 crate::node::cluster(voice().tool).watch().map_err(|error| error.to_string())?;
-            let (given, state) = (arguments.votes.given()?, arguments.state.clone());
+            let (given, state) = (arguments.votes.given()?, arguments.state.to_path_buf());
             let environment =
                 move || Environment::of(given.clone().or_else(|| votes::of_node(&state)));
             thread::spawn(move || follow_cluster(&shown, watch, &environment));
@@ -122,9 +123,9 @@ fn serve(arguments: &Arguments) -> Result<(), String> {
 
 /// Adds the facts of `status` and the records of `why`.
 fn with_node(board: Board, arguments: &Arguments) -> Board {
-    let (state, config) = (arguments.state.clone(), arguments.config.clone());
+    let (state, config) = (arguments.state.to_path_buf(), arguments.config.clone());
     let board = board.with_assessment(move |cib| assess(&live_facts_with(&state, &config, cib)));
-    let state = arguments.state.clone();
+    let state = arguments.state.to_path_buf();
     board.with_records(move || crate::why::read_cluster(&state).map_err(|error| error.to_string()))
 }
 

@@ -3,8 +3,10 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use cib_model::configuration::{OnConflict, TimeSpan};
+use cib_model::configuration::OnConflict;
 use clap::{Args, ValueEnum};
+
+use crate::arguments::duration;
 
 /// Options of `export`.
 #[derive(Debug, Clone, Args)]
@@ -134,13 +136,6 @@ pub(super) struct CommitArguments {
     /// Apply despite a new error, an unmet expectation, a missing agent, or a resource that cannot be stopped first
     #[arg(long)]
     pub(super) force: bool,
-}
-
-fn duration(text: &str) -> Result<Duration, &'static str> {
-    TimeSpan::from(text)
-        .duration()
-        .filter(|time| !time.is_zero())
-        .ok_or("write a duration such as 60s or 5m")
 }
 
 fn suppression(text: &str) -> Result<(String, String), &'static str> {

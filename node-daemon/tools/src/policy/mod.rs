@@ -10,7 +10,7 @@ pub use arguments::{ApplyArguments, ExportArguments, PlanArguments, VerifyArgume
 pub use rollback::{RollbackArguments, rollback};
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 
 use anstream::{eprintln, print, println};
@@ -18,6 +18,7 @@ use cib_model::configuration::{Configuration, ExportOptions, OnConflict, Positio
 use cib_model::operation::Operation;
 use cib_model::{DateTime, Document};
 use cluster_client::cib::CibError;
+use cluster_configuration::directories::local_state;
 use cluster_infrastructure::{Environment, Votes};
 use cluster_policy::{Context, Error, Plan, Policy, Store, is_xml};
 use policy_engine::lint::{Agents, NoAgents, Severity};
@@ -66,14 +67,6 @@ fn connect() -> Result<(Source, Document), String> {
         return Err("ACLs hide part of the CIB from this user".to_owned());
     }
     Ok((source, cib))
-}
-
-/// The state directory of the node that [`connect`] reaches.
-fn state_directory() -> PathBuf {
-    match cluster_client::Place::from_environment() {
-        cluster_client::Place::Directory(path) if path.join("cib").is_dir() => path,
-        _ => cluster_configuration::settings::default_state().to_owned(),
-    }
 }
 
 /// The time at which a saved CIB was scheduled, if it has one.
@@ -182,9 +175,7 @@ impl PolicyArguments {
         });
         let mut plan = plan.map_err(|error| about(&self.file, error))?;
         if is_live && !self.checks.no_agents {
-            plan.check_installed(|questions| {
-                crate::drill::installed(&state_directory(), questions)
-            });
+            plan.check_installed(|questions| crate::drill::installed(&local_state(), questions));
         }
         Ok(plan)
     }

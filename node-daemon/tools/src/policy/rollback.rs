@@ -1,6 +1,5 @@
 //! `rollback`: lists the configurations that this node retains, and applies one of them.
 
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anstream::{eprintln, println};
@@ -13,7 +12,8 @@ use cluster_policy::history::{History, Revision, Version};
 use cluster_subsystems::cib::CibFiles;
 
 use super::arguments::{CheckArguments, CommitArguments, PolicyArguments};
-use super::{apply, connect, finish, print_json, show, state_directory, text};
+use super::{apply, connect, finish, print_json, show, text};
+use crate::arguments::StateDirectory;
 use crate::source::Source;
 
 /// Changes in a row of the list before the rest is counted.
@@ -45,9 +45,8 @@ pub struct RollbackArguments {
     commit: CommitArguments,
     #[command(flatten)]
     checks: CheckArguments,
-    /// State directory of the node whose backups are read [default: /var/lib/understudy]
-    #[arg(long, value_name = "DIR")]
-    state: Option<PathBuf>,
+    #[command(flatten)]
+    state: StateDirectory,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -84,8 +83,7 @@ pub fn rollback(arguments: &RollbackArguments) -> ExitCode {
 
 impl RollbackArguments {
     fn history(&self, current: &Document) -> Result<History, String> {
-        let path =
-            directories::existing(&self.state.clone().unwrap_or_else(state_directory), "cib");
+        let path = directories::existing(&self.state, "cib");
         let (saved, damaged) = CibFiles::versions(&path).map_err(|error| {
             format!(
                 "failed to read {}: {error}; run this command as root on a cluster node",

@@ -5,13 +5,13 @@ pub(crate) mod change;
 pub(crate) mod classic;
 mod order;
 
+use crate::arguments::StateDirectory;
 use std::fmt::Write;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 
 use anstream::{print, println};
 use clap::{Args, Subcommand};
-use cluster_configuration::settings;
 use cluster_messaging::RingReport;
 use cluster_messaging::report_socket;
 use cluster_page::metrics::Ring;
@@ -56,9 +56,8 @@ pub struct Arguments {
     /// What to show or to do
     #[command(subcommand)]
     part: Part,
-    /// State directory of the node
-    #[arg(long, value_name = "DIR", global = true, default_value_os_t = settings::default_state().to_owned())]
-    state: PathBuf,
+    #[command(flatten)]
+    state: StateDirectory,
     /// Print the whole report as JSON
     #[arg(long, global = true)]
     json: bool,

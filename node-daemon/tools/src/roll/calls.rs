@@ -36,6 +36,7 @@ pub(crate) enum Task {
 impl Call for Task {
     const NAME: &'static str = "roll-start";
     type Answer = ();
+    type Error = String;
 
     fn answer(self, here: &Here) -> Result<(), String> {
         let has_begun = || -> io::Result<bool> {
@@ -85,6 +86,7 @@ pub(crate) struct Prepare {
 impl Call for Prepare {
     const NAME: &'static str = "roll-prepare";
     type Answer = ();
+    type Error = String;
 
     fn answer(self, here: &Here) -> Result<(), String> {
         let files = Files::only(&here.state, self.roll);
@@ -99,6 +101,7 @@ pub(crate) struct Conclude(pub Record);
 impl Call for Conclude {
     const NAME: &'static str = "roll-conclude";
     type Answer = ();
+    type Error = String;
 
     fn answer(self, here: &Here) -> Result<(), String> {
         let conclude = || {
@@ -121,6 +124,7 @@ pub(crate) struct Inspect {
 impl Call for Inspect {
     const NAME: &'static str = "roll-inspect";
     type Answer = Report;
+    type Error = String;
 
     fn answer(self, here: &Here) -> Result<Report, String> {
         // The job comes first: a reboot that it has requested is pending by the time that it has ended.
@@ -172,6 +176,7 @@ pub(crate) struct Progress {
 impl Call for Progress {
     const NAME: &'static str = "roll-progress";
     type Answer = Option<String>;
+    type Error = String;
 
     fn answer(self, here: &Here) -> Result<Option<String>, String> {
         let files = Files::of(&here.state, self.roll);
@@ -191,6 +196,7 @@ pub(crate) struct Output {
 impl Call for Output {
     const NAME: &'static str = "roll-output";
     type Answer = (Vec<u8>, u64);
+    type Error = String;
 
     fn answer(self, here: &Here) -> Result<Self::Answer, String> {
         let files = Files::of(&here.state, self.roll);

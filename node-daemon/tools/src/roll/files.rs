@@ -1,10 +1,11 @@
 //! A roll's files on one node. Only the node's user can read them.
 
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
-use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
+use std::io::{self, ErrorKind, Read, Seek, SeekFrom};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+use cluster_files::AtomicFile;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -52,12 +53,9 @@ impl Files {
 
     /// Replaces a file atomically and durably.
     pub fn write(&self, name: &str, value: &impl Serialize) -> io::Result<()> {
-        let temporary = format!("{name}.{}", fastrand::u32(..));
-        let mut file = self.append(&temporary)?;
-        file.write_all(&serde_json::to_vec(value)?)?;
-        file.sync_all()?;
-        fs::rename(self.path(&temporary), self.path(name))?;
-        self.0.ancestors().take(3).try_for_each(|directory| File::open(directory)?.sync_all())
+        DirBuilder::new().recursive(true).mode(0o700).create(&self.0)?;
+        AtomicFile::new(&self.path(name)).write(&serde_json::to_vec(value)?)?;
+        self.0.ancestors().take(2).try_for_each(cluster_files::sync_parent)
     }
 
     pub fn read<T: DeserializeOwned>(&self, name: &str) -> io::Result<Option<T>> {

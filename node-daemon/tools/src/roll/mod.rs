@@ -17,7 +17,6 @@ mod store;
 mod tests;
 mod view;
 
-use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -26,13 +25,14 @@ use std::time::Duration;
 use anstream::{eprintln, println};
 use clap::{ArgGroup, Args};
 use cluster_client::without_number;
-use cluster_configuration::{program, settings};
+use cluster_configuration::program;
 
 use self::calls::{Inspect, Prepare, Task, ask};
 use self::files::Files;
 use self::plan::Planner;
 use self::record::{Options, Record, State};
 use self::view::View;
+use crate::arguments::{DurationError, StateDirectory, duration};
 
 const POLL: Duration = Duration::from_millis(500);
 
@@ -88,25 +88,15 @@ pub struct Arguments {
     /// End the unfinished roll, and undo its standby
     #[arg(long)]
     abort: bool,
-    /// State directory of the node
-    #[arg(long, value_name = "DIR", default_value_os_t = settings::default_state().to_owned())]
-    state: PathBuf,
+    #[command(flatten)]
+    state: StateDirectory,
     #[arg(long, hide = true, value_parser = |text: &str| serde_json::from_str::<Task>(text))]
     serve: Option<Task>,
 }
 
-fn seconds(text: &str) -> Result<u64, &'static str> {
-    let (number, unit) =
-        text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
-    let factor = match unit {
-        "" | "s" => Some(1),
-        "m" | "min" => Some(60),
-        "h" => Some(3600),
-        _ => None,
-    };
-    let number = number.parse::<u32>().ok().filter(|number| *number > 0);
-    let seconds = number.zip(factor).map(|(number, factor)| u64::from(number) * factor);
-    seconds.ok_or("expected a positive whole duration, such as 90s, 10min or 2h")
+/// A roll records whole seconds.
+fn seconds(text: &str) -> Result<u64, DurationError> {
+    duration(text).map(|time| time.as_secs() + u64::from(time.subsec_nanos() > 0))
 }
 
 /// Runs `roll`.

@@ -1,16 +1,18 @@
 //! Writes a new node's files so that they can be taken back, also by a later run after an interruption.
 
-use std::fs::{self, DirBuilder, File, Permissions};
+use std::fs::{self, DirBuilder, File};
 use std::io::{self, BufRead, BufReader, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
+
+use cluster_files::AtomicFile;
+pub(crate) use cluster_files::sync_parent;
 
 /// Exists in the state directory while a setup is unfinished. Each line is the JSON of a path that is about to be
 /// written, and of whether a file was in the way.
 const JOURNAL: &str = "setup.journal";
 /// The suffix for a file that was in the way.
 const REPLACED: &str = ".replaced";
-const TEMPORARY: &str = ".new";
 
 /// An unfinished setup. Its lock excludes a second `init` or `join`.
 pub(super) struct Journal {
@@ -74,7 +76,7 @@ impl Journal {
     /// Removes the files, and restores those that they replaced.
     pub fn undo(self) -> Result<(), String> {
         for (path, replaces) in self.written.iter().rev() {
-            let removed = [path, &with_suffix(path, TEMPORARY)].map(fs::remove_file);
+            let removed = [fs::remove_file(path), cluster_files::remove_leftovers(path)];
             let restored = replaces.then(|| fs::rename(with_suffix(path, REPLACED), path));
             removed.into_iter().chain(restored).try_for_each(unless_missing).map_err(at(path))?;
         }
@@ -105,22 +107,13 @@ pub(crate) fn write(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     if let Some(directory) = path.parent() {
         DirBuilder::new().recursive(true).mode(0o755).create(directory)?;
     }
-    let temporary = with_suffix(path, TEMPORARY);
-    unless_missing(fs::remove_file(&temporary))?;
-    let mut file = File::options().write(true).create_new(true).mode(0o600).open(&temporary)?;
-    file.write_all(content)?;
-    file.set_permissions(Permissions::from_mode(mode))?;
-    file.sync_all()?;
-    fs::rename(&temporary, path)?;
-    sync_parent(path)
-}
-
-pub(crate) fn sync_parent(path: &Path) -> io::Result<()> {
-    path.parent().map_or(Ok(()), |directory| File::open(directory)?.sync_all())
+    AtomicFile::new(path).mode(mode).write(content)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
     use super::*;
 
     #[test]

@@ -48,6 +48,7 @@ pub(crate) struct Locate;
 impl Call for Locate {
     const NAME: &'static str = "locate";
     type Answer = Here;
+    type Error = String;
 
     fn answer(self, here: &Here) -> Result<Here, String> {
         Ok(here.clone())

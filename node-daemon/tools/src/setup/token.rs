@@ -7,7 +7,6 @@ use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 
 use anstream::println;
-use cib_model::configuration::TimeSpan;
 use clap::Args;
 use clap::builder::RangedI64ValueParser;
 use cluster_configuration::settings::default_state;
@@ -18,6 +17,7 @@ use cluster_messaging::report_socket::look;
 use super::listener::{self, Answer, Request};
 use super::messages::PROMPT;
 use super::{runner, wait_for};
+use crate::arguments::{StateDirectory, duration_in};
 use crate::install::systemd;
 
 pub(super) const DEFAULT_LIFETIME: Duration = Duration::from_secs(30 * 60);
@@ -34,7 +34,7 @@ pub struct TokenArguments {
     #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = count(1))]
     count: u16,
     /// How long they are valid, at most 24h (default: 30m)
-    #[arg(long, value_name = "DURATION", value_parser = lifetime)]
+    #[arg(long, value_name = "DURATION", value_parser = duration_in(Duration::from_secs(1)..=MAX_LIFETIME))]
     valid_for: Option<Duration>,
     /// Print only the tokens, one per line
     #[arg(long, short)]
@@ -42,9 +42,8 @@ pub struct TokenArguments {
     /// Invalidate all tokens of this node, and close the port
     #[arg(long, conflicts_with_all = ["count", "valid_for", "quiet"])]
     revoke: bool,
-    /// State directory of the node
-    #[arg(long, value_name = "DIR", default_value_os_t = default_state().to_owned())]
-    state: PathBuf,
+    #[command(flatten)]
+    state: StateDirectory,
     /// Run the listener in the foreground
     #[arg(long, hide = true)]
     listen: bool,
@@ -52,12 +51,6 @@ pub struct TokenArguments {
 
 pub(super) fn count(least: i64) -> RangedI64ValueParser<u16> {
     clap::value_parser!(u16).range(least..=MAX_TOKENS as i64)
-}
-
-fn lifetime(text: &str) -> Result<Duration, &'static str> {
-    let range = Duration::from_secs(1)..=MAX_LIFETIME;
-    let lifetime = TimeSpan::from(text).duration().filter(|time| range.contains(time));
-    lifetime.ok_or("write a duration from 1s to 24h, such as 10m")
 }
 
 /// Parses a token from the command line; `-` stands for the first line of standard input.
@@ -76,7 +69,7 @@ pub fn token(arguments: &TokenArguments) -> ExitCode {
 }
 
 fn run(arguments: &TokenArguments) -> Result<(), String> {
-    let state = std::path::absolute(&arguments.state).map_err(|error| error.to_string())?;
+    let state = std::path::absolute(&*arguments.state).map_err(|error| error.to_string())?;
     let lifetime = arguments.valid_for.unwrap_or(DEFAULT_LIFETIME);
     let has_systemd = systemd::is_booted() && state == default_state();
     if arguments.listen {

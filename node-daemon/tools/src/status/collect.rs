@@ -14,7 +14,8 @@ use cib_model::{Document, schema};
 use cluster_client::cib::{Cib, CibError, with_schema};
 use cluster_client::fencer::Fencer;
 use cluster_client::{ClientError, Place};
-use cluster_configuration::{drift, program, settings};
+use cluster_configuration::directories::local_state;
+use cluster_configuration::{drift, program};
 use cluster_health::{
     Drift, Facts, FenceOperation, FenceState, Link, Membership, Probe, QuorumDevice, Voter,
 };
@@ -66,7 +67,7 @@ fn defaults(state: &Path, config: &Path) -> Arguments {
         timeout,
         messaging_only: false,
         config: config.to_owned(),
-        state: state.to_owned(),
+        state: crate::arguments::StateDirectory { state: state.to_owned() },
     }
 }
 
@@ -91,7 +92,7 @@ fn with_metadata(facts: Facts, timeout: Duration) -> Facts {
 
 /// The addresses of all nodes of the cluster that runs on this host.
 pub(crate) fn local_ring_addresses() -> Vec<IpAddr> {
-    report_socket::look(settings::default_state()).iter().flat_map(ring_addresses).collect()
+    report_socket::look(&local_state()).iter().flat_map(ring_addresses).collect()
 }
 
 fn ring_addresses(report: &RingReport) -> Vec<IpAddr> {

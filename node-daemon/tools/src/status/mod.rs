@@ -6,12 +6,12 @@ pub(crate) mod processes;
 mod screen;
 
 use std::io::{self, IsTerminal, Write};
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use cluster_configuration::settings;
 use cluster_health::{Assessment, Health, assess};
 use crossterm::terminal::{self, Clear, ClearType};
 use crossterm::{cursor, queue};
@@ -19,11 +19,13 @@ use policy_engine::lint::Suppression;
 
 pub(crate) use self::collect::{live_facts, live_facts_with, local_ring_addresses};
 use self::screen::Size;
+use crate::arguments::{StateDirectory, duration_in};
 
 /// Options of `status`.
 #[derive(Debug, Clone, Args)]
 pub struct Arguments {
     /// A CIB file to assess instead of the running cluster; `-` is standard input
+    #[arg(conflicts_with = "state")]
     file: Option<PathBuf>,
     /// List all findings, even if they do not fit on one screen
     #[arg(long, short)]
@@ -37,11 +39,11 @@ pub struct Arguments {
     /// Repeat the check until interrupted; without a terminal, print only when the result changes
     #[arg(long, short)]
     watch: bool,
-    /// Seconds between two checks of --watch
-    #[arg(long, value_name = "SECONDS", default_value = "2", value_parser = seconds, requires = "watch")]
+    /// Time between two checks of --watch
+    #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = duration_in(TIMES), requires = "watch")]
     interval: Duration,
-    /// Seconds to wait for the node's daemons
-    #[arg(long, value_name = "SECONDS", default_value = "8", value_parser = seconds)]
+    /// Time to wait for the node's daemons
+    #[arg(long, value_name = "DURATION", default_value = "8s", value_parser = duration_in(TIMES))]
     timeout: Duration,
     /// The node is meant to run without a resource manager
     #[arg(long, conflicts_with = "file")]
@@ -49,15 +51,11 @@ pub struct Arguments {
     /// The node's corosync.conf, or its directory
     #[arg(long, value_name = "PATH", default_value = "/etc/corosync", conflicts_with = "file")]
     config: PathBuf,
-    /// State directory of the node
-    #[arg(long, value_name = "DIR", default_value_os_t = settings::default_state().to_owned(), conflicts_with = "file")]
-    state: PathBuf,
+    #[command(flatten)]
+    state: StateDirectory,
 }
 
-fn seconds(text: &str) -> Result<Duration, &'static str> {
-    let seconds = text.parse().ok().filter(|seconds| (0.1..=86_400.0).contains(seconds));
-    seconds.map(Duration::from_secs_f64).ok_or("expected seconds, from 0.1 to 86400")
-}
+const TIMES: RangeInclusive<Duration> = Duration::from_millis(100)..=Duration::from_secs(86_400);
 
 /// The exit status for a wrong command line. Monitoring would read the usual 2 as an outage.
 pub const USAGE: u8 = Health::Unknown as u8;

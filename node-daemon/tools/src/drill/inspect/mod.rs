@@ -72,6 +72,7 @@ pub(crate) struct InspectHost {
 impl Call for InspectHost {
     const NAME: &'static str = "drill-host";
     type Answer = Host;
+    type Error = String;
 
     fn answer(self, here: &Here) -> Result<Host, String> {
         host::inspect(here, &self.terms)
@@ -113,6 +114,7 @@ impl InspectResources {
 impl Call for InspectResources {
     const NAME: &'static str = "drill-resources-2";
     type Answer = BTreeMap<String, ResourceAnswer>;
+    type Error = String;
 
     fn answer(self, here: &Here) -> Result<Self::Answer, String> {
         Ok(self.questions.iter().map(|it| (it.id.clone(), self.inspect(here, it))).collect())
@@ -128,6 +130,7 @@ pub(crate) struct InspectDevice {
 impl Call for InspectDevice {
     const NAME: &'static str = "drill-device-2";
     type Answer = DeviceAnswer;
+    type Error = String;
 
     fn answer(self, here: &Here) -> Result<DeviceAnswer, String> {
         let InspectDevice { terms, question } = self;

@@ -53,7 +53,8 @@ pub(in crate::ring) enum Command {
     },
     /// Set the token timeout on all nodes
     SetToken {
-        /// New totem.token; each node beyond two adds totem.token_coefficient to it
+        /// New totem.token, such as 5s; a bare number is milliseconds. Each node beyond two adds totem.token_coefficient to it
+        #[arg(value_name = "DURATION", value_parser = crate::arguments::milliseconds_in(1..=u32::MAX))]
         milliseconds: u32,
         /// Go on although a node warns, for example that its watchdog may expire first
         #[arg(long)]

@@ -52,6 +52,7 @@ pub(crate) struct Read;
 impl Call for Read {
     const NAME: &'static str = "ring-read";
     type Answer = String;
+    type Error = String;
 
     fn answer(self, here: &Here) -> Result<String, String> {
         Ok(read(here)?.1.text())
@@ -65,6 +66,7 @@ pub(crate) struct KeyId(pub Option<Vec<u8>>);
 impl Call for KeyId {
     const NAME: &'static str = "ring-key-id";
     type Answer = Option<u8>;
+    type Error = String;
 
     fn answer(self, here: &Here) -> Result<Option<u8>, String> {
         let node = settings(here).map_err(text)?;
@@ -88,6 +90,7 @@ pub(crate) struct Stage {
 impl Call for Stage {
     const NAME: &'static str = "ring-stage";
     type Answer = String;
+    type Error = String;
 
     fn answer(self, here: &Here) -> Result<String, String> {
         let Change { mut edit, key, mut files } = self.change;
@@ -132,6 +135,7 @@ pub(crate) struct Discard {
 impl Call for Discard {
     const NAME: &'static str = "ring-discard";
     type Answer = ();
+    type Error = String;
 
     fn answer(self, here: &Here) -> Result<(), String> {
         let staged = Staged::open(&here.configuration, self.id).ok();
@@ -146,6 +150,7 @@ pub(crate) struct Retire;
 impl Call for Retire {
     const NAME: &'static str = "ring-retire";
     type Answer = ();
+    type Error = String;
 
     fn answer(self, here: &Here) -> Result<(), String> {
         staged::retire(&here.configuration).map_err(text)?;

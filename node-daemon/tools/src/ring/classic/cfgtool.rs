@@ -6,7 +6,7 @@ use cluster_configuration::orders::Order;
 use cluster_messaging::RingReport;
 
 use super::super::order;
-use super::{Said, Words, failed, printed, state};
+use super::{Said, Words, failed, local_state, printed};
 
 const NO_NODE: &str = "Could not initialize corosync configuration API error";
 
@@ -30,7 +30,7 @@ pub(super) fn run(words: &Words, report: impl Fn() -> Option<RingReport>) -> Opt
     };
     Some(match (wish, id) {
         ('H', _) => {
-            let code = order::shut_down(&state());
+            let code = order::shut_down(&local_state());
             Said { code, ..printed("Shutting down corosync\n".to_owned()) }
         }
         ('R', _) => reload(begins),
@@ -46,7 +46,7 @@ pub(super) fn run(words: &Words, report: impl Fn() -> Option<RingReport>) -> Opt
 }
 
 fn ordered(order: &Order, out: String, unable: impl Fn(&str) -> String) -> Said {
-    match order::ask(&state(), order).map(|answer| answer.refused) {
+    match order::ask(&local_state(), order).map(|answer| answer.refused) {
         Some(None) => printed(out),
         Some(Some(refused)) => Said { out, ..failed(&unable(&refused.code.to_string())) },
         None => Said { out, ..failed(&unable("CS_ERR_LIBRARY")) },
@@ -55,7 +55,7 @@ fn ordered(order: &Order, out: String, unable: impl Fn(&str) -> String) -> Said 
 
 /// The classic tool does not tell what has changed; that is in the node's log.
 fn reload(out: String) -> Said {
-    let Some(answer) = order::ask(&state(), &Order::Reload) else {
+    let Some(answer) = order::ask(&local_state(), &Order::Reload) else {
         return Said { out, ..failed("Could not reload configuration. Error CS_ERR_LIBRARY") };
     };
     if let Some(refused) = answer.refused {

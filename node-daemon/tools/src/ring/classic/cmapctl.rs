@@ -11,7 +11,7 @@ use cluster_configuration::orders::{Code, Counters, Order};
 use cluster_messaging::RingReport;
 
 use super::super::order;
-use super::{Said, Words, failed, printed, state};
+use super::{Said, Words, failed, local_state, printed};
 
 /// How often keys are looked at that are watched.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
@@ -168,7 +168,7 @@ fn change(key: &str, value: Option<(String, String)>, counters: bool, unable: &s
         return failed(&format!("{unable} Error {}", Code::Access));
     }
     let order = Order::Key(KeyChange { key: key.to_owned(), value });
-    match order::ask(&state(), &order).map(|answer| answer.refused) {
+    match order::ask(&local_state(), &order).map(|answer| answer.refused) {
         Some(None) => printed(String::new()),
         // Where the classic tool would have taken it, the reason has to be told.
         Some(Some(refused)) if refused.code == Code::InvalidParam => {
@@ -287,7 +287,7 @@ fn clear(named: &str) -> Said {
             return failed(&format!("argument to -C should be {accepted}"));
         }
     };
-    match order::ask(&state(), &Order::ClearCounters(counters)) {
+    match order::ask(&local_state(), &Order::ClearCounters(counters)) {
         Some(_) => printed(String::new()),
         None => failed("Failed to initialize the cmap API. Error CS_ERR_LIBRARY"),
     }

@@ -5,10 +5,9 @@
 
 use std::ffi::OsString;
 use std::fmt::Write;
-use std::path::PathBuf;
 
 use anstream::{print, println};
-use cluster_configuration::settings;
+use cluster_configuration::directories::local_state;
 use cluster_messaging::report_socket;
 
 mod cfgtool;
@@ -19,14 +18,6 @@ mod quorumtool;
 /// The names of these tools.
 pub const TOOLS: [&str; 4] =
     ["corosync-cfgtool", "corosync-cmapctl", "corosync-cpgtool", "corosync-quorumtool"];
-
-/// Where the node's state is, for these tools.
-const STATE_VARIABLE: &str = "UNDERSTUDY_STATE_DIRECTORY";
-
-fn state() -> PathBuf {
-    std::env::var_os(STATE_VARIABLE)
-        .map_or_else(|| settings::default_state().to_owned(), Into::into)
-}
 
 /// What a tool says and ends with.
 struct Said {
@@ -134,7 +125,7 @@ fn escaped(bytes: &[u8]) -> String {
 
 /// Runs the tool of that name; its exit status.
 pub fn run(name: &str, arguments: &[OsString]) -> u8 {
-    let report = || report_socket::look(&state()).ok();
+    let report = || report_socket::look(&local_state()).ok();
     let accepted = match name {
         "corosync-cfgtool" => "i:sbnRLk:a:hH",
         "corosync-cpgtool" => "d:neh",

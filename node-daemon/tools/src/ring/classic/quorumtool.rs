@@ -10,7 +10,7 @@ use quorum::NodeId;
 use quorum::status::Report;
 
 use super::super::{NOT_QUORATE, order};
-use super::{Words, state};
+use super::{Words, local_state};
 
 /// How often the state is looked at that is monitored.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
@@ -27,7 +27,7 @@ pub(super) fn run(words: &Words, report: impl Fn() -> Option<RingReport>) -> u8 
     };
     if let Some(text) = words.value('e') {
         return match order::expected_votes(text) {
-            Ok(votes) => order::set_expected(&state(), votes),
+            Ok(votes) => order::set_expected(&local_state(), votes),
             Err(error) => wrong(error),
         };
     }
@@ -36,7 +36,7 @@ pub(super) fn run(words: &Words, report: impl Fn() -> Option<RingReport>) -> u8 
         let own = shown.node.to_string();
         let node = order::node(words.value('n').unwrap_or(&own));
         return match (order::votes(text), node) {
-            (Ok(votes), Ok(node)) => order::set_votes(&state(), &node, votes),
+            (Ok(votes), Ok(node)) => order::set_votes(&local_state(), &node, votes),
             (Err(error), _) | (_, Err(error)) => wrong(error),
         };
     }

@@ -1,0 +1,26 @@
+//! Administrative operations on a cluster and its hosts. `cluster-tools` parses their command lines and prints.
+//!
+//! **Internal to `node-daemon`.**
+//!
+//! A module has the name of its command. An operation takes its options and a callback for the module's `Event`s, and
+//! returns its result or the module's `Error`. It does not print, prompt or exit.
+
+#![doc(hidden)]
+#![deny(unsafe_code)]
+
+// Daily work.
+
+// Building a cluster.
+
+// Upgrades and migration.
+
+// Diagnosis.
+
+// Shared by the operations.
+pub mod calls;
+pub mod systemd;
+
+/// The name of this host.
+pub fn host_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
+}
