@@ -1,8 +1,10 @@
 //! Time types for the fencer state machine: clock readings, whole-second timeouts and a set of timers.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
+
+#[doc(inline)]
+pub use cluster_types::Timers;
 
 /// The current monotonic and wall-clock time, passed to the fencer state machine with every input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -56,55 +58,6 @@ impl fmt::Display for Seconds {
     }
 }
 
-/// A set of pending timers, each identified by a key of type `K`.
-#[derive(Debug, Clone)]
-pub struct Timers<K> {
-    due: BTreeMap<K, Duration>,
-    order: BTreeSet<(Duration, K)>,
-}
-
-impl<K: Ord + Clone> Default for Timers<K> {
-    fn default() -> Self {
-        Self { due: BTreeMap::new(), order: BTreeSet::new() }
-    }
-}
-
-impl<K: Ord + Clone> Timers<K> {
-    /// Sets the timer `key` to expire at `at`, replacing any earlier deadline for that key.
-    pub fn arm(&mut self, key: K, at: Duration) {
-        self.cancel(&key);
-        self.due.insert(key.clone(), at);
-        self.order.insert((at, key));
-    }
-
-    /// Disarms the timer, if it is armed.
-    pub fn cancel(&mut self, key: &K) {
-        if let Some(at) = self.due.remove(key) {
-            self.order.remove(&(at, key.clone()));
-        }
-    }
-
-    /// Whether the timer is armed.
-    pub fn is_armed(&self, key: &K) -> bool {
-        self.due.contains_key(key)
-    }
-
-    /// Takes the earliest timer that is due at `now`.
-    pub fn pop_due(&mut self, now: Duration) -> Option<K> {
-        let (at, key) = self.order.first()?.clone();
-        if at > now {
-            return None;
-        }
-        self.cancel(&key);
-        Some(key)
-    }
-
-    /// When the earliest timer is due.
-    pub fn next(&self) -> Option<Duration> {
-        self.order.first().map(|(at, _)| *at)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -114,18 +67,5 @@ mod tests {
         for (sum, total) in [(3, 3), (5, 6), (6, 7), (15, 18), (40, 48), (18, 21), (606, 727)] {
             assert_eq!(Seconds(sum).with_allowance(), Seconds(total), "1.2 x {sum}");
         }
-    }
-
-    #[test]
-    fn timers_fire_in_order_and_once() {
-        let mut timers = Timers::default();
-        timers.arm("late", Duration::from_secs(3));
-        timers.arm("early", Duration::from_secs(9));
-        timers.arm("early", Duration::from_secs(1));
-        assert_eq!(timers.next(), Some(Duration::from_secs(1)));
-        assert_eq!(timers.pop_due(Duration::from_millis(999)), None);
-        assert_eq!(timers.pop_due(Duration::from_secs(5)), Some("early"));
-        assert_eq!(timers.pop_due(Duration::from_secs(5)), Some("late"));
-        assert_eq!(timers.pop_due(Duration::from_secs(50)), None);
     }
 }

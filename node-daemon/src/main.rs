@@ -132,7 +132,7 @@ fn main() -> ExitCode {
         _ if args.get(1).is_some_and(|word| word == cluster_messaging::calls::SUBCOMMAND) => {
             cluster_tools::calls::main()
         }
-        _ if args.get(1).is_some_and(|word| word == cluster_mailbox::check::SUBCOMMAND) => {
+        _ if args.get(1).is_some_and(|word| word == cluster_ipc::check::SUBCOMMAND) => {
             drill::check()
         }
         _ if is_node && args[1] == "subsystem" => {
@@ -148,7 +148,9 @@ fn main() -> ExitCode {
             Command::Verify(arguments) => policy::verify(&arguments),
             Command::Plan(arguments) => policy::plan(&arguments),
             Command::Apply(arguments) => policy::apply(&arguments),
-            Command::Rollback(arguments) => policy::rollback(&arguments),
+            Command::Rollback(arguments) => {
+                policy::rollback(&arguments, cluster_subsystems::cib::CibFiles::versions)
+            }
             Command::Page(arguments) => page::run(&arguments),
             Command::Demo(arguments) => {
                 let links: Vec<&str> =

@@ -19,4 +19,6 @@ pub mod escape;
 pub mod digest;
 
 #[doc(hidden)]
+pub mod pacemaker;
+#[doc(hidden)]
 pub mod secret;

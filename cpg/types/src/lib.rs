@@ -1,4 +1,4 @@
-//! Types shared by all layers of the cluster stack: [`NodeId`] and the current time, [`Now`].
+//! Types shared by all layers of the cluster stack: [`NodeId`], the current time ([`Now`]) and [`Timers`].
 //!
 //! Where a layer has its own equivalent type, `into()` converts to it.
 //!
@@ -15,6 +15,8 @@
 
 mod node;
 mod now;
+mod timers;
 
 pub use node::NodeId;
 pub use now::Now;
+pub use timers::Timers;

@@ -9,7 +9,7 @@ use crate::name::DeviceId;
 use crate::secret::Parameters;
 
 /// Where secrets are kept, one directory for each resource.
-pub const SECRETS_DIRECTORY: &str = "/var/lib/pacemaker/lrm/secrets";
+pub const SECRETS_DIRECTORY: &str = cib_text::pacemaker::SECRETS_DIRECTORY;
 
 /// Why a secret cannot be used. No variant holds the secret.
 #[derive(Debug, thiserror::Error)]

@@ -6,8 +6,8 @@ use std::time::Duration;
 use crate::controller::{Controller, Request};
 use crate::fencer::element;
 use crate::history::{FailureAttribute, History, failure_attributes, histories};
-use crate::status::without_number;
 use crate::wait::Waiter;
+use crate::without_number;
 use crate::{Cluster, Error, ErrorKind, Node, Result, Status, TIMEOUT, edit};
 
 /// A request to clear resource failures, for [`Cluster::cleanup`].

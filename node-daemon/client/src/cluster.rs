@@ -164,7 +164,7 @@ impl Cluster {
         let ids: Vec<&str> = members.filter_map(Element::xml_id).chain([resource]).collect();
         let mut found = location::select(status.cib(), None, node.map(|node| &*node.name));
         found.retain(|old| ids.contains(&old.resource));
-        cib.apply(&found.iter().map(location::Existing::deletion).collect::<Vec<_>>())?;
+        cib.apply(&found.iter().map(location::deletion).collect::<Vec<_>>())?;
         Ok(found.iter().map(|old| old.id.to_owned()).collect())
     }
 

@@ -50,7 +50,7 @@ pub use cluster_ipc::client::ClientError;
 #[doc(hidden)]
 pub use {
     error::Cause,
-    status::{failed_resource, leaves, without_number},
+    policy_engine::{report::snapshot::leaves, status::without_number},
     wait::{Pending, in_flight, scheduled, summary},
 };
 

@@ -7,10 +7,10 @@ use std::time::{Duration, SystemTime};
 
 use cib_model::model::CibVersion;
 use cib_model::{DateTime, Document, schema};
-use policy_engine::report::monitor::{self, Monitored};
-use policy_engine::report::snapshot::{PrimitiveStatus, ResourceStatus};
+use policy_engine::report::monitor::{self, Monitored, failed_resource};
+use policy_engine::report::snapshot::{PrimitiveStatus, leaves};
 use policy_engine::report::tables::{execution_text, result_text};
-use policy_engine::status::{self as typed, Action, Instance, NodeKind, State};
+use policy_engine::status::{self as typed, Action, Instance, NodeKind, State, without_number};
 
 use crate::{Error, ErrorKind, Result};
 
@@ -300,12 +300,6 @@ impl fmt::Debug for Status {
     }
 }
 
-/// Strips the clone instance number from a resource id, so that `web:1` becomes `web`.
-#[doc(hidden)]
-pub fn without_number(id: &str) -> &str {
-    id.split(':').next().unwrap_or(id)
-}
-
 fn nodes_of<'s>(parts: impl Iterator<Item = &'s Resource>) -> Vec<&'s str> {
     let mut nodes = Vec::new();
     for node in parts.flat_map(|part| &part.nodes) {
@@ -314,19 +308,6 @@ fn nodes_of<'s>(parts: impl Iterator<Item = &'s Resource>) -> Vec<&'s str> {
         }
     }
     nodes
-}
-
-/// Every primitive in a resource.
-#[doc(hidden)]
-pub fn leaves(status: &ResourceStatus) -> Vec<&PrimitiveStatus> {
-    match status {
-        ResourceStatus::Primitive(primitive) => vec![primitive],
-        ResourceStatus::Group { members, .. } => members.iter().flat_map(leaves).collect(),
-        ResourceStatus::Clone { instances, .. } => instances.iter().flat_map(leaves).collect(),
-        ResourceStatus::Bundle { replicas, .. } => {
-            replicas.iter().flatten().flat_map(leaves).collect()
-        }
-    }
 }
 
 impl View {
@@ -418,16 +399,6 @@ impl Role {
             (None, typed::Role::Promoted) => Role::Promoted,
         }
     }
-}
-
-/// The id of the resource whose operation failed.
-#[doc(hidden)]
-pub fn failed_resource(failure: &monitor::Failure) -> &str {
-    // The key is `RESOURCE_OPERATION_INTERVAL`, and both names may contain underscores.
-    let key = failure.op_key.as_str();
-    let named = key.rsplit_once('_').map_or(key, |(named, _)| named);
-    let resource = named.strip_suffix(&failure.task).and_then(|rest| rest.strip_suffix('_'));
-    resource.or_else(|| Some(named.rsplit_once('_')?.0)).unwrap_or(named)
 }
 
 impl Failure {

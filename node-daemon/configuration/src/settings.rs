@@ -369,7 +369,7 @@ pub fn default_state() -> &'static Path {
 /// host keeps its secrets when it migrates between the two stacks.
 pub fn secrets_of(state: &Path) -> PathBuf {
     match state == default_state() {
-        true => fencing::process::SECRETS_DIRECTORY.into(),
+        true => cib_text::pacemaker::SECRETS_DIRECTORY.into(),
         false => state.join("secrets"),
     }
 }

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use cib_model::Document;
 use cib_model::scalar::Version;
 use cib_model::schema::{Schema, claimed};
-use policy_engine::transition::FEATURE_SET;
+use cib_text::pacemaker::FEATURE_SET;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 /// Environment variable that overrides the output of `cibadmin`, as `FEATURE-SET SCHEMA`. The supervisor sets it for

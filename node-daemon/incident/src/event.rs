@@ -7,10 +7,8 @@
 
 use std::collections::BTreeSet;
 
-use cluster_mailbox::Outputs;
 use serde::{Deserialize, Serialize};
 
-use crate::exchange::Message;
 use crate::refusal::RefusedAction;
 
 /// An agent's message as it may be recorded: masked, on one line, and bounded. `None` if it is empty.
@@ -139,13 +137,6 @@ pub enum Event {
     /// An event of a later release.
     #[serde(other)]
     Unknown,
-}
-
-impl Event {
-    /// Sends it from a subsystem to this node's record.
-    pub fn record(self, out: &mut Outputs) {
-        Message::Record(self).send(out);
-    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

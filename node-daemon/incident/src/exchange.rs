@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 
-use cluster_mailbox::{Body, Extension, NodeId, NodeName, Outputs, Room};
+use cluster_types::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::event::{Entry, Event};
@@ -26,10 +26,16 @@ pub enum Message {
     /// From the command to the local node.
     ListNodes,
     /// All configured nodes, with the reason if one cannot be asked.
-    Nodes(Vec<(NodeName, Option<Absence>)>),
+    Nodes(Vec<(Node, Option<Absence>)>),
     /// From the command to any member.
     Read(Cursor),
     Page(Page),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Node {
+    pub id: NodeId,
+    pub name: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,23 +62,6 @@ impl Message {
 
     pub fn decode(bytes: &[u8]) -> Option<Message> {
         serde_json::from_slice(bytes).ok()
-    }
-
-    /// The message that a body carries, if it is one.
-    pub fn of(body: &Body) -> Option<Message> {
-        let Extension::Events(bytes) = body.extension()? else { return None };
-        Message::decode(&bytes)
-    }
-
-    /// Sends it to this node's messaging.
-    pub fn send(&self, out: &mut Outputs) {
-        out.all(Room::Messaging, self);
-    }
-}
-
-impl From<&Message> for Body {
-    fn from(message: &Message) -> Body {
-        Extension::Events(message.encode()).into()
     }
 }
 
@@ -170,7 +159,7 @@ pub fn collect(transport: &mut dyn Transport) -> io::Result<Records> {
     Ok(all)
 }
 
-fn fetch(transport: &mut dyn Transport, node: &NodeName) -> io::Result<Option<Record>> {
+fn fetch(transport: &mut dyn Transport, node: &Node) -> io::Result<Option<Record>> {
     let mut record = Record { node: node.name.clone(), entries: Vec::new(), clock: None };
     for stream in Stream::ALL {
         let (mut text, mut cursor) = (String::new(), Cursor { node: node.id, stream, line: 0 });

@@ -53,6 +53,9 @@ pub mod client;
 
 pub mod ring_client;
 
+#[doc(hidden)]
+pub mod check;
+
 pub use endpoint::{Endpoint, Place};
 pub use identity::{Access, Credentials};
 pub use packet::Packet;

@@ -53,10 +53,6 @@
 #![forbid(unsafe_code)]
 
 mod address;
-#[doc(hidden)]
-pub mod census;
-#[doc(hidden)]
-pub mod check;
 mod frame;
 mod gate;
 mod message;
@@ -79,7 +75,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 /// The Pacemaker version that is reported to clients, which compare versions.
-pub const PACEMAKER: &str = "3.0.1";
+pub const PACEMAKER: &str = cib_text::pacemaker::VERSION;
 
 /// The maximum number of nodes in a small cluster. Larger clusters use different procedures for joins, elections and
 /// storing operation history.
@@ -138,6 +134,12 @@ impl Outputs {
     /// Sends a message to the subsystem at `to`, usually the sender of the message being handled.
     pub fn reply(&mut self, to: Address, body: impl Into<Body>) {
         self.envelopes.push_back((Target::Node(to.node, to.room), body.into()));
+    }
+
+    /// Sends an event to this node's record.
+    #[doc(hidden)]
+    pub fn record(&mut self, event: cluster_incident::event::Event) {
+        self.all(Room::Messaging, &cluster_incident::exchange::Message::Record(event));
     }
 
     /// Makes the subsystem exit. If this is called several times, the first reason is used.

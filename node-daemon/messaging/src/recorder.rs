@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster_incident::event::{Entry, Event, Position, Ring, RingId};
-use cluster_incident::exchange::{Absence, Cursor, Message, Page};
+use cluster_incident::exchange::{self, Absence, Cursor, Message, Page};
 use cluster_incident::journal::Journal;
 use cluster_incident::millis;
 use cluster_incident::ring_watch::{RingWatch, Sample};
@@ -162,7 +162,12 @@ impl Messaging {
         match Message::decode(bytes) {
             Some(Message::Record(event)) => self.record(event),
             Some(Message::ListNodes) => {
-                let state = |node: &NodeName| (node.clone(), self.absence_of(node.id));
+                let state = |node: &NodeName| {
+                    (
+                        exchange::Node { id: node.id, name: node.name.clone() },
+                        self.absence_of(node.id),
+                    )
+                };
                 self.tell(
                     Room::Observer,
                     &Message::Nodes(self.configured.iter().map(state).collect()),

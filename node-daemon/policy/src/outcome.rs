@@ -5,8 +5,8 @@ use std::time::Duration;
 use cib_model::configuration::stage;
 use cib_model::configuration::trial::{self, Census, Phase, Revert};
 use cib_model::{DateTime, Document};
+use cluster_census::census;
 use cluster_client::{in_flight, scheduled, summary};
-use cluster_mailbox::census::census;
 
 use crate::policy::for_scheduler;
 use crate::store::{epoch, wall_clock};

@@ -6,7 +6,7 @@ use cib_model::Document;
 use cib_model::configuration::stage::Stage;
 use cib_model::configuration::trial::{self, Census, Instances};
 use cib_model::configuration::{Difference, Rendered, Secrets, UnresolvedSecret, ValueSource};
-use cluster_mailbox::census::census;
+use cluster_census::census;
 use policy_engine::expect::check;
 use policy_engine::forecast::{Change, Forecast};
 use policy_engine::lint::{self, Code, lint_all};

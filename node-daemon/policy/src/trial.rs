@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cib_model::configuration::Secrets;
 use cib_model::configuration::trial::{Baseline, Census, Trial};
 use cib_model::{Document, Element, Version};
-use cluster_mailbox::census::{census, failure_attributes, failures};
+use cluster_census::{census, failure_attributes, failures};
 use policy_engine::forecast::ChangeKind;
 use policy_engine::status::{InstanceKind, Resource, Status};
 

@@ -5,8 +5,8 @@ use std::fs::File;
 use std::io::{self, Write};
 
 use cib_model::{Document, Element};
+use cib_text::pacemaker::VERSION as PACEMAKER;
 use clap::{ArgMatches, Command};
-use cluster_mailbox::PACEMAKER;
 
 use super::{commands, exit};
 

@@ -2,8 +2,8 @@
 
 use std::ffi::OsString;
 
+use cib_text::pacemaker::VERSION as PACEMAKER;
 use cluster_client::fencer::element;
-use cluster_mailbox::PACEMAKER;
 use policy_engine::transition::FEATURE_SET;
 
 use super::exit;

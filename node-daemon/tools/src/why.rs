@@ -149,7 +149,7 @@ impl Transport for Session {
         // Changes of the membership arrive here too, and must not extend the wait for ever.
         let deadline = Instant::now() + TIMEOUT;
         while Instant::now() < deadline {
-            match self.connection.receive().map(|envelope| Message::of(&envelope.body)) {
+            match self.connection.receive().map(|envelope| envelope.body.events()) {
                 Ok(None) => {}
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
                 result => return result,

@@ -9,6 +9,8 @@ pub mod inventory;
 pub(crate) mod modification;
 pub mod monitor;
 #[doc(hidden)]
+pub mod moves;
+#[doc(hidden)]
 pub mod profile;
 #[doc(hidden)]
 pub mod relations;

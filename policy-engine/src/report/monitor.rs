@@ -207,6 +207,16 @@ pub struct Failure {
     pub task: String,
 }
 
+/// The id of the resource whose operation failed.
+#[doc(hidden)]
+pub fn failed_resource(failure: &Failure) -> &str {
+    // The key is `RESOURCE_OPERATION_INTERVAL`, and both names may contain underscores.
+    let key = failure.op_key.as_str();
+    let named = key.rsplit_once('_').map_or(key, |(named, _)| named);
+    let resource = named.strip_suffix(&failure.task).and_then(|rest| rest.strip_suffix('_'));
+    resource.or_else(|| Some(named.rsplit_once('_')?.0)).unwrap_or(named)
+}
+
 /// State of a ticket.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct TicketStatus {

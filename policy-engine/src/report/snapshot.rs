@@ -170,6 +170,19 @@ impl Snapshot {
     }
 }
 
+/// Every primitive in a resource.
+#[doc(hidden)]
+pub fn leaves(status: &ResourceStatus) -> Vec<&PrimitiveStatus> {
+    match status {
+        ResourceStatus::Primitive(primitive) => vec![primitive],
+        ResourceStatus::Group { members, .. } => members.iter().flat_map(leaves).collect(),
+        ResourceStatus::Clone { instances, .. } => instances.iter().flat_map(leaves).collect(),
+        ResourceStatus::Bundle { replicas, .. } => {
+            replicas.iter().flatten().flat_map(leaves).collect()
+        }
+    }
+}
+
 impl ResourceStatus {
     /// Removes resource descriptions, except for resources that are active on several nodes.
     pub fn leave_out_descriptions(&mut self) {

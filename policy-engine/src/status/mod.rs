@@ -19,6 +19,9 @@ mod read;
 
 pub use cib_model::elements::Role;
 
+#[doc(hidden)]
+pub use crate::cluster::history::matching::without_number;
+
 use cib_model::Score;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -5,7 +5,7 @@ use cib_model::{Document, Element};
 
 use super::{Edit, pair};
 use crate::fencer::element;
-use crate::status::without_number;
+use crate::without_number;
 
 const META: &str = "meta_attributes";
 

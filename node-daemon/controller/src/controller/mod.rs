@@ -7,11 +7,11 @@ mod members;
 
 use std::time::Duration;
 
-use ::fencing::clock::Timers;
 use cluster_mailbox::{
     CibOperation, ControllerPeer, Envelope, ExecutorRequest, Interest, NodeId, Now, Outputs, Room,
     SMALL_CLUSTER, Subsystem, candidate,
 };
+use cluster_types::Timers;
 use quorum::election::{Candidate, Election, FeatureSetError};
 
 use crate::context::{Context, Meter, Peers, Phase};

@@ -23,8 +23,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ::fencing::clock::Timers;
 use cluster_mailbox::{CibOperation, Ending, Interest, NodeId};
+use cluster_types::Timers;
 use policy_engine::StartRules;
 
 use crate::context::Context;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use cib_model::scalar::parse_interval_ms;
 use cluster_mailbox::is_connection;
 use cluster_mailbox::mutation::Mistake;
-use fencing::clock::Timers;
+use cluster_types::Timers;
 use policy_engine::StartRules;
 use policy_engine::transition::executor::{Driver, Outcome, TransitionExecutor};
 use policy_engine::transition::{ActionKind, ActionRef, GraphAction, Synapse, Transition};

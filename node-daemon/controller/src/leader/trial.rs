@@ -8,7 +8,7 @@ use cib_model::configuration::stage::{Stage, retired};
 use cib_model::configuration::trial::{self, Baseline, Outcome, Phase, Revert, Trial};
 use cib_model::model::CibVersion;
 use cib_model::{DateTime, Document, schema};
-use cluster_mailbox::census::{Failure, FailureAttribute, census, failure_attributes, failures};
+use cluster_census::{Failure, FailureAttribute, census, failure_attributes, failures};
 use cluster_mailbox::{
     CibOperation, CibUpdate, ControllerPeer, ControllerRequest, Scope, SharedDocument,
 };

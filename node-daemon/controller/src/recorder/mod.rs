@@ -97,7 +97,7 @@ pub(crate) fn observe(cx: &mut Context, envelope: &Envelope) {
         }
         Body::ControllerPeer(message) => match **message {
             ControllerPeer::ShutdownRequest => {
-                Event::ShutdownRequested { node: name(cx, from) }.record(&mut cx.out);
+                cx.out.record(Event::ShutdownRequested { node: name(cx, from) });
             }
             ControllerPeer::JoinConfirm { .. } if cx.recorder.newcomers.remove(&from) => {
                 cx.recorder.add(Trigger::NodeJoined { node: name(cx, from) });
@@ -131,8 +131,12 @@ fn near_miss(cx: &mut Context, is_remote: bool, end: &OperationEnd) {
     let is_slow = end.status == DONE && timeout_ms > 0 && duration_ms > timeout_ms / 2;
     if is_remote && is_slow || end.action == "notify" && end.status == TIMED_OUT {
         let (resource, action) = (end.resource.clone(), end.action.clone());
-        Event::SlowOperation(SlowOperation { resource, action, duration_ms, timeout_ms })
-            .record(&mut cx.out);
+        cx.out.record(Event::SlowOperation(SlowOperation {
+            resource,
+            action,
+            duration_ms,
+            timeout_ms,
+        }));
     }
 }
 
@@ -210,7 +214,7 @@ fn result(
             });
         }
     }
-    Event::Operation(operation).record(&mut cx.out);
+    cx.out.record(Event::Operation(operation));
 }
 
 fn cib_changed(cx: &mut Context, CibChanged { origin, patch }: &CibChanged) {
@@ -296,7 +300,7 @@ pub(crate) fn configured(cx: &mut Context, cib: &Document) {
             is_bundle: element.name() == "bundle",
         };
         if known.get(id) != Some(&collective) {
-            Event::Collective(collective.clone()).record(&mut cx.out);
+            cx.out.record(Event::Collective(collective.clone()));
         }
         cx.recorder.collectives.insert(id.to_owned(), collective);
     }
@@ -321,7 +325,7 @@ pub(crate) fn decided(cx: &mut Context, transition: &Transition, input: Option<&
         triggers: cx.recorder.triggers.clone(),
         fencing,
     };
-    Event::Decision(decision).record(&mut cx.out);
+    cx.out.record(Event::Decision(decision));
     // The record is bounded, so the earlier definition may be gone. A cloned group's id ends in `:NUMBER`.
     let keys = actions()
         .filter(|action| action.head.kind == ActionKind::Pseudo)
@@ -329,7 +333,7 @@ pub(crate) fn decided(cx: &mut Context, transition: &Transition, input: Option<&
     let ids: BTreeSet<&str> =
         keys.filter_map(|key| key.rsplitn(3, '_').nth(2)?.split(':').next()).collect();
     for collective in ids.into_iter().filter_map(|id| cx.recorder.collectives.get(id)) {
-        Event::Collective(collective.clone()).record(&mut cx.out);
+        cx.out.record(Event::Collective(collective.clone()));
     }
 }
 

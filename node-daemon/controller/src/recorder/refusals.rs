@@ -83,7 +83,7 @@ pub(crate) fn publish(cx: &mut Context, key: &str, refusal: &Refusal) {
     let id = id(action);
     if cx.recorder.refusals.published.get(&id).is_none_or(|(_, known)| *known != refused) {
         withdraw(cx, &id);
-        Event::Refused(refused.clone()).record(&mut cx.out);
+        cx.out.record(Event::Refused(refused.clone()));
     }
     // Written on each retry, because a join or a client may have replaced the CIB.
     let mut element = Document::new(ELEMENT);
@@ -102,7 +102,7 @@ fn withdraw(cx: &mut Context, id: &str) {
 
 fn remove(cx: &mut Context, id: &str, refused: RefusedAction) {
     cx.change_history(delete_all(format!("/cib/status/{ELEMENT}[@id='{id}']")));
-    Event::RefusalEnded(refused).record(&mut cx.out);
+    cx.out.record(Event::RefusalEnded(refused));
 }
 
 pub(super) fn completed(cx: &mut Context, key: &str) {

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use cib_model::scalar::{is_true, parse_interval_ms};
-use cluster_client::leaves;
 use policy_engine::report::snapshot::PrimitiveStatus;
+use policy_engine::report::snapshot::leaves;
 
 use super::{Cluster, counted, value_of};
 use crate::Severity::{Critical, Note, Warning};

@@ -4,9 +4,9 @@ use std::borrow::Cow;
 
 use cib_model::configuration::stage::{self, Stage};
 use cib_model::configuration::trial;
-use cluster_client::edit::location::{self, Existing};
 use policy_engine::Level;
 use policy_engine::lint::{self, Agents, NoAgents, Suppression, Urgency, lint_all};
+use policy_engine::report::moves::{self, Existing};
 
 use super::{Cluster, ROLL_SUMMARY, counted, fencing, listed};
 use crate::Severity::{Critical, Note, Unknown, Warning};
@@ -80,7 +80,7 @@ pub(super) fn configuration(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
         all.push(lint::Finding::no_fencing());
     }
     let (open, mut silenced) = Suppression::split(all, cib, &facts.suppressions);
-    let moves = location::select(cib, None, None);
+    let moves = moves::select(cib, None, None);
     out.extend(open.iter().map(|finding| adapt(cluster, finding, &moves)));
     silenced.extend(open.into_iter().filter(|it| it.code == lint::Code::NoFencing));
     out.extend(errors(cluster, &silenced));

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use cluster_census::census;
 use cluster_client::Change;
-use cluster_mailbox::census::census;
 use policy_engine::status::State::{self, *};
 
 use super::{Case, DOWN, LOST, NODES, PENDING};

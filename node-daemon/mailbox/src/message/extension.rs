@@ -4,6 +4,7 @@
 //! the only opaque variant, [`Body::FencerPeer`], as a marker, a format version and the encoded value. No real fencer
 //! message has that marker.
 
+use cluster_incident::exchange;
 use cluster_tenure::Refusal;
 use serde::{Deserialize, Serialize};
 
@@ -130,7 +131,20 @@ impl From<Extension> for Body {
     }
 }
 
+impl From<&exchange::Message> for Body {
+    fn from(message: &exchange::Message) -> Body {
+        Extension::Events(message.encode()).into()
+    }
+}
+
 impl Body {
+    /// The message about the record of events that this body wraps.
+    #[doc(hidden)]
+    pub fn events(&self) -> Option<exchange::Message> {
+        let Extension::Events(bytes) = self.extension()? else { return None };
+        exchange::Message::decode(&bytes)
+    }
+
     /// Decodes the [`Extension`] message that this body wraps; `None` for any other body.
     #[doc(hidden)]
     pub fn extension(&self) -> Option<Extension> {

@@ -127,7 +127,7 @@ impl CibManager {
                 if let (Some(author), Output::Save { patch: Some(patch), .. }) = (&author, &output)
                     && let Some(event) = audit::event(author, patch)
                 {
-                    event.record(out);
+                    out.record(event);
                 }
                 self.carry_out(now, output, out);
             }

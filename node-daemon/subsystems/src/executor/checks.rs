@@ -1,9 +1,10 @@
-//! Serves [`cluster_mailbox::check`] on the executor's IPC endpoint.
+//! Serves [`cluster_ipc::check`] on the executor's IPC endpoint.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use cluster_mailbox::{HiddenText, Now, Outputs, RelayAnswer, RelayedClient, Room, check};
+use cluster_ipc::check;
+use cluster_mailbox::{HiddenText, Now, Outputs, RelayAnswer, RelayedClient, Room};
 use lrm::executor::RunId;
 use lrm::invocation::CommandLine;
 use lrm::operation::ResourceId;

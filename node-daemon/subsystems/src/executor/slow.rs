@@ -8,5 +8,5 @@ use lrm::executor::SlowRun;
 pub(super) fn record(run: &SlowRun, out: &mut Outputs) {
     let (resource, action) = (run.resource.to_string(), run.action.to_string());
     let (duration_ms, timeout_ms) = (millis(run.duration), millis(run.timeout));
-    Event::SlowOperation(SlowOperation { resource, action, duration_ms, timeout_ms }).record(out);
+    out.record(Event::SlowOperation(SlowOperation { resource, action, duration_ms, timeout_ms }));
 }

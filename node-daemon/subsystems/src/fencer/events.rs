@@ -18,7 +18,7 @@ pub(super) fn requested(client: &str, task: &FencingTask, out: &mut Outputs) {
         _ => return,
     };
     let client = (!client.starts_with("controller.")).then(|| client.to_owned());
-    Event::FenceRequested { target, client }.record(out);
+    out.record(Event::FenceRequested { target, client });
 }
 
 #[derive(Default)]
@@ -60,7 +60,7 @@ impl Recorder {
         if let Some((target, device)) = self.runs.remove(&run)
             && let Some(reason) = failure(&report.outcome, &report.error_output)
         {
-            Event::FenceAgentFailed { target, device, reason }.record(out);
+            out.record(Event::FenceAgentFailed { target, device, reason });
         }
     }
 }

@@ -388,7 +388,7 @@ impl<A: FenceAgents> FencerRoom<A> {
                 let events = self.recorder.output(&output);
                 self.carry_out(now, output, out);
                 for event in events {
-                    event.record(out);
+                    out.record(event);
                 }
             }
             let finished = self.agents.take_finished();

@@ -1,10 +1,10 @@
 //! Names the resources that keep a node from shutting down.
 
 use cib_model::{DateTime, Document};
-use cluster_mailbox::census::primitives;
 use policy_engine::Plan;
 use policy_engine::report::monitor::monitor;
 use policy_engine::report::snapshot::PrimitiveStatus;
+use policy_engine::report::snapshot::leaves;
 use policy_engine::report::status::Display;
 use policy_engine::transition::Transition;
 
@@ -21,7 +21,7 @@ pub(super) fn warnings(cib: &Document, now: DateTime, plan: &Plan) -> Vec<String
         return Vec::new();
     }
     let resources = monitor(cib, now, &Display::monitor()).snapshot.resources;
-    let primitives: Vec<&PrimitiveStatus> = resources.iter().flat_map(primitives).collect();
+    let primitives: Vec<&PrimitiveStatus> = resources.iter().flat_map(leaves).collect();
     let warn = |node: &str| {
         // A remote node whose connection has nowhere to move must be emptied too. It has that resource's name.
         let stops = plan

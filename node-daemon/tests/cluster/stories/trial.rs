@@ -6,8 +6,8 @@ use cib_model::configuration::Configuration;
 use cib_model::configuration::trial::{self, Outcome, Trial};
 use cib_model::patch::Patch;
 use cib_model::{DateTime, Document};
+use cluster_census::{census, failures};
 use cluster_client::cib::CibError;
-use cluster_mailbox::census::{census, failures};
 use cluster_policy::{Applied, Context, Policy, Store, plan};
 use node_daemon::subsystem::{CibUpdate, Scope, SharedDocument};
 

@@ -73,7 +73,7 @@ impl Records {
     }
 
     pub(super) fn take_answer(&mut self, body: &Body) {
-        self.answers.extend(Message::of(body));
+        self.answers.extend(body.events());
     }
 }
 
@@ -82,7 +82,7 @@ struct Query<'w>(&'w mut World, NodeId);
 impl Transport for Query<'_> {
     fn send(&mut self, message: &Message) -> io::Result<()> {
         let mut out = Outputs::default();
-        message.send(&mut out);
+        out.all(Room::Messaging, message);
         // A real node looks at its ring before it takes mail.
         self.0.ring_work(self.1);
         self.0.take(self.1, Room::Observer, out);

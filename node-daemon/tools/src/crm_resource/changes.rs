@@ -6,7 +6,7 @@ use cib_model::operation::Operation;
 use clap::ArgMatches;
 use cluster_client::Constraint;
 use cluster_client::edit::Edit;
-use cluster_client::edit::location::{self, Existing};
+use cluster_client::edit::location;
 use cluster_client::fencer::element;
 use policy_engine::report::snapshot::ResourceStatus;
 
@@ -163,7 +163,7 @@ pub fn clear(
     } else {
         found.sort_by_key(|constraint| constraint.id);
     }
-    let edits: Vec<Edit> = found.iter().map(Existing::deletion).collect();
+    let edits: Vec<Edit> = found.iter().map(location::deletion).collect();
     let ids: Vec<String> = found.iter().map(|constraint| constraint.id.to_owned()).collect();
     if let Err(code) = work.apply(&edits, out) {
         return code;

@@ -188,7 +188,7 @@ fn restart_instance(
     let stopped = refreshed
         .and_then(|()| wait_until(work, end, |work| instances_on(work, clone, node).is_empty()));
     let bans = location::select(&work.cib, Some(clone), Some(node));
-    let deletions: Vec<_> = bans.iter().filter(|it| it.is_ban).map(|it| it.deletion()).collect();
+    let deletions: Vec<_> = bans.iter().filter(|it| it.is_ban).map(location::deletion).collect();
     work.apply(&deletions, out)?;
     let code = match stopped
         .and_then(|stopped| Ok(stopped && wait_until(work, end, |work| running(work) >= before)?))

@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 use std::ffi::OsString;
 
-use cluster_mailbox::PACEMAKER;
+use cib_text::pacemaker::VERSION as PACEMAKER;
 use policy_engine::options::{Daemon, Described, Kind};
 
 use super::output::{Output, escape};

@@ -1,5 +1,8 @@
 //! `rollback`: lists the configurations that this node retains, and applies one of them.
 
+use std::fmt::Display;
+use std::io;
+use std::path::Path;
 use std::process::ExitCode;
 
 use anstream::{eprintln, println};
@@ -9,7 +12,6 @@ use cib_model::configuration::{DifferenceKind, OnConflict, trial};
 use clap::Args;
 use cluster_configuration::{directories, program};
 use cluster_policy::history::{History, Revision, Version};
-use cluster_subsystems::cib::CibFiles;
 
 use super::arguments::{CheckArguments, CommitArguments, PolicyArguments};
 use super::{apply, connect, finish, print_json, show, text};
@@ -62,14 +64,17 @@ fn target(text: &str) -> Result<Target, String> {
     }
 }
 
+/// Reads the versions in a node's CIB directory, and the errors of damaged files. The CIB manager owns that format.
+type ReadVersions<E> = fn(&Path) -> io::Result<(Vec<Document>, Vec<E>)>;
+
 /// Lists earlier configurations, applies one, or undoes an unfinished change.
-pub fn rollback(arguments: &RollbackArguments) -> ExitCode {
+pub fn rollback(arguments: &RollbackArguments, read: ReadVersions<impl Display>) -> ExitCode {
     let run = || {
         let (source, current) = connect()?;
         if arguments.unfinished {
             return undo(source, &current, arguments.dry_run).map(|()| ExitCode::SUCCESS);
         }
-        let history = arguments.history(&current)?;
+        let history = arguments.history(&current, read)?;
         history.notes.iter().for_each(|note| eprintln!("note: {note}"));
         match arguments.target {
             Some(target) => return arguments.restore(&history, target, &current, source.is_live()),
@@ -82,9 +87,13 @@ pub fn rollback(arguments: &RollbackArguments) -> ExitCode {
 }
 
 impl RollbackArguments {
-    fn history(&self, current: &Document) -> Result<History, String> {
+    fn history(
+        &self,
+        current: &Document,
+        read: ReadVersions<impl Display>,
+    ) -> Result<History, String> {
         let path = directories::existing(&self.state, "cib");
-        let (saved, damaged) = CibFiles::versions(&path).map_err(|error| {
+        let (saved, damaged) = read(&path).map_err(|error| {
             format!(
                 "failed to read {}: {error}; run this command as root on a cluster node",
                 path.display()

@@ -35,7 +35,7 @@ use cib_model::scalar::Version;
 use sections::Sections;
 
 /// Pacemaker feature set whose behaviour this crate reproduces.
-pub const FEATURE_SET: &str = "3.20.5";
+pub const FEATURE_SET: &str = cib_text::pacemaker::FEATURE_SET;
 
 /// Options, nodes, resources and tags. False, and nothing, for a CIB of a later version than ours.
 pub(super) fn configuration(cluster: &mut Cluster<'_>) -> bool {

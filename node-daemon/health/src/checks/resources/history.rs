@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster_client::{failed_resource, without_number};
 use policy_engine::report::monitor::Failure;
+use policy_engine::report::monitor::failed_resource;
 use policy_engine::report::tables::{execution_text, result_text};
+use policy_engine::status::without_number;
 
 use crate::Severity::Warning;
 use crate::checks::{Cluster, listed};

@@ -8,8 +8,8 @@ mod state;
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
-use cluster_client::edit::location;
 use cluster_incident::refusal::RefusedAction;
+use policy_engine::report::moves;
 use policy_engine::status::{Action, Instance, InstanceKind, NodeState, Resource, Role, State};
 use policy_engine::{Options, Plan, plan};
 
@@ -179,7 +179,7 @@ impl Checker<'_> {
         let is_in_id = |c: char| c.is_alphanumeric() || "-_.".contains(c);
         let words = finding.reason.split(|c| !is_in_id(c)).map(|word| word.trim_end_matches('.'));
         let named: BTreeSet<String> = words.map(str::to_owned).collect();
-        let constraints = location::select(cluster.cib, None, None);
+        let constraints = moves::select(cluster.cib, None, None);
         if let Some(constraint) = constraints.iter().find(|one| named.contains(one.id)) {
             return settings::clear(finding, constraint);
         }

@@ -8,9 +8,9 @@ use std::{fs, thread};
 
 use agent_process::Command;
 use cluster_drill::question::{DeviceQuestion, ResourceQuestion};
+use cluster_ipc::check;
 use cluster_ipc::client::Client;
 use cluster_ipc::{Endpoint, Place};
-use cluster_mailbox::check;
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

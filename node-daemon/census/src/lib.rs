@@ -1,5 +1,11 @@
 //! Finds the running resources and the failures in a CIB, for trial changes (`apply --try`). The client that starts a
 //! trial and the DC that evaluates it share this code, so that their counts agree.
+//!
+//! **Internal to `node-daemon`.**
+
+#![doc(hidden)]
+#![forbid(unsafe_code)]
+#![allow(missing_docs, reason = "items are documented where the name does not suffice")]
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,7 +14,6 @@ use cib_model::configuration::trial::{Census, Instances};
 use cib_model::{DateTime, Document, Element};
 use lrm::history::{expected_exit, is_failure};
 use lrm::outcome::{ExecStatus, OcfExit};
-use policy_engine::report::snapshot::{PrimitiveStatus, ResourceStatus};
 use policy_engine::status::{NodeState, Role, Status};
 
 /// Counts the running resource instances in a CIB of the current schema. Failed and starting instances do not count.
@@ -115,18 +120,4 @@ pub fn failure_attributes(cib: &Document) -> impl Iterator<Item = FailureAttribu
         let rest = name.strip_prefix("fail-count-").or(name.strip_prefix("last-failure-"))?;
         Some(FailureAttribute { node, primitive: rest.split([':', '#']).next()?, name, value })
     })
-}
-
-/// All primitive resources in `resource`, which may be a group, a clone, a bundle or itself a primitive.
-pub fn primitives(resource: &ResourceStatus) -> Vec<&PrimitiveStatus> {
-    match resource {
-        ResourceStatus::Primitive(primitive) => vec![primitive],
-        ResourceStatus::Group { members: parts, .. }
-        | ResourceStatus::Clone { instances: parts, .. } => {
-            parts.iter().flat_map(primitives).collect()
-        }
-        ResourceStatus::Bundle { replicas, .. } => {
-            replicas.iter().flatten().flat_map(primitives).collect()
-        }
-    }
 }
