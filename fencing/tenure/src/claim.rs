@@ -1,11 +1,11 @@
-//! Claims (a node's right to run a resource in a role), requests for claims, and the reasons for refusing a request.
+//! Claims, requests for claims, and the reasons for refusing a request.
 
 use std::fmt;
 
 use cluster_types::NodeId;
 use serde::{Deserialize, Serialize};
 
-/// The cluster node or remote node that runs a resource, and therefore holds the [`Claim`] (the right to run it).
+/// The cluster node or remote node that runs a resource, and therefore holds the [`Claim`].
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Holder {
@@ -60,7 +60,7 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// Creates a claim (the right to run a resource) for the given resource and role.
+    /// Creates a claim for the given resource and role.
     pub fn new(resource: impl Into<String>, role: Role) -> Claim {
         Claim { role, resource: resource.into() }
     }

@@ -20,8 +20,8 @@ pub enum Rule {
     CurrentNeedsQuorum,
     /// A broadcast message counts as agreed only if all members are known to have received it.
     Stable,
-    /// A fencing result applies only to the [tenure](crate::State) (period of activity) that the target was in when
-    /// fencing was requested, not to a later one.
+    /// A fencing result applies only to the [tenure](crate::State) that the target was in when fencing was requested,
+    /// not to a later one.
     FenceByTenure,
     /// After a membership change, members exchange their records of absent nodes and remote nodes.
     Merge,

@@ -25,8 +25,7 @@ impl Summary {
         self.tenures.get(&node).map_or(State::Unknown, |(state, _)| *state)
     }
 
-    /// Whether this summary and `other` refer to the same [tenure](crate::State) (period of activity) of `node`, even
-    /// if its state differs.
+    /// Whether this summary and `other` refer to the same [tenure](crate::State) of `node`, even if its state differs.
     pub fn has_same_tenure(&self, other: &Summary, node: NodeId) -> bool {
         let began = |summary: &Summary| summary.tenures.get(&node).map(|(_, since)| *since);
         began(self) == began(other)

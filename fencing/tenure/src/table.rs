@@ -44,8 +44,8 @@ impl State {
     }
 }
 
-/// Identifies the target of a fencing operation and its current tenure (period of activity), so that a late fencing
-/// result is not applied to a node that has since rejoined. Take the ticket before the fence agent runs.
+/// Identifies the target of a fencing operation and its current tenure, so that a late fencing result is not applied to
+/// a node that has since rejoined. Take the ticket before the fence agent runs.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Ticket {
     pub(crate) holder: Holder,
@@ -71,7 +71,7 @@ pub(crate) struct Held {
 /// only open ones, while any partition may raise the version.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct Entry {
-    /// When the node's current tenure (period in which it may start resources) began.
+    /// When the node's current tenure began.
     pub tenure: Stamp,
     pub version: Stamp,
     pub state: State,
@@ -121,7 +121,7 @@ impl Table {
         self.entries.get(&Holder::Node(node)).map_or(State::Unknown, |entry| entry.state)
     }
 
-    /// Iterates over every [`Claim`] (right to run a resource) together with the node that holds it.
+    /// Iterates over every [`Claim`] together with the node that holds it.
     pub fn claims(&self) -> impl Iterator<Item = (&Holder, &Claim)> {
         let entries = self.entries.iter();
         entries.flat_map(|(holder, entry)| entry.claims.keys().map(move |claim| (holder, claim)))
@@ -132,8 +132,8 @@ impl Table {
         self.clock
     }
 
-    /// Allows a node to start resources, by beginning a new tenure (period of activity). Resources that the node
-    /// claimed earlier stay claimed until they are released.
+    /// Allows a node to start resources, by beginning a new tenure. Resources that the node claimed earlier stay
+    /// claimed until they are released.
     pub fn open(&mut self, node: NodeId) {
         let entry = self.change(&Holder::Node(node));
         (entry.state, entry.tenure) = (State::Open, entry.version);

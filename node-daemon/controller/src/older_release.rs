@@ -1,5 +1,5 @@
-//! Compatibility with nodes of release 0.1.0, which do not track tenures (the periods in which a node may be running
-//! resources). That information is exchanged with them in the controllers' hello messages instead.
+//! Compatibility with nodes of release 0.1.0, which do not track tenures. That information is exchanged with them in
+//! the controllers' hello messages instead.
 
 use std::collections::BTreeSet;
 

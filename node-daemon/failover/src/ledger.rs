@@ -1,5 +1,5 @@
-//! The ledger, the replicated state that all members share: the CIB, the pending actions, and the tenures (periods in
-//! which a node may be running resources) and claims (permissions to run a resource on a node). No I/O.
+//! The ledger, the replicated state that all members share: the CIB, the pending actions, and the tenures and claims.
+//! No I/O.
 //!
 //! A durable cluster stores the ledger and its changes as CBOR, and may include daemons of release 0.2.0. So no field
 //! or variant may be added or renamed, and a change must keep its effect: new rules belong where it is proposed.

@@ -71,8 +71,8 @@ impl Order {
     /// Creates an action outside any transition, for testing a [`Resource`](crate::Resource) or an executor of your
     /// own.
     ///
-    /// The action has a timeout of 20 s, and no claim (permission to run a resource on a node) is requested for it.
-    /// `agent` has the form `ocf:rust:Web`; fencing actions ignore `agent` and `resource`.
+    /// The action has a timeout of 20 s, and no claim is requested for it. `agent` has the form `ocf:rust:Web`; fencing
+    /// actions ignore `agent` and `resource`.
     ///
     /// # Errors
     /// When a name or parameter is invalid.

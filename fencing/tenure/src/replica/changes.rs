@@ -1,8 +1,7 @@
 //! Applies the changes to the claim table that replicas broadcast to each other.
 //!
-//! All members record the same claims (rights to run a resource). Members may disagree on quorum, the list of
-//! configured nodes and the state of absent nodes. Only the requesting node checks these three, and it revokes the new
-//! claims if a check fails.
+//! All members record the same claims. Members may disagree on quorum, the list of configured nodes and the state of
+//! absent nodes. Only the requesting node checks these three, and it revokes the new claims if a check fails.
 
 use cluster_types::NodeId;
 

@@ -6,8 +6,7 @@ use cib_model::Document;
 use cluster_mailbox::{Membership, NodeId};
 
 /// The expected state of a node (`expected` in its `node_state`), which distinguishes a clean shutdown from a failure.
-/// The controller derives it from the node's tenure (the period in which it may be running resources), and uses only
-/// `Member` and `Down`.
+/// The controller derives it from the node's tenure, and uses only `Member` and `Down`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Expected {
     /// The node is expected to be a member.

@@ -1,5 +1,5 @@
-//! Tracks each node's tenure (the period in which it may be running resources), and derives the `expected` attribute of
-//! its `node_state` from it. No other code sets `expected`.
+//! Tracks each node's tenure, and derives the `expected` attribute of its `node_state` from it. No other code sets
+//! `expected`.
 
 use std::collections::BTreeMap;
 
@@ -34,8 +34,7 @@ impl Tenures {
         }
     }
 
-    /// Whether a cluster member runs a release that enforces claims (permissions to run a resource on a node) and
-    /// understands `Extension` messages.
+    /// Whether a cluster member runs a release that enforces claims and understands `Extension` messages.
     pub fn is_upgraded(&self, node: NodeId) -> bool {
         self.summary.as_ref().is_some_and(|summary| summary.members().contains(&node))
     }
@@ -81,7 +80,7 @@ impl Context {
         self.tenures.local.insert(node, State::Fenced);
     }
 
-    /// Opens or closes the tenure (the period in which it may be running resources) of a node that cannot do so itself.
+    /// Opens or closes the tenure of a node that cannot do so itself.
     pub fn vouch(&mut self, node: NodeId, is_open: bool) {
         let state = if is_open { State::Open } else { State::Closed };
         let previous = self.tenures.local.insert(node, state);
@@ -102,9 +101,9 @@ impl Context {
         }
     }
 
-    /// Asks the messaging subsystem to confirm when all of this node's earlier reports are reflected in the tenures
-    /// (the periods in which nodes may be running resources). Returns the request id; a confirmation also covers all
-    /// earlier ids. Returns `None` if messaging has sent no tenures, so there is nothing to wait for.
+    /// Asks the messaging subsystem to confirm when all of this node's earlier reports are reflected in the tenures.
+    /// Returns the request id; a confirmation also covers all earlier ids. Returns `None` if messaging has sent no
+    /// tenures, so there is nothing to wait for.
     pub fn sync_tenures(&mut self) -> Option<u64> {
         self.tenures.summary.as_ref()?;
         let token = self.token();

@@ -58,8 +58,7 @@ impl Run {
         }
     }
 
-    /// The conditions under which an action is granted its claim (permission to run a resource on a node); `None` if
-    /// the action needs no claim.
+    /// The conditions under which an action is granted its claim; `None` if the action needs no claim.
     pub fn terms(&self, action: &GraphAction) -> Option<Terms> {
         let role = GatedAction::of(&action.head.operation, |_| None)?.role();
         let ((rules, is_quorate), resource) = (self.rules.as_ref()?, &action.resource.as_ref()?.id);

@@ -176,8 +176,8 @@ impl Leader {
         self.timers.arm(Timer::TransitionDelay, cx.now.elapsed + HEARING);
     }
 
-    /// Handles the messaging subsystem's confirmation that the tenures (the periods in which nodes may be running
-    /// resources) reflect everything that this node reported before request `token`.
+    /// Handles the messaging subsystem's confirmation that the tenures reflect everything that this node reported
+    /// before request `token`.
     pub fn tenures_synced(&mut self, cx: &mut Context, token: u64) {
         self.fencing_recorded(cx, token);
         if matches!(self.stage, Stage::Planning(Planning::Syncing { token: at }) if at <= token) {

@@ -1,5 +1,4 @@
-//! Overlays the current membership and each node's tenure (the period in which it may be running resources) on the copy
-//! of the CIB that goes to the scheduler.
+//! Overlays the current membership and each node's tenure on the copy of the CIB that goes to the scheduler.
 //!
 //! The DC writes the same values to the real CIB. The overlay only saves waiting for that write.
 

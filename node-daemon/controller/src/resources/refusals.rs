@@ -1,5 +1,4 @@
-//! A node's handling of a refused claim (permission to run a resource on a node): it reports the refusal to the DC, and
-//! probes resources at the DC's request.
+//! A node's handling of a refused claim: it reports the refusal to the DC, and probes resources at the DC's request.
 
 use cluster_mailbox::{
     ActionRequest, ControllerPeer, ExecutorPlace, Extension, NodeId, Operation, Room,
@@ -14,8 +13,8 @@ use crate::state::State;
 use crate::status::delete_all;
 
 impl Resources {
-    /// Handles an operation that did not run because its claim (permission to run a resource on a node) was refused.
-    /// This is not a resource failure, so nothing is recorded in the CIB.
+    /// Handles an operation that did not run because its claim was refused. This is not a resource failure, so nothing
+    /// is recorded in the CIB.
     pub fn refused(
         &mut self,
         cx: &mut Context,

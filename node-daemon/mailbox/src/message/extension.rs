@@ -30,32 +30,27 @@ pub enum Extension {
     /// From the messaging subsystem: the processes on these nodes have exited, but the nodes are still cluster members.
     /// Sent before the corresponding process group membership change.
     PeersExited(Vec<NodeId>),
-    /// To the messaging subsystem: a request about tenures (periods in which a node may be running resources) and
-    /// claims (permissions to run a resource on a node).
+    /// To the messaging subsystem: a request about tenures and claims.
     TenureRequest(TenureRequest),
-    /// From the messaging subsystem: an event about tenures (periods in which a node may be running resources) and
-    /// claims (permissions to run a resource on a node).
+    /// From the messaging subsystem: an event about tenures and claims.
     TenureEvent(TenureEvent),
-    /// From the DC to a controller: execute an action that first needs a claim (permission to run a resource on a
-    /// node).
+    /// From the DC to a controller: execute an action that first needs a claim.
     Invoke {
         /// The transition action to execute, as in `ControllerPeer::Invoke`.
         action: ActionRequest,
-        /// The conditions under which the cluster grants the claim (permission to run a resource on a node).
+        /// The conditions under which the cluster grants the claim.
         terms: Terms,
     },
-    /// From the controller to the executor: run an operation that first needs a claim (permission to run a resource on
-    /// a node).
+    /// From the controller to the executor: run an operation that first needs a claim.
     Execute {
         /// The node on which the operation is to run.
         place: ExecutorPlace,
         /// The resource operation to run, as in `ExecutorRequest::Execute`.
         operation: Operation,
-        /// The conditions under which the cluster grants the claim (permission to run a resource on a node).
+        /// The conditions under which the cluster grants the claim.
         terms: Terms,
     },
-    /// From the executor to the controller: an operation did not run, because its claim (permission to run a resource
-    /// on a node) was refused.
+    /// From the executor to the controller: an operation did not run, because its claim was refused.
     OperationRefused {
         /// The node on which the refused operation was to run.
         place: ExecutorPlace,
@@ -64,16 +59,14 @@ pub enum Extension {
         /// Why the cluster refused permission to run the resource.
         refusal: Refusal,
     },
-    /// From a controller to the DC: an action did not run, because its claim (permission to run a resource on a node)
-    /// was refused.
+    /// From a controller to the DC: an action did not run, because its claim was refused.
     ActionRefused {
         /// The action's transition key.
         key: String,
         /// Why the cluster refused permission to run the resource.
         refusal: Refusal,
     },
-    /// From the DC to a controller: probe a resource, to check whether the node's claim (permission to run it) is
-    /// stale.
+    /// From the DC to a controller: probe a resource, to check whether the node's claim is stale.
     Reprobe {
         /// The probe action, which identifies the node and the resource to check.
         probe: ActionRequest,
@@ -81,8 +74,7 @@ pub enum Extension {
         /// probe.
         may_run: bool,
     },
-    /// From the messaging subsystem of any node to all controllers: claims (permissions to run resources) of this
-    /// cluster node were forcibly released.
+    /// From the messaging subsystem of any node to all controllers: claims of this cluster node were forcibly released.
     ClaimsRevoked(NodeId),
     /// To and from the messaging subsystem: an encoded message of the `cluster-incident` crate about the cluster event
     /// log.

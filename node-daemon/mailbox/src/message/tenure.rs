@@ -17,12 +17,11 @@ pub fn holder_named<'n>(mut nodes: impl Iterator<Item = &'n NodeName>, name: &st
     node.or_else(|| name.parse().ok()).map_or_else(|| Holder::Remote(name.to_owned()), Holder::Node)
 }
 
-/// A request from a local subsystem to the messaging subsystem about tenures (periods in which a node may be running
-/// resources) and claims (permissions to run a resource on a node).
+/// A request from a local subsystem to the messaging subsystem about tenures and claims.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum TenureRequest {
-    /// Request a claim (permission to run a resource on a node) for an action. Answered with [`TenureEvent::Decided`].
+    /// Request a claim for an action. Answered with [`TenureEvent::Decided`].
     Claim {
         /// The action's transition key.
         key: String,
@@ -32,11 +31,11 @@ pub enum TenureRequest {
         resource: String,
         /// The resource action that needs permission to run.
         action: GatedAction,
-        /// The conditions under which the cluster grants the claim (permission to run a resource on a node).
+        /// The conditions under which the cluster grants the claim.
         terms: Terms,
     },
-    /// Report which roles a resource has and does not have, according to an operation's result, so that the claims
-    /// (permissions to run the resource) can be updated.
+    /// Report which roles a resource has and does not have, according to an operation's result, so that the claims can
+    /// be updated.
     Result {
         /// The node on which the operation ran.
         place: ExecutorPlace,
@@ -44,11 +43,10 @@ pub enum TenureRequest {
         resource: String,
         /// The roles in which the operation found or left the resource on this node.
         observed: Vec<Role>,
-        /// The roles that the resource does not have on this node. The node's claims (permissions) for these roles are
-        /// released.
+        /// The roles that the resource does not have on this node. The node's claims for these roles are released.
         released: Vec<Role>,
-        /// The position in the history of claims (permissions to run resources) when the operation was queued, from the
-        /// last [`TenureEvent::Progress`] before that.
+        /// The position in the history of claims when the operation was queued, from the last [`TenureEvent::Progress`]
+        /// before that.
         began: Stamp,
     },
     /// Report that the `migrate_to` action of a live migration has succeeded.
@@ -70,34 +68,29 @@ pub enum TenureRequest {
     Open,
     /// Record that this node no longer runs resources. This closes its tenure, so it can leave without being fenced.
     Close {
-        /// If true, the node's tenure (the period in which it may be running resources) stays open while the node still
-        /// holds a claim (permission) for any resource.
+        /// If true, the node's tenure stays open while the node still holds a claim for any resource.
         only_if_idle: bool,
     },
-    /// Report that fencing succeeded. The ticket identifies the target's tenure (the period in which it may be running
-    /// resources), which this ends.
+    /// Report that fencing succeeded. The ticket identifies the target's tenure, which this ends.
     Fenced(Ticket),
-    /// Open or close the tenure (the period in which it may be running resources) of another node, which does not track
-    /// tenures itself.
+    /// Open or close the tenure of another node, which does not track tenures itself.
     Vouch {
         /// Id of the node.
         node: NodeId,
         /// Whether the node may run resources.
         is_open: bool,
     },
-    /// Forcibly release a node's claims (permissions) to run a resource.
+    /// Forcibly release a node's claims to run a resource.
     Revoke {
         /// Name of the node.
         node: String,
         /// Id of the resource.
         resource: String,
     },
-    /// A barrier, answered with [`TenureEvent::Synced`] once all of this node's earlier requests to change tenures
-    /// (periods in which a node may be running resources) and claims (permissions to run a resource on a node) are
-    /// applied and reported.
+    /// A barrier, answered with [`TenureEvent::Synced`] once all of this node's earlier requests to change tenures and
+    /// claims are applied and reported.
     Sync(u64),
-    /// List all tenures (periods in which a node may be running resources) and claims (permissions to run a resource on
-    /// a node). Answered with [`TenureEvent::Listing`].
+    /// List all tenures and claims. Answered with [`TenureEvent::Listing`].
     List,
     /// Follows [`TenureRequest::Fenced`] if that was an administrator's confirmation.
     Confirmed(Ticket),
@@ -105,40 +98,34 @@ pub enum TenureRequest {
     Purge(NodeId),
 }
 
-/// An event from the messaging subsystem to a local subsystem about tenures (periods in which a node may be running
-/// resources) and claims (permissions to run a resource on a node).
+/// An event from the messaging subsystem to a local subsystem about tenures and claims.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum TenureEvent {
-    /// The state of each node's tenure (the period in which it may be running resources). Sent to the controller and
-    /// the fencer when they start and on each change.
+    /// The state of each node's tenure. Sent to the controller and the fencer when they start and on each change.
     Tenures(Summary),
-    /// The current position in the history of claims (permissions to run a resource on a node). Sent to the executor
-    /// when it starts, and whenever a claim changes that the executor may release.
+    /// The current position in the history of claims. Sent to the executor when it starts, and whenever a claim changes
+    /// that the executor may release.
     Progress(Stamp),
     /// The decision on a [`TenureRequest::Claim`], a request for permission to run a resource on a node.
     Decided {
         /// The action's transition key.
         key: String,
-        /// Why the claim (permission to run a resource on a node) was refused; `None` if it was granted.
+        /// Why the claim was refused; `None` if it was granted.
         refusal: Option<Refusal>,
     },
     /// The answer to the barrier [`TenureRequest::Sync`]: all of this node's earlier requests have been applied.
     Synced(u64),
-    /// The answer to [`TenureRequest::List`]: all tenures (periods in which a node may be running resources) and claims
-    /// (permissions to run a resource on a node).
+    /// The answer to [`TenureRequest::List`]: all tenures and claims.
     Listing(Listing),
 }
 
-/// One node's view of all tenures (periods in which a node may be running resources) and claims (permissions to run a
-/// resource on a node).
+/// One node's view of all tenures and claims.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Listing {
-    /// The names of cluster members that run an older release. While there are any, starts do not require a claim
-    /// (permission to run a resource on a node).
+    /// The names of cluster members that run an older release. While there are any, starts do not require a claim.
     pub not_upgraded: Vec<String>,
-    /// One entry for each configured node, and for each Pacemaker Remote node that holds a claim (permission to run a
-    /// resource on a node).
+    /// One entry for each configured node, and for each Pacemaker Remote node that holds a claim.
     pub holders: Vec<HolderListing>,
 }
 
@@ -147,8 +134,7 @@ pub struct Listing {
 pub struct HolderListing {
     /// Name of the node.
     pub name: String,
-    /// The state of the node's tenure (the period in which it may be running resources), and whether the node is a
-    /// cluster member; `None` for a Pacemaker Remote node.
+    /// The state of the node's tenure, and whether the node is a cluster member; `None` for a Pacemaker Remote node.
     pub tenure: Option<(State, bool)>,
     /// The node's claims: its permissions to run resources.
     pub claims: Vec<Claim>,

@@ -1,5 +1,5 @@
-//! Prevents double starts: the executor starts, promotes or migrates a resource only with a claim (permission to run a
-//! resource on a node), and releases claims according to operation results.
+//! Prevents double starts: the executor starts, promotes or migrates a resource only with a claim, and releases claims
+//! according to operation results.
 //!
 //! The check is enforced once the messaging subsystem has sent its first [`TenureEvent::Progress`], which precedes any
 //! action.
@@ -37,7 +37,7 @@ impl Gate {
     }
 
     /// Returns an executor request if it may run now. Otherwise holds it back until the cluster has decided on a
-    /// pending claim (permission to run a resource on a node).
+    /// pending claim.
     pub fn admit(&mut self, asked: Asked, out: &mut Outputs) -> Option<Asked> {
         if self.progress.is_none() {
             return Some(asked);
@@ -74,8 +74,7 @@ impl Gate {
         }
     }
 
-    /// Removes and returns the held-back operation with this transition key, after its claim (permission to run a
-    /// resource on a node) was granted or refused.
+    /// Removes and returns the held-back operation with this transition key, after its claim was granted or refused.
     pub fn decided(&mut self, key: &str, is_granted: bool) -> Option<(ExecutorPlace, Operation)> {
         let (place, operation) = self.waiting.remove(key)?;
         if is_granted {
@@ -84,8 +83,8 @@ impl Gate {
         Some((place, operation))
     }
 
-    /// Takes the executor requests that were queued behind a pending claim (permission to run a resource on a node), so
-    /// that they can be resubmitted after the decision.
+    /// Takes the executor requests that were queued behind a pending claim, so that they can be resubmitted after the
+    /// decision.
     pub fn take_deferred(&mut self) -> VecDeque<Asked> {
         std::mem::take(&mut self.deferred)
     }
@@ -108,8 +107,7 @@ impl Gate {
     }
 
     /// Reports to the messaging subsystem which resource roles an operation's result confirms or rules out. Call it
-    /// before sending the result itself, because the result may trigger a start that needs the released claim
-    /// (permission to run the resource).
+    /// before sending the result itself, because the result may trigger a start that needs the released claim.
     pub fn ended(&mut self, place: &ExecutorPlace, end: &OperationEnd, out: &mut Outputs) {
         if self.progress.is_none() || !needs_claims(&end.agent) {
             return;

@@ -1,5 +1,5 @@
-//! Ties each fencing operation to the target's tenure (the period in which it may be running resources) at the time the
-//! operation began, so that a late result is not applied to a node that has since rejoined.
+//! Ties each fencing operation to the target's tenure at the time the operation began, so that a late result is not
+//! applied to a node that has since rejoined.
 //!
 //! Every fencer reports every success, so that the result survives the loss of the requesting node.
 
@@ -14,8 +14,7 @@ use fencing::name::OperationId;
 
 #[derive(Debug, Default)]
 pub(super) struct Tickets {
-    /// The state of each node's tenure (the period in which it may be running resources); `None` until the messaging
-    /// subsystem has reported it.
+    /// The state of each node's tenure; `None` until the messaging subsystem has reported it.
     pub tenures: Option<Summary>,
     pending: BTreeMap<OperationId, Ticket>,
     pub configured: Vec<NodeName>,
@@ -24,8 +23,8 @@ pub(super) struct Tickets {
 }
 
 impl Tickets {
-    /// For each newly started fencing operation, records a ticket that identifies the target's current tenure (the
-    /// period in which it may be running resources). Drops the tickets of completed operations.
+    /// For each newly started fencing operation, records a ticket that identifies the target's current tenure. Drops
+    /// the tickets of completed operations.
     pub fn follow(&mut self, history: &History) {
         self.pending.retain(|id, _| history.get(*id).is_some_and(|one| one.state.is_pending()));
         for record in history.iter().filter(|record| record.state.is_pending()) {
@@ -35,9 +34,8 @@ impl Tickets {
         }
     }
 
-    /// Removes and returns the ticket of a completed fencing operation, which identifies the target's tenure (the
-    /// period in which it may be running resources) when the operation began. A manual confirmation completes
-    /// immediately, so it uses the current tenure.
+    /// Removes and returns the ticket of a completed fencing operation, which identifies the target's tenure when the
+    /// operation began. A manual confirmation completes immediately, so it uses the current tenure.
     pub fn take(&mut self, record: &Record) -> Option<Ticket> {
         self.pending.remove(&record.id).or_else(|| self.present(record))
     }
