@@ -11,6 +11,9 @@
 
 pub mod attributes;
 pub mod cib;
+#[cfg(feature = "control")]
+#[doc(hidden)]
+pub mod control;
 pub mod controller;
 pub mod fencer;
 pub mod supervisor;

@@ -50,6 +50,18 @@ pub fn directory(state: &Path, name: &str) -> PathBuf {
     }
 }
 
+/// A directory in memory, for files that must not wait for a disk. Falls back to the state directory.
+pub fn runtime(state: &Path, place: &Place) -> PathBuf {
+    if let Place::Directory(directory) = place {
+        return directory.clone();
+    }
+    let absolute = std::path::absolute(state).unwrap_or_else(|_| state.to_owned());
+    let name = absolute.display().to_string().trim_matches('/').replace('/', "-");
+    let own = Path::new("/run/understudy").join(name);
+    let created = DirBuilder::new().recursive(true).mode(0o750).create(&own);
+    created.map_or_else(|_| state.to_owned(), |()| own)
+}
+
 /// Where [`directory`] finds its content, without changing anything.
 pub fn existing(state: &Path, name: &str) -> PathBuf {
     let own = state.join(name);

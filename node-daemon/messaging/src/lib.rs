@@ -7,7 +7,7 @@
 //! The quorum service has its own group, as do the tenures and claims that decide whether a resource may start.
 //!
 //! `Messaging` does no I/O: the owner of the [`cpg::node::Node`] (a driver, or a simulation) passes in the node's
-//! events and lends it the node for sending. `report_socket` exposes the state of a running node to CLI tools.
+//! events and lends it the node for sending. `driver` runs it on real sockets, and serves the control socket.
 //!
 //! ```
 //! use cluster_mailbox::{NodeId, Now, Room};
@@ -57,6 +57,7 @@
 #[doc(hidden)]
 pub mod calls;
 mod device;
+pub mod driver;
 mod fragments;
 mod names;
 mod orders;
@@ -65,17 +66,15 @@ mod receiving;
 mod recorder;
 pub mod reload;
 mod reloading;
-mod report;
 pub mod report_socket;
 mod sending;
-mod statistics;
 mod tenures;
 mod verdict;
 mod waiting;
 
+pub use cluster_control::report::{GroupReport, LinkReport, NodeReport, RingName, RingReport};
 pub use fragments::{Fragments, MAX_CHUNK, split};
 pub use orders::DeviceChange;
-pub use report::{GroupReport, LinkReport, NodeReport, RingName, RingReport};
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -385,6 +384,20 @@ impl Messaging {
     /// All nodes of the cluster's configuration.
     pub fn configured(&self) -> &[NodeName] {
         &self.configured
+    }
+}
+
+impl cluster_control::report::Source for Messaging {
+    fn votes(&self) -> &Votes {
+        &self.votes
+    }
+
+    fn name_of(&self, id: u32) -> String {
+        Messaging::name_of(self, id)
+    }
+
+    fn joins(&self) -> BTreeMap<u32, u32> {
+        self.joins.iter().map(|(node, count)| (node.get(), *count)).collect()
     }
 }
 

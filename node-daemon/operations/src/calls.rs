@@ -8,8 +8,8 @@ use std::fmt::Display;
 use std::path::Path;
 use std::time::Duration;
 
-pub use cluster_messaging::calls::{CallError, Here};
-use cluster_messaging::calls::{Request, socket};
+pub use cluster_client::control::{CallError, Here};
+use cluster_client::control::{CallRequest, Control};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -18,6 +18,8 @@ use serde_json::Value;
 pub trait Call: Serialize + DeserializeOwned {
     /// Unique, and the same in all releases.
     const NAME: &'static str;
+    /// The request or its answer has a secret, so an unencrypted ring gives [`CallError::NotEncrypted`].
+    const SECRET: bool = false;
     /// The result that is sent back.
     type Answer: Serialize + DeserializeOwned;
 
@@ -48,11 +50,12 @@ pub fn ask<C: Call>(
     timeout: Duration,
 ) -> Result<C::Answer, CallError> {
     let json = serde_json::to_string(call).map_err(|error| CallError::Failed(error.to_string()))?;
-    let payload = format!("{}\n{json}", C::NAME).into_bytes();
-    let output = socket::call(state, &Request { node: node.to_owned(), timeout, payload })?;
-    let last_line = output.rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
+    let payload = format!("{}\n{json}", C::NAME);
+    let request = CallRequest { node: node.to_owned(), timeout, payload };
+    let output = Control::at(state).call(request, C::SECRET)?;
+    let last_line = output.rsplit('\n').next().unwrap_or_default();
     let invalid = |error| CallError::Failed(format!("invalid answer: {}", position(&error)));
-    match serde_json::from_slice(last_line).map_err(invalid)? {
+    match serde_json::from_str(last_line).map_err(invalid)? {
         Reply::Answer(value) => serde_json::from_value(value).map_err(invalid),
         Reply::Failed(reason) => Err(CallError::Failed(reason)),
         Reply::UnknownCall => Err(CallError::OlderRelease),

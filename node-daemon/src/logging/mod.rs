@@ -19,6 +19,7 @@ use std::thread;
 use std::time::Instant;
 
 use cluster_configuration::NodeSettings;
+use cluster_messaging::driver::logging::{HOOKS, Hooks};
 use cpg::configuration::{LogTarget, Logging};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -210,6 +211,10 @@ pub fn start(given: Given, node: &str, room: Option<&str>) -> std::io::Result<()
     };
     let twice = || std::io::Error::other("logging is already initialized in this process");
     LOGGER.set(logger).map_err(|_| twice())?;
+    HOOKS.get_or_init(|| Hooks {
+        check: |logging| check(logging).map_err(std::io::Error::other),
+        configure: |logging| configure(logging).map_err(std::io::Error::other),
+    });
     log::set_logger(LOGGER.get().ok_or_else(twice)?).map_err(std::io::Error::other)?;
     log::set_max_level(level);
     Ok(())
@@ -262,7 +267,7 @@ fn replace_plan(logger: &Logger, logging: &Logging, style: Style) -> Result<(), 
 }
 
 /// Whether [`configure`] could open these destinations. Missing files are created.
-pub(crate) fn check(logging: &Logging) -> Result<(), LogFileError> {
+fn check(logging: &Logging) -> Result<(), LogFileError> {
     let Some(logger) = LOGGER.get() else { return Ok(()) };
     Plan::open(logging, &logger.given, false, logger.plan().style.clone()).map(drop)
 }

@@ -30,8 +30,8 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
 use crate::logging;
+use crate::wiring::NodeSettings;
 use crate::wiring::memory::{self, Hold};
-use crate::wiring::{NodeSettings, rooms};
 
 /// Subsystems in the order in which they are started, after messaging; they are stopped in reverse.
 pub const ORDER: [Room; 7] = [
@@ -104,7 +104,7 @@ fn stop_envelope(me: NodeId, room: Room) -> Envelope {
 
 /// Whether resources were started on this node, and it has not shut down cleanly since.
 fn boot_mark(node: &NodeSettings) -> BootMark {
-    BootMark::of(&rooms::fleeting(&node.state, &node.ipc))
+    BootMark::of(&cluster_configuration::directories::runtime(&node.state, &node.ipc))
 }
 
 /// Tells the service manager, if there is one, how things are.

@@ -8,10 +8,10 @@ use cib_model::Document;
 use cluster_files::AtomicFile;
 use cluster_subsystems::attributes::Attributes;
 
-use super::{NodeSettings, rooms};
+use super::NodeSettings;
 
 fn path(node: &NodeSettings) -> PathBuf {
-    rooms::fleeting(&node.state, &node.ipc).join("attributes.snapshot")
+    cluster_configuration::directories::runtime(&node.state, &node.ipc).join("attributes.snapshot")
 }
 
 /// A node that starts has no transient attributes.

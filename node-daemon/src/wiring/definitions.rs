@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use cluster_controller::Controller;
 use cluster_transport::make_private;
 
+use super::NodeSettings;
 use super::attribute_snapshot::{remove, write};
-use super::{NodeSettings, rooms};
 
 fn directory(node: &NodeSettings) -> PathBuf {
-    rooms::fleeting(&node.state, &node.ipc).join("definitions")
+    cluster_configuration::directories::runtime(&node.state, &node.ipc).join("definitions")
 }
 
 fn files(node: &NodeSettings) -> impl Iterator<Item = PathBuf> {

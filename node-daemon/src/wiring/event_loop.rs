@@ -4,9 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use cluster_mailbox::{
-    Address, Body, Ending, Envelope, HealthAnswer, NodeId, Outputs, Room, Subsystem, Target, decode,
-};
+use cluster_mailbox::{Address, Body, Ending, Envelope, NodeId, Outputs, Room, Subsystem, decode};
 use cluster_transport::incoming::Incoming;
 use cluster_transport::mailbox::{Gathering, Gone, Inbox, Mail, Mailbox, Outbox};
 use mio::event::Event;
@@ -14,7 +12,7 @@ use mio::{Events, Poll, Registry, Token, Waker};
 
 use super::Clock;
 use super::absence::{self, Absence};
-use super::pulse::FAREWELL;
+use super::ring::health;
 
 /// Wakes the loop when mail arrives.
 const MAIL: Token = Token(0);
@@ -48,12 +46,6 @@ pub trait Resident: Subsystem {
     fn is_fit(&self) -> bool {
         true
     }
-}
-
-/// The answer of a subsystem that was asked how it is, to who has asked.
-pub(super) fn health(from: Address, asker: Room, round: u64, is_fit: bool) -> Envelope {
-    let to = Target::Here(asker);
-    Envelope { from, to, body: HealthAnswer { round, is_fit }.into() }
 }
 
 /// An event loop whose subsystem has not started yet.
@@ -210,7 +202,12 @@ impl EventLoop {
                     Ok(Some(Mail::Envelope(envelope))) => {
                         if let Body::HealthQuestion(asked) = envelope.body {
                             let asker = envelope.from.room;
-                            outbox.post(health(from, asker, asked.round, subsystem.is_fit()));
+                            outbox.post(health::answer(
+                                from,
+                                asker,
+                                asked.round,
+                                subsystem.is_fit(),
+                            ));
                             continue;
                         }
                         subsystem.handle(clock.now(), *envelope, &mut out);
@@ -234,7 +231,7 @@ impl EventLoop {
                 ended = ended.or(send(&mut out));
             }
         }
-        outbox.post(health(from, Room::Messaging, FAREWELL, true));
+        outbox.post(health::answer(from, Room::Messaging, health::EXITING, true));
         Ok(ended.unwrap_or(Ending::Done))
     }
 }

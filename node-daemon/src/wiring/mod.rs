@@ -6,24 +6,18 @@
 
 mod absence;
 pub(crate) mod attribute_snapshot;
-mod claims_file;
-pub mod clock;
 pub(crate) mod definitions;
-mod disk;
 pub mod event_loop;
 pub(crate) mod memory;
 pub(crate) mod precedence;
-mod pulse;
-pub mod ring;
-mod ring_time;
 pub mod rooms;
 
 pub use clock::Clock;
 pub use cluster_configuration::{
     NodeSettings, SettingsError, WatchdogSettings, advice, keys, orders, settings, understood,
 };
-pub use cluster_messaging::report_socket;
-pub use cluster_transport::{Inbox, Mail, Mailboxes, Outbox, connection, incoming};
+pub use cluster_messaging::{driver as ring, report_socket};
+pub use cluster_transport::{Inbox, Mail, Mailboxes, Outbox, clock, connection, incoming};
 pub use earlier::*;
 
 /// The names that release 0.1.0 had for what is called otherwise now.

@@ -138,7 +138,8 @@ pub fn run(
                 ..DriverConfig::default()
             };
             let local = RealExecutor::new(config, clock.began())?;
-            let local = local.with_boot_mark(BootMark::of(&fleeting(&node.state, &node.ipc)));
+            let local =
+                local.with_boot_mark(BootMark::of(&directories::runtime(&node.state, &node.ipc)));
             // Programs that spoke with an executor before this one are to connect anew.
             let (from, to) = (Address { node: me, room }, Target::Here(Room::Clients));
             outbox.post(Envelope { from, to, body: RelayAnswer::Began.into() });
@@ -171,7 +172,7 @@ pub fn run(
                 me,
                 clock,
                 outbox,
-                fencer.with_boot_mark(BootMark::of(&fleeting(&node.state, &node.ipc))),
+                fencer.with_boot_mark(BootMark::of(&directories::runtime(&node.state, &node.ipc))),
             )
         }
         Room::Clients => {
@@ -208,22 +209,12 @@ fn scratch(node: &NodeSettings) -> io::Result<PathBuf> {
     Ok(own)
 }
 
-/// A directory in memory for what an executor has to note before it starts anything: the state directory may wait
-/// for a disk. Where there is none it is the state directory all the same.
-pub(crate) fn fleeting(state: &Path, place: &Place) -> PathBuf {
-    if let Place::Directory(directory) = place {
-        return directory.clone();
-    }
-    let absolute = std::path::absolute(state).unwrap_or_else(|_| state.to_owned());
-    let name = absolute.display().to_string().trim_matches('/').replace('/', "-");
-    let own = Path::new("/run/understudy").join(name);
-    make_private(&own).map_or_else(|_| state.to_owned(), |()| own)
-}
-
 /// Where an executor notes the agents that run.
 pub(crate) fn journal(state: &Path, place: &Place) -> PathBuf {
-    let (before, now) =
-        (state.join("executor.journal"), fleeting(state, place).join("executor.journal"));
+    let (before, now) = (
+        state.join("executor.journal"),
+        directories::runtime(state, place).join("executor.journal"),
+    );
     // Releases that had it in the state directory may have left agents running.
     if before != now && before.exists() {
         let moved = std::fs::copy(&before, &now).and_then(|_| std::fs::remove_file(&before));

@@ -14,7 +14,7 @@ const CREDENTIALS: &str = "node-daemon/page/src/credentials.rs";
 const JOINS: &str = "node-daemon/join/src/listener.rs";
 const OUTBOX: &str = "node-daemon/ipc/src/server/outbox.rs";
 const PARSER: &str = "cib-model/src/document/guard.rs";
-const PULSE: &str = "node-daemon/src/wiring/pulse.rs";
+const PULSE: &str = "node-daemon/messaging/src/driver/health.rs";
 
 /// A row's first cell, and the constants behind the numbers in its second cell.
 #[rustfmt::skip]
@@ -30,7 +30,7 @@ const ROWS: &[(&str, &[Constant])] = &[
         ("node-daemon/messaging/src/lib.rs", "MAX_WAITING:"),
         ("node-daemon/messaging/src/waiting.rs", "MAX_WAITING_BYTES:"),
     ]),
-    ("calls between nodes", &[(CALLS, "MAX_PAYLOAD:"), (CALLS, "MAX_MADE:"), (CALLS, "MAX_SERVED:")]),
+    ("calls between nodes", &[("node-daemon/control/src/calls.rs", "MAX_PAYLOAD:"), (CALLS, "MAX_MADE:"), (CALLS, "MAX_SERVED:")]),
     ("nodes connected to an arbiter", &[(ARBITER, "MAX_NODES:"), (ARBITER, "MAX_CLUSTER_NODES:")]),
     ("handshakes at an arbiter", &[
         (ARBITER, "MAX_PENDING:"),

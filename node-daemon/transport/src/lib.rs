@@ -39,6 +39,8 @@ mod markers;
 
 pub mod socket;
 
+pub mod clock;
+
 pub use mailbox::{Inbox, Mail, Mailbox, Mailboxes, Outbox};
 
 use std::io;

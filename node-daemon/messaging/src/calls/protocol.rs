@@ -50,7 +50,7 @@ pub(crate) struct Calls {
 
 impl Calls {
     pub fn call(&mut self, ticket: u64, to: Result<NodeId, CallError>, request: Request) {
-        let Request { timeout, payload, .. } = request;
+        let (timeout, payload) = (request.timeout, request.payload.into_bytes());
         match if payload.len() > MAX_PAYLOAD { Err(CallError::TooLarge) } else { to } {
             Ok(to) => {
                 self.made.insert(ticket, to);
@@ -131,7 +131,7 @@ mod tests {
     impl Pair {
         fn call(&mut self, ticket: u64, bytes: usize) -> Option<Origin> {
             let request =
-                Request { node: String::new(), timeout: Duration::MAX, payload: vec![7; bytes] };
+                Request { node: String::new(), timeout: Duration::MAX, payload: "x".repeat(bytes) };
             self.caller.call(ticket, Ok(id(2)), request);
             self.server.receive(id(1), self.caller.poll_message()?.1);
             let Action::Run { origin, timeout, payload } = self.server.poll_action()? else {

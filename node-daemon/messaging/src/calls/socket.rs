@@ -13,8 +13,7 @@ use serde::de::DeserializeOwned;
 
 use super::{Answer, CallError, MAX_PAYLOAD, MAX_TIMEOUT, Request};
 
-/// What a caller's node allows for the ring, on top of the call's timeout.
-pub const TRANSIT: Duration = Duration::from_secs(2);
+pub use cluster_control::calls::TRANSIT;
 /// For reading or writing one message.
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
 /// The payload, and room for what surrounds it.

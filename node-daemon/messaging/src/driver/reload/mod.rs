@@ -1,4 +1,4 @@
-//! Carries out the actions of the [reload protocol](cluster_messaging::reload): validating files and applying them.
+//! Carries out the actions of the [reload protocol](crate::reload): validating files and applying them.
 
 mod recovery;
 mod workers;
@@ -7,15 +7,15 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::Arc;
 
+use crate::reload::{
+    Change, Fingerprint, Input, Outcome, Output, Problem, RoundId, Subject, Summary,
+};
 use cluster_configuration::candidate::{Candidate, Certificate, Loaded};
 use cluster_configuration::orders::{Answer, Caller, Code};
 use cluster_configuration::preflight::{Environment, new_warnings, quorum_warnings};
 use cluster_configuration::reload::check_reach;
 use cluster_configuration::staged::{Staged, Vote};
 use cluster_mailbox::NodeId;
-use cluster_messaging::reload::{
-    Change, Fingerprint, Input, Outcome, Output, Problem, RoundId, Subject, Summary,
-};
 use cpg::driver::DriverConfiguration;
 use cpg::security::{Key, KeyId};
 use mio::Waker;
@@ -26,8 +26,8 @@ pub(super) use self::recovery::finish_installation;
 use self::workers::Workers;
 use super::device::Client;
 use super::{NodeSettings, RingError, RingLoop, Wish};
-use crate::logging;
-use crate::messaging::DeviceChange;
+use crate::DeviceChange;
+use crate::driver::logging;
 
 /// Files that a worker has found valid.
 struct Validated {

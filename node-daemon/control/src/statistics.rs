@@ -1,6 +1,6 @@
 //! The types that counters have in corosync's statistics map. A typed read with another type fails.
 
-use crate::RingReport;
+use crate::report::RingReport;
 
 /// Last parts of the keys that are not `u64`.
 const U8: [&str; 2] = ["connected", "firewall_enabled_or_nic_failure"];

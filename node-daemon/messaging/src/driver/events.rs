@@ -7,15 +7,15 @@ use cluster_incident::event::Event;
 use cluster_incident::files;
 use cpg::driver::Driver;
 
-use crate::messaging::Messaging;
-use crate::wiring::claims_file::BOOT_ID;
-use crate::wiring::{NodeSettings, rooms};
+use super::claims_file::BOOT_ID;
+use super::{NodeSettings, directories};
+use crate::Messaging;
 
 /// Gives messaging the node's stored record.
 pub(super) fn open(messaging: Messaging, node: &NodeSettings) -> io::Result<Messaging> {
     let boot = fs::read_to_string(BOOT_ID).unwrap_or_default();
     // A container has its host's boot id, but an empty `/run` after each of its own starts.
-    let mark = rooms::fleeting(&node.state, &node.ipc).join("boot");
+    let mark = directories::runtime(&node.state, &node.ipc).join("boot");
     let same_boot =
         !boot.is_empty() && fs::read_to_string(&mark).is_ok_and(|marked| marked == boot);
     if let Err(error) = fs::write(&mark, boot) {

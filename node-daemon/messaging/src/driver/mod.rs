@@ -1,12 +1,17 @@
 //! The messaging event loop: the ring's sockets, the node's mailboxes, and corosync clients.
 
 mod calls;
+mod claims_file;
 mod device;
 mod events;
+pub mod health;
+pub mod logging;
 mod order;
 mod programs;
 mod reload;
+mod ring_time;
 mod view;
+mod votes_file;
 
 use std::io;
 use std::sync::Arc;
@@ -15,8 +20,10 @@ use std::time::{Duration, Instant};
 use cluster_configuration::candidate::Loaded;
 use cluster_configuration::keys::{Effect, OwnKeys};
 use cluster_configuration::orders::{Answer, Caller, OrderDesk};
+use cluster_configuration::{NodeSettings, SettingsError, directories};
 use cluster_mailbox::{Address, Body, Ending, Envelope, HealthQuestion, Now, Room, Target};
-use cluster_transport::mailbox::{Gathering, Inbox, Mail, Mailbox, Mailboxes};
+use cluster_transport::clock::Clock;
+use cluster_transport::mailbox::{Gathering, Inbox, Mail, Mailbox, Mailboxes, Outbox};
 use cluster_transport::socket::{News, SubsystemSocket};
 use cpg::driver::{Driver, DriverError, FIRST_FREE_TOKEN};
 use cpg::node::NodeEvent;
@@ -26,15 +33,14 @@ use quorum::device::net::NetDeviceError;
 use quorum::votes::Request;
 
 use self::calls::CallHost;
+use self::claims_file::ClaimsFile;
 use self::device::DeviceHost;
+use self::health::Pulse;
 use self::programs::Programs;
 use self::reload::Reloading;
-use super::claims_file::ClaimsFile;
-use super::disk::VotesFile;
-use super::pulse::{self, Pulse};
-use super::report_socket::ReportSocket;
-use super::{Clock, NodeSettings, Outbox, SettingsError, rooms};
-use crate::messaging::{Messaging, RingReport};
+use self::votes_file::VotesFile;
+use crate::report_socket::ReportSocket;
+use crate::{Messaging, RingReport};
 
 /// How long an orderly leave may take.
 const FAREWELL: Duration = Duration::from_millis(200);
@@ -132,7 +138,7 @@ impl RingLoop {
         let directory = node.state.join("ring");
         cluster_transport::make_private(&directory)?;
         let wall = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
-        let (ring_time, store_ring_time) = super::ring_time::open(&directory, wall);
+        let (ring_time, store_ring_time) = ring_time::open(&directory, wall);
         let (store, remembered) =
             VotesFile::open(&directory).map_err(|error| RingError::Votes(error.to_string()))?;
         let running = Loaded::read(node.clone())?;
@@ -140,7 +146,7 @@ impl RingLoop {
         let messaging = Messaging::new(node.id, node.node_names(), votes, Box::new(store));
         let messaging = messaging.with_reloads();
         let messaging = events::open(messaging, node)?;
-        let claims = ClaimsFile::in_directory(&rooms::fleeting(&node.state, &node.ipc));
+        let claims = ClaimsFile::in_directory(&directories::runtime(&node.state, &node.ipc));
         let stored = claims.read()?;
         let mut messaging = messaging
             .with_rulings()
@@ -323,7 +329,7 @@ impl RingLoop {
         // A failure was logged when the device was activated.
         let _ = self.device.listen();
         let subsystem_socket = &self.subsystem_socket;
-        let look = self.pulse.look(now, |room| pulse::works(room, subsystem_socket.process(room)));
+        let look = self.pulse.look(now, |room| health::works(room, subsystem_socket.process(room)));
         let from = Address { node: self.running.node.id, room: Room::Messaging };
         for room in look.ask {
             let body = HealthQuestion { round: look.round }.into();
@@ -377,7 +383,7 @@ impl RingLoop {
                 Body::HealthQuestion(asked) if envelope.to.room() == Room::Messaging => {
                     let from = Address { node: envelope.from.node, room: Room::Messaging };
                     let asker = envelope.from.room;
-                    mailboxes.post(super::event_loop::health(from, asker, asked.round, true));
+                    mailboxes.post(health::answer(from, asker, asked.round, true));
                 }
                 Body::HealthAnswer(answer) if envelope.to.room() == Room::Messaging => {
                     self.pulse.answered(envelope.from.room, answer.round);

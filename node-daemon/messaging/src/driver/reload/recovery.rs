@@ -3,10 +3,10 @@
 //! A node that has voted and missed the decision keeps its old settings until it has proof that another node applied
 //! the change: the new `config_version`, or a datagram under the new key.
 
+use crate::reload::{Doubt, Input};
 use cluster_configuration::candidate::Candidate;
 use cluster_configuration::staged::{Staged, Vote};
 use cluster_mailbox::NodeId;
-use cluster_messaging::reload::{Doubt, Input};
 use cpg::security::Key;
 
 use super::{Done, NodeSettings, RingError, RingLoop, Stage, text};
@@ -32,7 +32,7 @@ impl Recovery {
 }
 
 /// Finishes the installation of a decided change, and returns the settings to start with.
-pub(in crate::wiring::ring) fn finish_installation(
+pub(in crate::driver) fn finish_installation(
     node: &NodeSettings,
 ) -> Result<NodeSettings, RingError> {
     let Some(staged) = Staged::decided(node.path()) else { return Ok(node.clone()) };
@@ -43,7 +43,7 @@ pub(in crate::wiring::ring) fn finish_installation(
 
 impl RingLoop {
     /// At the start: takes up the persisted vote, and removes what interrupted commands have left.
-    pub(in crate::wiring::ring) fn resume_changes(&mut self) -> Result<(), RingError> {
+    pub(in crate::driver) fn resume_changes(&mut self) -> Result<(), RingError> {
         let node = &self.running.node;
         let vote = Vote::read(node.path());
         let vote = vote.filter(|vote| vote.staged.follows(node.cluster().config_version));
@@ -107,7 +107,7 @@ impl RingLoop {
     }
 
     /// Whether this node is about to catch up with this `config_version`.
-    pub(in crate::wiring::ring) fn recovers_to(&self, version: u64) -> bool {
+    pub(in crate::driver) fn recovers_to(&self, version: u64) -> bool {
         self.reloading.recovery.as_ref().is_some_and(|it| it.vote.staged.version() == version)
     }
 

@@ -6,7 +6,7 @@ use cluster_services::configuration::{Link, NodeLinks};
 use cluster_services::map::{Entries, Value};
 use cpg::NodeId;
 
-use crate::messaging::{NodeReport, RingReport};
+use crate::{NodeReport, RingReport};
 
 /// The largest datagram that a node sends to itself.
 const OWN_MTU: u32 = 65_535;
@@ -43,7 +43,7 @@ pub(super) fn nodes(report: &RingReport) -> Vec<NodeLinks> {
             return vec![Link { number: 0, connected: true, mtu: OWN_MTU, own, other }];
         }
         let links = report.links.iter().filter(|link| link.node == node.node);
-        let link = |link: &crate::messaging::LinkReport| Link {
+        let link = |link: &crate::LinkReport| Link {
             number: link.link,
             connected: link.connected,
             mtu: u32::try_from(link.data_mtu()).unwrap_or(u32::MAX),

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use quorum::store::{Directory, Persistent, Store, StoreError};
 
-use crate::messaging::VotesStore;
+use crate::VotesStore;
 
 /// After a failure it is tried again this often.
 const AGAIN: Duration = Duration::from_secs(10);

@@ -16,7 +16,7 @@ use mio::{Registry, Token};
 use quorum::votes;
 
 use super::view;
-use crate::messaging::{Messaging, RingReport};
+use crate::{Messaging, RingReport};
 
 /// Requests of one program that are taken before it is another's turn.
 const TURN: usize = 64;

@@ -1,9 +1,9 @@
 //! Handles control requests from administrators and corosync clients.
 
+use crate::reload;
 use cluster_configuration::keys::{Effect, KeyChange};
 use cluster_configuration::orders::{self, Answer, Caller, Code, Counters, Order, StagedOrder};
 use cluster_mailbox::NodeId;
-use cluster_messaging::reload;
 use cluster_services::map::Value;
 use cluster_services::{Client, Code as Outcome, Order as Wanted};
 use cpg::node::NodeEvent;
@@ -12,7 +12,7 @@ use quorum::votes::{Refusal, Request};
 
 use super::programs::Programs;
 use super::{RingError, RingLoop, Wish, reopened};
-use crate::logging;
+use crate::driver::logging;
 
 /// Callers from this number on are programs, the others are connected with the order desk.
 const PROGRAM: u64 = 1 << 62;

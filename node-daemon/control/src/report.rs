@@ -8,7 +8,30 @@ use cpg::protocol::ScheduleMiss;
 use quorum::status::{MapValue, Status};
 use serde::{Deserialize, Serialize};
 
-use super::Messaging;
+/// The node's state that is not in the ring's endpoint.
+pub trait Source {
+    /// The quorum service.
+    fn votes(&self) -> &quorum::Votes;
+    /// A node's name, or else its id.
+    fn name_of(&self, id: u32) -> String;
+    /// See [`RingReport::joins`].
+    fn joins(&self) -> BTreeMap<u32, u32>;
+}
+
+/// [`RingReport::of`] was released with a concrete reference type, to which smart pointers coerce.
+impl<P: std::ops::Deref<Target: Source>> Source for P {
+    fn votes(&self) -> &quorum::Votes {
+        (**self).votes()
+    }
+
+    fn name_of(&self, id: u32) -> String {
+        (**self).name_of(id)
+    }
+
+    fn joins(&self) -> BTreeMap<u32, u32> {
+        (**self).joins()
+    }
+}
 
 /// A snapshot of the ring's state as one node sees it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -105,7 +128,7 @@ pub struct GroupReport {
 impl RingReport {
     /// Takes a snapshot; `date` is the current time in human-readable form.
     pub fn of(
-        messaging: &Messaging,
+        messaging: &dyn Source,
         endpoint: &Endpoint,
         now: cpg::Time,
         date: &str,
@@ -151,7 +174,7 @@ impl RingReport {
             transport: String::new(),
             nodes: Vec::new(),
             counters: counters(endpoint),
-            joins: messaging.joins.iter().map(|(node, count)| (node.get(), *count)).collect(),
+            joins: messaging.joins(),
             groups: node
                 .groups()
                 .tool_order()
@@ -240,7 +263,7 @@ impl RingReport {
 
     /// Adds the names that nodes have announced, or that only the CIB has.
     #[must_use]
-    pub fn with_names(mut self, messaging: &Messaging) -> RingReport {
+    pub fn with_names(mut self, messaging: &dyn Source) -> RingReport {
         let unnamed = self.nodes.iter_mut().filter(|node| node.name == node.node.to_string());
         unnamed.for_each(|node| node.name = messaging.name_of(node.node));
         self
@@ -273,7 +296,7 @@ impl RingReport {
     }
 }
 
-fn votes_map(messaging: &Messaging) -> Vec<(String, String, String)> {
+fn votes_map(messaging: &dyn Source) -> Vec<(String, String, String)> {
     let keys = messaging.votes().map_keys().into_iter();
     keys.map(|(key, value)| {
         let (kind, value) = match value {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::time::Duration;
 
-use cluster_mailbox::Room;
+use cluster_mailbox::{Address, Envelope, HealthAnswer, Room, Target};
 use rustix::process::Pid;
 
 /// Time between two looks.
@@ -21,7 +21,7 @@ const BEGINS: u32 = 10;
 const SILENT: u32 = 40;
 /// Sent in a reply instead of a round number: the subsystem is exiting and is no longer checked. Its final writes may
 /// take long on a slow disk.
-pub const FAREWELL: u64 = u64::MAX;
+pub const EXITING: u64 = u64::MAX;
 
 /// The subsystems that are asked: those that the supervisor starts.
 const ASKED: [Room; 7] = [
@@ -33,6 +33,11 @@ const ASKED: [Room; 7] = [
     Room::Controller,
     Room::Clients,
 ];
+
+/// A subsystem's answer to a health check.
+pub fn answer(from: Address, asker: Room, round: u64, is_fit: bool) -> Envelope {
+    Envelope { from, to: Target::Here(asker), body: HealthAnswer { round, is_fit }.into() }
+}
 
 /// What is known of a subsystem.
 #[derive(Debug, Default)]
@@ -79,7 +84,7 @@ impl Pulse {
 
     /// Records a health check reply.
     pub fn answered(&mut self, room: Room, round: u64) {
-        if round == FAREWELL {
+        if round == EXITING {
             self.gone(room);
         } else if let Some(beat) = self.beats.get_mut(&room) {
             *beat = Beat { has_begun: true, ..Beat::default() };
@@ -196,7 +201,7 @@ mod tests {
         let mut pulse = Pulse::default();
         pulse.came(Room::Cib);
         pulse.answered(Room::Cib, 1);
-        pulse.answered(Room::Cib, FAREWELL);
+        pulse.answered(Room::Cib, EXITING);
         for second in 0..100 {
             assert_eq!(pulse.look(Duration::from_secs(second), |_| false).hang, []);
         }

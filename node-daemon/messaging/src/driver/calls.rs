@@ -1,4 +1,4 @@
-//! The I/O of [calls between nodes](cluster_messaging::calls). Each local caller and each answering process gets a
+//! The I/O of [calls between nodes](crate::calls). Each local caller and each answering process gets a
 //! thread, so that neither can delay the ring.
 
 use std::collections::BTreeMap;
@@ -11,16 +11,16 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 use std::{fs, io, thread};
 
-use agent_process::{Command, End, Launcher, LeftBehind, Process, Stream, Turn};
-use cluster_messaging::calls::{
+use crate::calls::{
     Action, Answer, CallError, Here, MAX_MADE, MAX_PAYLOAD, MAX_TIMEOUT, Origin, Request,
     SUBCOMMAND, socket,
 };
+use agent_process::{Command, End, Launcher, LeftBehind, Process, Stream, Turn};
 use mio::unix::SourceFd;
 use mio::{Events, Interest, Poll, Registry, Token, Waker};
 
-use crate::messaging::Messaging;
-use crate::wiring::NodeSettings;
+use super::NodeSettings;
+use crate::Messaging;
 
 /// The memory of messaging is locked.
 const STACK: usize = 256 << 10;

@@ -1,0 +1,170 @@
+//! The client of a node's control socket: ring status, administration, claims, events, and calls to other nodes.
+
+mod legacy;
+
+use std::io::{self, ErrorKind};
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+
+pub use cluster_control::admin::{Answer, Code, Counters, KeyChange, Order, Refused, StagedOrder};
+pub use cluster_control::calls::{
+    CallError, Here, MAX_PAYLOAD, MAX_TIMEOUT, Request as CallRequest,
+};
+pub use cluster_control::report::{GroupReport, LinkReport, NodeReport, RingName, RingReport};
+pub use cluster_control::{Claim, Claims, Failure, Holder, TenureState};
+use cluster_control::{Request, Response, Socket, TRANSFER_TIMEOUT, exchange};
+use nix::sys::socket::{getsockopt, sockopt};
+use serde_json::Value;
+
+/// Why a request to the local node has no result.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// No node listens, or it stopped during the request.
+    #[error("no node is running with the state directory {}", state.display())]
+    NotRunning {
+        /// The state directory.
+        state: PathBuf,
+        /// False if no node has run there, or the last one stopped cleanly.
+        has_socket: bool,
+    },
+    /// The request was refused, or timed out.
+    #[error(transparent)]
+    Failed(#[from] Failure),
+    /// A system call failed, or the response is invalid.
+    #[error("failed to query the node: {0}")]
+    Io(io::Error),
+}
+
+impl From<Error> for CallError {
+    fn from(error: Error) -> CallError {
+        match error {
+            Error::NotRunning { .. } => CallError::NoLocalNode,
+            Error::Failed(failure) => failure.into(),
+            Error::Io(_) => CallError::Failed(error.to_string()),
+        }
+    }
+}
+
+/// The control socket of one node. Each request has a connection of its own.
+#[derive(Debug, Clone)]
+pub struct Control {
+    state: PathBuf,
+}
+
+impl Control {
+    /// For the node with this state directory.
+    pub fn at(state: &Path) -> Control {
+        Control { state: state.to_owned() }
+    }
+
+    /// The state of the ring and of quorum.
+    pub fn status(&self) -> Result<RingReport, Error> {
+        match self.request(&Request::Status)? {
+            Response::Status(report) => Ok(*report),
+            other => Err(unexpected(&other)),
+        }
+    }
+
+    /// The process id of messaging; `None` if it is not visible in this PID namespace.
+    pub fn process_id(&self) -> Result<Option<u32>, Error> {
+        let ask = || {
+            let stream = self.connect()?.map_or_else(|| legacy::connect(&self.state), Ok)?;
+            let peer = getsockopt(&stream, sockopt::PeerCredentials)?;
+            Ok(Some(peer.pid().unsigned_abs()).filter(|pid| *pid != 0))
+        };
+        ask().map_err(|error| self.classify(error))
+    }
+
+    /// Makes an administrative request. The answer may be a refusal.
+    pub fn order(&self, order: &Order) -> Result<Answer, Error> {
+        self.administer(&Request::Admin(order.clone()))
+    }
+
+    /// Validates or applies a staged change on all nodes. [`Code::TryAgain`] means that the outcome is unknown.
+    pub fn staged(&self, order: &StagedOrder) -> Result<Answer, Error> {
+        self.administer(&Request::Staged(order.clone()))
+    }
+
+    /// Runs a call on a member, and returns its output. A secret one needs an encrypted ring, even for the local node.
+    pub fn call(&self, call: CallRequest, is_secret: bool) -> Result<String, CallError> {
+        if call.payload.len() > MAX_PAYLOAD {
+            return Err(CallError::TooLarge);
+        }
+        let request = if is_secret { Request::SecretCall(call) } else { Request::Call(call) };
+        match self.request(&request)? {
+            Response::Call(answer) => answer,
+            other => Err(unexpected(&other).into()),
+        }
+    }
+
+    /// All tenures and claims.
+    pub fn claims(&self) -> Result<Claims, Error> {
+        self.claims_after(&Request::Claims)
+    }
+
+    /// Forces the release of a node's claims on a resource. The result shows whether the node has claimed it again.
+    pub fn revoke(&self, node: &str, resource: &str) -> Result<Claims, Error> {
+        self.claims_after(&Request::Revoke { node: node.to_owned(), resource: resource.to_owned() })
+    }
+
+    /// Makes a query of `cluster_incident::exchange`.
+    pub fn events(&self, query: Value) -> Result<Value, Error> {
+        match self.request(&Request::Events(query))? {
+            Response::Events(answer) => Ok(answer),
+            other => Err(unexpected(&other)),
+        }
+    }
+
+    fn administer(&self, request: &Request) -> Result<Answer, Error> {
+        match self.request(request)? {
+            Response::Admin(answer) => Ok(answer),
+            other => Err(unexpected(&other)),
+        }
+    }
+
+    fn claims_after(&self, request: &Request) -> Result<Claims, Error> {
+        match self.request(request)? {
+            Response::Claims(claims) => Ok(claims),
+            other => Err(unexpected(&other)),
+        }
+    }
+
+    fn request(&self, request: &Request) -> Result<Response, Error> {
+        let timeout = request.timeout() + TRANSFER_TIMEOUT;
+        let ask = || match self.connect()? {
+            Some(stream) => {
+                Ok(serde_json::from_slice(&exchange(&stream, &request.encode(), timeout)?)?)
+            }
+            None => legacy::request(&self.state, request, timeout),
+        };
+        ask().map_err(|error| self.classify(error))
+    }
+
+    /// `None` if nothing listens. After a downgrade, a stale socket may be left.
+    fn connect(&self) -> io::Result<Option<UnixStream>> {
+        UnixStream::connect(Socket::Control.path(&self.state)).map(Some).or_else(
+            |error| match error.kind() {
+                ErrorKind::NotFound | ErrorKind::ConnectionRefused => Ok(None),
+                _ => Err(error),
+            },
+        )
+    }
+
+    fn classify(&self, error: io::Error) -> Error {
+        let not_running = |has_socket| Error::NotRunning { state: self.state.clone(), has_socket };
+        match error.kind() {
+            ErrorKind::NotFound => not_running(false),
+            ErrorKind::ConnectionRefused | ErrorKind::UnexpectedEof => not_running(true),
+            ErrorKind::PermissionDenied => Failure::PermissionDenied.into(),
+            ErrorKind::WouldBlock | ErrorKind::TimedOut => Failure::Timeout.into(),
+            _ => Error::Io(error),
+        }
+    }
+}
+
+fn unexpected(response: &Response) -> Error {
+    match response {
+        Response::Failed(failure) => Error::Failed(*failure),
+        _ => Error::Io(io::Error::new(ErrorKind::InvalidData, "it answered another request")),
+    }
+}
