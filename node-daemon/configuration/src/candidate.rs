@@ -154,7 +154,7 @@ impl Loaded {
             return Err(SettingsError::Reload(text));
         }
         check_new_addresses(&self.node, &node)?;
-        crate::preflight::check_node_list(&node)?;
+        crate::node_list::check(&node)?;
         let old_device = self.device.as_ref().filter(|_| certificate == Certificate::Reuse);
         let loaded = Loaded::reusing(node, old_device, staged)?;
         if let (Some(old), Some(new)) = (&self.key, &loaded.key)
@@ -228,10 +228,7 @@ impl Device {
 
 impl NodeSettings {
     /// The quorum device's certificate and key; `None` with `tls: off`.
-    pub(crate) fn credentials(
-        &self,
-        device: &NetSettings,
-    ) -> Result<Option<Credentials>, SettingsError> {
+    pub fn credentials(&self, device: &NetSettings) -> Result<Option<Credentials>, SettingsError> {
         let place = self.map.file().to_owned();
         Credentials::of(device)
             .map_err(|error| SettingsError::Quorum { place, error: error.to_string() })

@@ -3,7 +3,7 @@
 //!
 //! **Internal to `node-daemon`.** Released items keep working, but none is supported for new programs.
 //!
-//! `settings` reads the file, `preflight` checks whether a node can start, and `advice` suggests fixes if not. `reload`
+//! `settings` reads the file, `node_list` checks its addresses, and `advice` suggests fixes for errors. `reload`
 //! rereads the file, `keys` changes single cmap keys, and `candidate` validates the result of either. `edit` changes
 //! the text of the file, and `staged` holds the result until all nodes have agreed. `orders` is the
 //! control socket for these requests, built on `desk`. `directories` has the node's paths, and `understood` the feature
@@ -34,7 +34,11 @@ mod network;
 
 pub mod advice;
 
-pub mod preflight;
+pub mod environment;
+
+pub mod findings;
+
+pub mod node_list;
 
 pub mod reload;
 

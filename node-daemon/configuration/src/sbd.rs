@@ -12,7 +12,7 @@ use cluster_ipc::Place;
 
 use crate::WatchdogSettings;
 use crate::directories::UNIT_ALIASES;
-use crate::preflight::Environment;
+use crate::environment::Environment;
 
 /// The files of sbd's units. A later one overrides.
 const FILES: [&str; 2] = ["etc/sysconfig/sbd", "etc/default/sbd"];
@@ -53,7 +53,7 @@ pub enum StartSync {
 pub struct Sbd {
     root: PathBuf,
     /// The variables of its files.
-    pub(crate) files: Environment,
+    pub files: Environment,
     /// The variables of the node. They apply where the files are silent, as when sbd was started by hand.
     node: Environment,
     pid: Option<u32>,
@@ -94,7 +94,7 @@ impl Sbd {
     }
 
     /// An absolute path on its host.
-    pub(crate) fn path(&self, path: &str) -> PathBuf {
+    pub fn path(&self, path: &str) -> PathBuf {
         self.root.join(path.trim_start_matches('/'))
     }
 
@@ -112,7 +112,7 @@ impl Sbd {
     }
 
     /// Whether starting our units starts an enabled sbd, which knows them by corosync's and Pacemaker's names.
-    pub(crate) fn starts_with_node(&self) -> bool {
+    pub fn starts_with_node(&self) -> bool {
         self.path(UNIT_ALIASES).join("corosync.service").is_symlink()
     }
 
@@ -162,23 +162,23 @@ impl Sbd {
     }
 
     /// The name under which it knows this node, if that is not the host name.
-    pub(crate) fn node_name(&self) -> Option<&str> {
+    pub fn node_name(&self) -> Option<&str> {
         self.last_option('n')
     }
 
     /// Whether it checks the health of the resource manager.
-    pub(crate) fn watches_node(&self) -> bool {
+    pub fn watches_node(&self) -> bool {
         self.is_on('P', "SBD_PACEMAKER")
     }
 
     /// The watchdog device that it feeds, if any.
-    pub(crate) fn watchdog_device(&self) -> Option<&str> {
+    pub fn watchdog_device(&self) -> Option<&str> {
         let named = self.last_option('w').or_else(|| self.get("SBD_WATCHDOG_DEV"));
         let device = named.unwrap_or(DEFAULT_WATCHDOG);
         (device != "/dev/null" && self.is_on('W', "SBD_WATCHDOG")).then_some(device)
     }
 
-    pub(crate) fn timeout(&self) -> Result<Duration, String> {
+    pub fn timeout(&self) -> Result<Duration, String> {
         let text = self.last_option('1').or_else(|| self.get("SBD_WATCHDOG_TIMEOUT"));
         parse_timeout(text.unwrap_or_default())
     }

@@ -15,6 +15,7 @@
 // Upgrades and migration.
 
 // Diagnosis.
+pub mod check;
 
 // Shared by the operations.
 pub mod calls;

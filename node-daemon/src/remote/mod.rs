@@ -17,7 +17,7 @@ use std::io;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser};
-use cluster_configuration::preflight::{Environment, Findings, variables};
+use cluster_operations::check::{Environment, Findings, variables};
 use cpg::configuration::Facility;
 
 use crate::logging::{self, Given};

@@ -20,10 +20,10 @@ use std::sync::mpsc::Sender;
 use std::time::Duration;
 use std::{io, thread};
 
-use cluster_configuration::preflight::{self, Environment};
 use cluster_configuration::sbd::Sbd;
 use cluster_configuration::settings::Places;
 use cluster_mailbox::{Address, Body, Ending, Envelope, NodeId, Room, Target};
+use cluster_operations::check::{self, Environment};
 use cluster_subsystems::fencer::BootMark;
 use fencing::watchdog::{HostReset, SelfReset, parse_panic_action};
 use signal_hook::consts::{SIGINT, SIGTERM};
@@ -143,7 +143,7 @@ fn start_log(places: &PlaceArguments, room: Option<&str>) -> io::Result<()> {
 /// The configuration, with the log following it.
 fn read_settings(places: &Places) -> Result<NodeSettings, String> {
     let node =
-        NodeSettings::read_when_ready(places).map_err(|error| preflight::with_next_step(&error))?;
+        NodeSettings::read_when_ready(places).map_err(|error| check::with_next_step(&error))?;
     logging::add_detail(&node);
     logging::configure(&node.cluster().logging)
         .map_err(|error| format!("parse error in config: {error}"))?;
@@ -160,8 +160,7 @@ fn run_logged(command: &RunCommand) -> ExitCode {
             return ExitCode::from(78);
         }
     };
-    let check =
-        if arguments.messaging_only { preflight::check_messaging } else { preflight::check_start };
+    let check = if arguments.messaging_only { check::check_messaging } else { check::check_start };
     let findings = check(&node, &Environment::of_process());
     findings.warnings().iter().for_each(|warning| log::warn!("{warning}"));
     findings.errors().iter().for_each(|error| log::error!("{error}"));

@@ -32,6 +32,7 @@ pub(super) fn start_ring(
     cluster_transport::make_private(&node.state)?;
     let ring = RingLoop::start(node, clock)
         .map_err(|error| io::Error::other(error.to_string()))?
+        .with_checks(cluster_operations::check::RELOAD)
         .telling(tell);
     attribute_snapshot::discard(node);
     definitions::discard(node);

@@ -4,7 +4,6 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
-use cluster_configuration::preflight;
 use cluster_configuration::sbd::{Sbd, StartSync};
 use cluster_configuration::understood::Understood;
 use cluster_configuration::{directories, settings};
@@ -12,6 +11,7 @@ use cluster_controller::Controller;
 use cluster_ipc::Place;
 use cluster_ipc::server::{CLUSTER_USER, groups_of};
 use cluster_mailbox::{Address, CibKept, Ending, Envelope, RelayAnswer, Room, Target};
+use cluster_operations::check;
 use cluster_subsystems::attributes::Attributes;
 use cluster_subsystems::cib::{BackgroundStore, CibFiles, CibManager};
 use cluster_subsystems::clients::Server;
@@ -105,14 +105,14 @@ pub fn run(
         Room::Scheduler => {
             let inputs = InputFiles::new(&directories::directory(&node.state, "pengine"))?;
             let scheduler = Scheduler::new(utc_offset()).keeping(Box::new(inputs));
-            inside.run(me, clock, outbox, scheduler.warning_of(preflight::unsupported))
+            inside.run(me, clock, outbox, scheduler.warning_of(check::unsupported))
         }
         Room::Controller => {
             let controller = definitions::restore(Controller::new(me, name, seed), node);
             let controller = controller.with_watchdog(node.watchdog.is_some());
             let controller = controller.with_cluster_name(node.cluster().cluster_name.clone());
             let start_state = variable("PCMK_node_start_state");
-            let standby = start_state.as_deref().and_then(preflight::variables::standby);
+            let standby = start_state.as_deref().and_then(check::variables::standby);
             let limit = variable("PCMK_node_action_limit").and_then(|text| text.parse().ok());
             let controller = controller.with_start_state(standby);
             let controller = controller.with_action_limit(limit.unwrap_or(0));

@@ -1,16 +1,17 @@
 //! `check` and `corosync -t`: test whether a node can start with the current configuration.
 
-use crate::arguments::StateDirectory;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anstream::{print, println};
 use clap::{Args, CommandFactory, FromArgMatches, Parser};
-use cluster_configuration::preflight::{self, Environment, Findings};
 use cluster_configuration::settings::{LogSettings, Places, default_state};
 use cluster_configuration::{NodeSettings, SettingsError, advice};
+use cluster_operations::check::{self, Environment, Findings};
 use cpg::configuration::Crypto;
+
+use crate::arguments::StateDirectory;
 
 /// Status of a configuration with which no node starts, the same that `run` ends with.
 const UNUSABLE: u8 = 78;
@@ -125,9 +126,9 @@ fn usable(config: &Path, name: Option<&str>, state: &Path) -> Option<(NodeSettin
         log: LogSettings::default(),
     });
     let node = node.inspect_err(complain).ok()?;
-    let mut findings = preflight::check(&node, &Environment::of_unit());
+    let mut findings = check::check(&node, &Environment::of_unit());
     // `run` finds out by opening them.
-    preflight::check_log_files(&node, &mut findings);
+    check::check_log_files(&node, &mut findings);
     if findings.errors().is_empty() {
         return Some((node, findings));
     }

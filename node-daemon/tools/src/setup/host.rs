@@ -4,10 +4,10 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use cluster_configuration::preflight::{self, Environment};
 use cluster_configuration::settings::{LogSettings, Places, default_state, host_name};
 use cluster_configuration::{NodeSettings, directories, program};
 use cluster_messaging::report_socket;
+use cluster_operations::check::{self, Environment};
 use rustix::fs::{Access, access};
 
 use super::files::{Journal, at};
@@ -158,7 +158,7 @@ impl Host {
             watchdog: None,
             log: LogSettings::default(),
         });
-        settings.map_err(|error| preflight::with_next_step(&error))
+        settings.map_err(|error| check::with_next_step(&error))
     }
 
     /// Runs the checks of `check` on the files that were just written.
@@ -170,8 +170,8 @@ impl Host {
                 settings.name
             ));
         }
-        let mut findings = preflight::check(&settings, &Environment::of_unit());
-        preflight::check_log_files(&settings, &mut findings);
+        let mut findings = check::check(&settings, &Environment::of_unit());
+        check::check_log_files(&settings, &mut findings);
         super::warn(findings.warnings());
         match findings.errors() {
             [] => Ok(()),

@@ -11,8 +11,9 @@ use crate::reload::{
     Change, Fingerprint, Input, Outcome, Output, Problem, RoundId, Subject, Summary,
 };
 use cluster_configuration::candidate::{Candidate, Certificate, Loaded};
+use cluster_configuration::environment::Environment;
+use cluster_configuration::findings::ReloadChecks;
 use cluster_configuration::orders::{Answer, Caller, Code};
-use cluster_configuration::preflight::{Environment, new_warnings, quorum_warnings};
 use cluster_configuration::reload::check_reach;
 use cluster_configuration::staged::{Staged, Vote};
 use cluster_mailbox::NodeId;
@@ -63,6 +64,7 @@ enum Stage {
 
 /// This node's part in the present round.
 pub(super) struct Reloading {
+    checks: Option<ReloadChecks>,
     stage: Stage,
     workers: Workers<Done>,
     recovery: Option<Recovery>,
@@ -77,7 +79,8 @@ pub(super) struct Reloading {
 impl Reloading {
     pub(super) fn new(waker: Arc<Waker>) -> Reloading {
         let (stage, recovery, changed, without_key, new_key) = Default::default();
-        Reloading { stage, workers: Workers::new(waker), recovery, changed, without_key, new_key }
+        let workers = Workers::new(waker);
+        Reloading { checks: None, stage, workers, recovery, changed, without_key, new_key }
     }
 }
 
@@ -114,6 +117,7 @@ fn validate(
     running: &Loaded,
     votes: &Settings,
     change: Option<Change>,
+    checks: Option<ReloadChecks>,
 ) -> Result<Validated, String> {
     let (candidate, mut warnings, vote) = match change {
         None => {
@@ -127,7 +131,8 @@ fn validate(
             running.check_in_effect().map_err(text)?;
             let candidate = running.staged_candidate(&staged, votes).map_err(text)?;
             let (old, new) = (&running.node, &candidate.loaded.node);
-            let warnings = new_warnings(old, new, &Environment::of_process());
+            let warnings = checks
+                .map_or(Vec::new(), |it| (it.new_warnings)(old, new, &Environment::of_process()));
             let nodes = required.into_iter().map(NodeId::get).collect();
             (candidate, warnings, (!trial).then_some(Vote { staged, nodes }))
         }
@@ -268,9 +273,18 @@ impl RingLoop {
         }
     }
 
+    /// Makes reloads warn about settings that weaken the cluster.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_checks(mut self, checks: ReloadChecks) -> RingLoop {
+        self.reloading.checks = Some(checks);
+        self
+    }
+
     fn start_validation(&mut self, round: RoundId, change: Option<Change>) {
         let (running, votes) = (self.running.clone(), self.messaging.votes().settings().clone());
-        let job = move || Done::Validated(round, validate(&running, &votes, change));
+        let checks = self.reloading.checks;
+        let job = move || Done::Validated(round, validate(&running, &votes, change, checks));
         match self.reloading.workers.read(job) {
             Ok(()) => self.reloading.stage = Stage::Validating(round),
             Err(reason) => self.reload_input(Input::Validated(round, Err(reason))),
@@ -379,7 +393,8 @@ impl RingLoop {
             }
         }
         log::info!("the configuration has changed: {changed:?}");
-        quorum_warnings(node).iter().for_each(|warning| log::warn!("{warning}"));
+        let warnings = self.reloading.checks.iter().flat_map(|it| (it.quorum_warnings)(node));
+        warnings.for_each(|warning| log::warn!("{warning}"));
         errors.iter().for_each(|error| log::error!("{error}"));
         (self.running, self.unshown) = (loaded, true);
         self.announce_version();

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use cluster_configuration::preflight::{self, Environment};
 use cluster_configuration::sbd::{Sbd, parse_timeout};
 use cluster_configuration::settings::{LogSettings, Places};
 use cluster_configuration::{NodeSettings, drift};
@@ -15,6 +14,7 @@ use cluster_incident::files;
 use cluster_ipc::Place;
 use cluster_ipc::endpoint::DIRECTORY_VARIABLE;
 use cluster_messaging::{RingReport, report_socket};
+use cluster_operations::check::{self, Environment};
 use cpg::configuration::{ConfigurationMap, Crypto};
 use quorum::votes::NodeState;
 
@@ -100,8 +100,8 @@ fn configuration(
     terms: &Terms,
     host: &mut Host,
 ) {
-    let mut findings = preflight::check(node, &Environment::of_unit());
-    preflight::check_log_files(node, &mut findings);
+    let mut findings = check::check(node, &Environment::of_unit());
+    check::check_log_files(node, &mut findings);
     host.faults.extend(
         findings.errors().iter().map(|error| format!("the node would not start again: {error}")),
     );

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use cluster_configuration::preflight;
 use cluster_drill::answer::{Listener, Need};
+use cluster_operations::check;
 
 use super::read_text;
 
@@ -22,7 +22,7 @@ fn listening() -> Vec<(Listener, Vec<u32>)> {
         // Listening TCP sockets come first, so the bound on the size of a file loses none.
         let text = read_text(format!("/proc/net/{table}"));
         let lines = text.lines().filter(|line| line.split_whitespace().nth(3) == Some(state));
-        for (address, inode) in lines.filter_map(preflight::socket) {
+        for (address, inode) in lines.filter_map(check::socket) {
             let listener = Listener {
                 protocol: protocol.to_owned(),
                 address,

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use agent_process::Command;
-use cluster_configuration::preflight::Environment;
 use cluster_drill::answer::{Origin, ResourceAnswer, Validation};
 use cluster_drill::question::Role;
+use cluster_operations::check::Environment;
 use lrm::systemd::UnitName;
 
 use super::needs::Needs;

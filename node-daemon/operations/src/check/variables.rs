@@ -142,7 +142,7 @@ mod tests {
     fn warnings(variable: &str, value: &str, daemon: Daemon) -> Vec<String> {
         let mut findings = Findings::default();
         check(&Environment::from_iter([(variable, value)]), daemon, &mut findings);
-        findings.warnings
+        findings.warnings().to_vec()
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::io::{self, Read};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-use super::Findings;
+use crate::findings::Findings;
 
 /// The files with Pacemaker's settings that the units name with `EnvironmentFile=`. A later one overrides.
 const FILES: [&str; 2] = ["/etc/sysconfig/pacemaker", "/etc/default/pacemaker"];
@@ -60,7 +60,7 @@ impl Environment {
     }
 
     /// Warns about the files and lines that have no effect.
-    pub(super) fn check_files(&self, findings: &mut Findings) {
+    pub fn check_files(&self, findings: &mut Findings) {
         self.skipped.iter().for_each(|skipped| findings.warning(skipped));
     }
 

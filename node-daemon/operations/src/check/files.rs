@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
+use cluster_configuration::NodeSettings;
+
 use super::Findings;
-use crate::NodeSettings;
 
 pub(super) fn check(node: &NodeSettings, findings: &mut Findings) {
     // The state directory is created with its parents.

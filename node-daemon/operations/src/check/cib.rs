@@ -1,13 +1,13 @@
 //! The stored CIB: settings that Pacemaker 2.1 acts on and this stack does not, and settings that weaken the cluster.
 
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use cib_model::scalar::parse_boolean;
 use cib_model::{Document, Element, schema};
+use cluster_configuration::{NodeSettings, directories};
 
 use super::{Environment, Findings};
-use crate::{NodeSettings, directories};
 
 pub(super) fn check(node: &NodeSettings, environment: &Environment, findings: &mut Findings) {
     let path = path(node);
@@ -36,15 +36,15 @@ pub(super) fn path(node: &NodeSettings) -> std::path::PathBuf {
 }
 
 /// The CIB, if there is one and the scheduler can use it.
-pub(super) fn read(path: &Path) -> Result<Option<Document>, String> {
+pub(super) fn read(path: &Path) -> io::Result<Option<Document>> {
     match path.metadata() {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        Ok(file) if !file.is_file() => return Err("not a regular file".to_owned()),
+        Ok(file) if !file.is_file() => return Err(io::Error::other("not a regular file")),
         _ => {}
     }
-    let bytes = std::fs::read(path).map_err(|error| error.to_string())?;
-    let cib = Document::parse_bytes(&bytes).map_err(|error| error.to_string())?;
-    schema::claimed(&cib).map_err(|error| error.to_string())?;
+    let bytes = std::fs::read(path)?;
+    let cib = Document::parse_bytes(&bytes).map_err(io::Error::other)?;
+    schema::claimed(&cib).map_err(io::Error::other)?;
     Ok(Some(cib))
 }
 

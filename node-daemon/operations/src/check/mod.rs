@@ -1,9 +1,8 @@
 //! The checks that precede the start of a node. `run`, `check` and `adopt` all call [`check`], so they agree.
 //!
-//! A check only reads: it must be safe while this stack or the classic one is running.
+//! A check only reads: it must be safe while Understudy or Pacemaker is running.
 
 mod cib;
-mod environment;
 pub mod fence_devices;
 mod files;
 mod network;
@@ -15,56 +14,15 @@ mod watchdog;
 
 pub use self::quorum::quorum_warnings;
 pub use cib::unsupported;
-pub use environment::Environment;
+pub use cluster_configuration::environment::Environment;
+pub use cluster_configuration::findings::{Findings, with_next_step};
 pub use files::check_log_files;
-pub(crate) use network::check_node_list;
-pub use ports::socket;
+pub(crate) use ports::socket;
 
-use std::fmt::Display;
+use cluster_configuration::NodeSettings;
+use cluster_configuration::findings::ReloadChecks;
 
-use crate::{NodeSettings, SettingsError, advice};
-
-/// What the checks found, as messages for the administrator.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Findings {
-    errors: Vec<String>,
-    warnings: Vec<String>,
-}
-
-impl Findings {
-    /// Adds a reason why the node cannot start.
-    pub fn error(&mut self, message: impl Display) {
-        self.errors.push(message.to_string());
-    }
-
-    /// Adds something that weakens the cluster, or a setting that has no effect.
-    pub fn warning(&mut self, message: impl Display) {
-        self.warnings.push(message.to_string());
-    }
-
-    /// The reasons why the node cannot start.
-    pub fn errors(&self) -> &[String] {
-        &self.errors
-    }
-
-    /// What does not prevent a start.
-    pub fn warnings(&self) -> &[String] {
-        &self.warnings
-    }
-
-    /// Adds the error of a setting that cannot be used, with the next step if one is known.
-    pub fn unusable(&mut self, error: &SettingsError) {
-        self.error(with_next_step(error));
-    }
-}
-
-/// An error, followed by what to do about it if that is known.
-pub fn with_next_step(error: &SettingsError) -> String {
-    match advice::next_step(error) {
-        Some(step) => format!("{error}. Next step: {step}."),
-        None => error.to_string(),
-    }
-}
+pub const RELOAD: ReloadChecks = ReloadChecks { new_warnings, quorum_warnings };
 
 /// Runs every check: those of [`check_start`], and the one that the fencer makes once it has the CIB.
 pub fn check(node: &NodeSettings, environment: &Environment) -> Findings {
@@ -89,12 +47,12 @@ pub fn new_warnings(
     environment: &Environment,
 ) -> Vec<String> {
     let warnings = |node| {
-        let mut findings = Findings { warnings: quorum_warnings(node), ..Findings::default() };
+        let mut findings = Findings::default();
         watchdog::check(node, environment, &mut findings);
-        [findings.errors, findings.warnings].concat()
+        [findings.errors(), &quorum_warnings(node), findings.warnings()].concat()
     };
     // A warning may begin with a line number, which an edit shifts.
-    let place = format!("{}:", old.map.file());
+    let place = format!("{}:", old.map().file());
     let text = |warning: &str| {
         let rest = warning.strip_prefix(&place).unwrap_or(warning);
         rest.trim_start_matches(|c: char| c.is_ascii_digit()).to_owned()

@@ -6,13 +6,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use cib_model::Document;
+use cluster_configuration::sbd::{Sbd, StartSync, parse_timeout};
+use cluster_configuration::{NodeSettings, WatchdogSettings};
 use cluster_ipc::Place;
 use fencing::watchdog::FeedingPlan;
 use rustix::fs::{major, minor};
 
 use super::{Environment, Findings};
-use crate::sbd::{Sbd, StartSync, parse_timeout};
-use crate::{NodeSettings, WatchdogSettings};
 
 /// The variables that sbd reads.
 const SBD_VARIABLES: [&str; 12] = [
@@ -113,7 +113,8 @@ fn check_sbd_settings(node: &NodeSettings, sbd: &Sbd, findings: &mut Findings) {
     } else if !sbd.watches_node() {
         findings.warning("SBD_PACEMAKER is off: sbd does not reset this host if the node fails");
     }
-    let name = sbd.node_name().map_or_else(crate::settings::host_name, str::to_owned);
+    let name =
+        sbd.node_name().map_or_else(cluster_configuration::settings::host_name, str::to_owned);
     if !name.eq_ignore_ascii_case(&node.name) {
         let own = &node.name;
         findings.warning(format!(
@@ -202,6 +203,20 @@ fn check_own(node: &NodeSettings, own: &WatchdogSettings, host: &Sbd, findings: 
     }
 }
 
+#[derive(Debug, thiserror::Error)]
+enum Unusable {
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+    #[error("it is not a watchdog device")]
+    NotAWatchdog,
+    #[error("{0} has it open")]
+    HeldBy(String),
+    #[error("its driver disarms it when the node crashes (no magic close)")]
+    NoMagicClose,
+    #[error("its driver does not accept a timeout of {0} s")]
+    Timeout(u64),
+}
+
 /// What sysfs reports of a watchdog. Older kernels report less.
 #[derive(Debug, Default)]
 struct Device {
@@ -212,8 +227,8 @@ struct Device {
 
 impl Device {
     /// Fails unless the path is a watchdog that no other program has open.
-    fn inspect(path: &Path, host: &Sbd) -> Result<Device, String> {
-        let file = path.metadata().map_err(|error| error.to_string())?;
+    fn inspect(path: &Path, host: &Sbd) -> Result<Device, Unusable> {
+        let file = path.metadata()?;
         let number = (major(file.rdev()), minor(file.rdev()));
         let directory = host.path(&match number {
             FIRST_WATCHDOG => "/sys/class/watchdog/watchdog0".to_owned(),
@@ -222,13 +237,13 @@ impl Device {
         let class = directory.join("subsystem").read_link().unwrap_or_default();
         let is_watchdog = number == FIRST_WATCHDOG || class.ends_with("watchdog");
         if !file.file_type().is_char_device() || !is_watchdog {
-            return Err("it is not a watchdog device".to_owned());
+            return Err(Unusable::NotAWatchdog);
         }
         let read = |name| fs::read_to_string(directory.join(name)).unwrap_or_default();
         if read("state").trim() != "inactive"
             && let Some(holder) = holder(path, &host.path("/proc"))
         {
-            return Err(format!("{holder} has it open"));
+            return Err(Unusable::HeldBy(holder));
         }
         Ok(Device {
             options: u64::from_str_radix(read("options").trim().trim_start_matches("0x"), 16).ok(),
@@ -238,15 +253,15 @@ impl Device {
     }
 
     /// The conditions under which arming it would fail.
-    fn accepts(&self, timeout: Duration) -> Result<(), String> {
+    fn accepts(&self, timeout: Duration) -> Result<(), Unusable> {
         let seconds = timeout.as_secs();
         if self.options.is_some_and(|options| options & MAGIC_CLOSE == 0) {
-            return Err("its driver disarms it when the node crashes (no magic close)".to_owned());
+            return Err(Unusable::NoMagicClose);
         }
         if !(self.min_timeout.unwrap_or(1)..=self.max_timeout.unwrap_or(u64::MAX))
             .contains(&seconds)
         {
-            return Err(format!("its driver does not accept a timeout of {seconds} s"));
+            return Err(Unusable::Timeout(seconds));
         }
         Ok(())
     }
@@ -268,7 +283,7 @@ mod tests {
     use std::os::unix::fs::symlink;
 
     use super::*;
-    use crate::settings::{LogSettings, Places};
+    use cluster_configuration::settings::{LogSettings, Places};
 
     const CONFIGURATION: &str = "totem {\n version: 2\n cluster_name: c\n token: 1000\n}\nnodelist {\n \
         node {\n nodeid: 1\n name: n1\n ring0_addr: 127.0.0.1\n }\n}\n\
@@ -280,7 +295,7 @@ mod tests {
     struct Host(tempfile::TempDir);
 
     impl Host {
-        /// With sbd installed, and our units under the classic names.
+        /// With sbd installed, and our units under Pacemaker's names.
         fn new(settings: &str) -> Host {
             let host = Host(tempfile::tempdir().unwrap());
             let aliases = host.0.path().join("etc/understudy/unit-aliases");
@@ -357,8 +372,8 @@ mod tests {
         three.expect(&[], &[], &[unguarded, "/c not found"]);
         let typos = soft("SBD_DEVICES=/a\nSBD_OPTS=-n other");
         typos.expect(&[], &[], &["SBD_DEVICES", unguarded, "-n n1"]);
-        let classic = soft("").without("etc/understudy/unit-aliases/corosync.service");
-        classic.expect(&[], &["would not start it"], &[unguarded]);
+        let pacemaker = soft("").without("etc/understudy/unit-aliases/corosync.service");
+        pacemaker.expect(&[], &["would not start it"], &[unguarded]);
     }
 
     #[test]
@@ -380,8 +395,8 @@ mod tests {
 
     #[test]
     fn a_running_sbd_passes_under_either_stack() {
-        let classic = Host::new(PACKAGED).without("etc/understudy/unit-aliases/corosync.service");
-        classic.with(ENABLED, "").with("run/sbd.pid", "7").with("proc/7/comm", "sbd").expect(
+        let pacemaker = Host::new(PACKAGED).without("etc/understudy/unit-aliases/corosync.service");
+        pacemaker.with(ENABLED, "").with("run/sbd.pid", "7").with("proc/7/comm", "sbd").expect(
             &[],
             &[],
             &[],
@@ -398,7 +413,7 @@ mod tests {
         }
         host.expect(&[("SBD_WATCHDOG_TIMEOUT", "1500ms")], &["whole number of seconds"], &[]);
         let four = Duration::from_secs(4);
-        assert_eq!(Device::default().accepts(four), Ok(()));
+        Device::default().accepts(four).unwrap();
         assert!(Device { options: Some(0x8080), ..Device::default() }.accepts(four).is_err());
         assert!(Device { min_timeout: Some(10), ..Device::default() }.accepts(four).is_err());
     }

@@ -3,13 +3,13 @@
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+use cluster_configuration::{NodeSettings, SettingsError};
 use quorum::device::net::{NetAlgorithm, NetSettings, TlsMode};
 use quorum::notice::Notice;
 use quorum::options::{NodeVotes, Section, Settings, TieBreaker};
 use quorum::votes::majority;
 
 use super::{Environment, Findings};
-use crate::{NodeSettings, SettingsError};
 
 /// Where the unit of corosync-qdevice takes its options from.
 const DAEMON_OPTIONS: [&str; 2] =
@@ -38,7 +38,7 @@ pub fn quorum_warnings(node: &NodeSettings) -> Vec<String> {
     let mut findings = Findings::default();
     // A reload has validated the section already.
     let _ = check_settings(node, &mut findings);
-    findings.warnings
+    findings.warnings().to_vec()
 }
 
 fn check_settings(
@@ -55,15 +55,15 @@ fn check_settings(
     }
     let mut ignored = |key: &str, reason: &str| {
         let key = format!("quorum.{key}");
-        if node.map.get(&key).is_some() {
-            findings.warning(format!("{}: {key} has no effect: {reason}", node.map.place(&key)));
+        if node.map().get(&key).is_some() {
+            findings.warning(format!("{}: {key} has no effect: {reason}", node.map().place(&key)));
         }
     };
     check_ignored_keys(&section, &settings, &nodes, &mut ignored);
     match &device {
         Some(device) => check_ignored_device_keys(&section, device, &mut ignored),
         None => {
-            for key in node.map.iter().filter_map(|(key, _)| key.strip_prefix("quorum.")) {
+            for key in node.map().iter().filter_map(|(key, _)| key.strip_prefix("quorum.")) {
                 if key.starts_with("device.") {
                     ignored(key, "quorum.device.model is not set, so there is no quorum device");
                 }
@@ -209,7 +209,7 @@ fn check_device(node: &NodeSettings, device: &NetSettings, findings: &mut Findin
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::{LogSettings, Places};
+    use cluster_configuration::settings::{LogSettings, Places};
 
     /// `quorum` has `;` between its lines.
     fn findings(nodes: u32, quorum: &str) -> Findings {
