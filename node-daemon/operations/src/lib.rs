@@ -16,10 +16,15 @@
 
 // Diagnosis.
 pub mod check;
+pub mod drill;
+pub mod status;
 
 // Shared by the operations.
 pub mod calls;
+pub mod fencing_events;
+pub mod input;
 pub mod systemd;
+pub mod votes;
 
 /// The name of this host.
 pub fn host_name() -> String {

@@ -26,13 +26,13 @@ fn answer(here: &Here, name: &str, json: &str) -> Reply {
         entry::<crate::roll::calls::Prepare>(),
         entry::<crate::roll::calls::Progress>(),
         entry::<crate::roll::calls::Task>(),
-        entry::<crate::drill::inspect::InspectHost>(),
-        entry::<crate::drill::inspect::InspectResources>(),
-        entry::<crate::drill::inspect::InspectDevice>(),
+        entry::<cluster_operations::drill::inspect::InspectHost>(),
+        entry::<cluster_operations::drill::inspect::InspectResources>(),
+        entry::<cluster_operations::drill::inspect::InspectDevice>(),
         // Answered but never sent: the releases that know only these names run agents outside the executor.
-        ("drill-resources", run::<crate::drill::inspect::InspectResources>),
-        ("drill-device", run::<crate::drill::inspect::InspectDevice>),
-        entry::<crate::drill::store::StorePiece>(),
+        ("drill-resources", run::<cluster_operations::drill::inspect::InspectResources>),
+        ("drill-device", run::<cluster_operations::drill::inspect::InspectDevice>),
+        entry::<cluster_operations::drill::store::StorePiece>(),
     ];
     let known = CALLS.iter().find(|(known, _)| *known == name);
     known.map_or(Reply::UnknownCall, |(_, run)| run(here, json))

@@ -49,7 +49,6 @@ pub mod demo;
 #[doc(hidden)]
 pub mod drill;
 mod exit;
-mod fencing_events;
 #[doc(hidden)]
 pub mod install;
 mod iso8601;
@@ -95,6 +94,7 @@ use std::process::ExitCode;
 
 use cib_model::Document;
 use clap::Command;
+use cluster_operations::fencing_events;
 #[doc(hidden)]
 pub use options::daemons;
 

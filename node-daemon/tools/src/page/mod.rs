@@ -99,7 +99,7 @@ fn serve(arguments: &Arguments) -> Result<(), String> {
             let state = arguments.state.to_path_buf();
             let board = Board::new("Cluster").with_ring(move || crate::ring::metrics(&state));
             let board = board.with_health_check(serving::follow(arguments.state.to_path_buf())?);
-            let board = board.with_drill(crate::drill::last_result(&arguments.state));
+            let board = board.with_drill(cluster_operations::drill::last_result(&arguments.state));
             // Only here are agents asked: a file from elsewhere must not choose programs to run.
             let board = Arc::new(with_node(board, arguments).with_agents(advised_timeouts()));
             let shown = Arc::clone(&board);

@@ -175,7 +175,9 @@ impl PolicyArguments {
         });
         let mut plan = plan.map_err(|error| about(&self.file, error))?;
         if is_live && !self.checks.no_agents {
-            plan.check_installed(|questions| crate::drill::installed(&local_state(), questions));
+            plan.check_installed(|questions| {
+                cluster_operations::drill::installed(&local_state(), questions)
+            });
         }
         Ok(plan)
     }

@@ -1,8 +1,6 @@
 //! `status`: the health of the cluster on one screen, for people and for monitoring.
 
 mod collect;
-mod host;
-pub(crate) mod processes;
 mod screen;
 
 use std::io::{self, IsTerminal, Write};

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use cluster_drill::answer::{Listener, Need};
-use cluster_operations::check;
 
 use super::read_text;
+use crate::check;
 
 /// For the whole node, and for one resource.
 const MAX_LISTENERS: usize = 600;

@@ -36,7 +36,7 @@ pub struct FencingEvent {
     number: String,
     /// Why it failed.
     pub reason: Option<String>,
-    /// When it ended, in nanoseconds since 1970.
+    /// When it completed, in nanoseconds since 1970.
     pub completed_ns: Option<i128>,
 }
 
@@ -62,7 +62,7 @@ pub fn ask(
     let ended = fencer.call("st_fence_history", options, data.as_ref())?;
     let found = ended.document.root().descendants().filter(|e| e.name() == "st_execute");
     let mut events: Vec<FencingEvent> = found.map(FencingEvent::read).collect();
-    // What is pending, then what has ended, the newest first.
+    // Pending operations first, then the newest.
     events.sort_by_key(|event| {
         (event.state != State::Pending, std::cmp::Reverse(event.completed_ns))
     });
@@ -109,12 +109,12 @@ impl FencingEvent {
         }
     }
 
-    /// When it ended, in seconds since 1970.
+    /// When it completed, in seconds since 1970.
     pub fn epoch(&self) -> Option<i64> {
         self.completed_ns.and_then(|ns| i64::try_from(ns / 1_000_000_000).ok())
     }
 
-    fn what(&self) -> &str {
+    fn action_text(&self) -> &str {
         match self.action.as_str() {
             "on" => "unfencing",
             "off" => "turning off",
@@ -122,7 +122,7 @@ impl FencingEvent {
         }
     }
 
-    fn word(&self) -> &'static str {
+    fn state_text(&self) -> &'static str {
         match self.state {
             State::Pending => "pending",
             State::Success => "successful",
@@ -152,12 +152,12 @@ impl FencingEvent {
         let time = self.time().map(|time| format!(" at {time}")).unwrap_or_default();
         format!(
             "{} of {}{delegate} for {}@{}{last} {}{reason}{time}{}",
-            self.what(),
+            self.action_text(),
             self.target,
             self.client,
             self.origin,
-            self.word(),
-            self.excuse(all),
+            self.state_text(),
+            self.later_success(all),
         )
     }
 
@@ -176,17 +176,17 @@ impl FencingEvent {
         let time = time.map(|(when, time)| format!(", {when}='{time}'")).unwrap_or_default();
         format!(
             "{} of {} {}{reason}: {delegate}client={}, origin={}{time}{}",
-            self.what(),
+            self.action_text(),
             self.target,
-            self.word(),
+            self.state_text(),
             self.client,
             self.origin,
-            self.excuse(all),
+            self.later_success(all),
         )
     }
 
-    /// Who succeeded after this failed.
-    fn excuse(&self, all: &[FencingEvent]) -> String {
+    /// A note on a later attempt that succeeded.
+    fn later_success(&self, all: &[FencingEvent]) -> String {
         if self.state != State::Failed {
             return String::new();
         }

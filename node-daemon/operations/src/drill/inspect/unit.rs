@@ -6,13 +6,13 @@ use std::path::Path;
 use agent_process::Command;
 use cluster_drill::answer::{Origin, ResourceAnswer, Validation};
 use cluster_drill::question::Role;
-use cluster_operations::check::Environment;
 use lrm::systemd::UnitName;
 
 use super::needs::Needs;
 use super::program::{self, Censor};
 use super::{Terms, read_text, server, sockets};
 use crate::calls::Here;
+use crate::check::Environment;
 
 const PROPERTIES: &str = "Id,LoadState,ActiveState,UnitFileState,RefuseManualStart,FragmentPath,DropInPaths,\
     ControlGroup,Requires,Requisite,BindsTo,ExecStartPre,ExecStart,Environment,EnvironmentFiles,User,Group,DynamicUser,\

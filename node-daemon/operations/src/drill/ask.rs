@@ -119,8 +119,8 @@ impl Asker<'_> {
         members: &[&str],
         report: &Report,
         is_private: bool,
-    ) -> Result<Vec<(String, String)>, String> {
-        let json = serde_json::to_string(report).map_err(|error| error.to_string())?;
+    ) -> serde_json::Result<Vec<(String, String)>> {
+        let json = serde_json::to_string(report)?;
         let pieces = store::pieces(&json, is_private);
         Ok(in_parallel(members, |node| {
             match pieces.iter().try_for_each(|piece| self.ask(node, piece, Duration::ZERO)) {
@@ -132,7 +132,7 @@ impl Asker<'_> {
 }
 
 /// Asks whether agents and units exist, without running them.
-pub(crate) fn installed(state: &Path, questions: Questions<'_>) -> installed::Answers {
+pub fn installed(state: &Path, questions: Questions<'_>) -> installed::Answers {
     let asker = Asker { longest_call: LOOKUP_TIMEOUT, ..Asker::new(state, Some(LOOKUP_TIMEOUT)) };
     let question = |agent: &str| ResourceQuestion {
         id: agent.to_owned(),

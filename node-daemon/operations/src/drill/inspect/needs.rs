@@ -4,8 +4,8 @@ use std::fs::Metadata;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::Path;
 
+use cib_text::secret::mask_with;
 use cluster_drill::answer::{Found, Need, Origin};
-use cluster_page::secrets::mask_with;
 use nix::ifaddrs::getifaddrs;
 use nix::net::if_::InterfaceFlags;
 use nix::unistd::{Group, User};
@@ -212,7 +212,7 @@ pub(super) fn own_addresses() -> impl Iterator<Item = String> {
 }
 
 fn own_names(here: &Here) -> Vec<String> {
-    [here.node.clone(), crate::node::host_name()].into_iter().chain(own_addresses()).collect()
+    [here.node.clone(), crate::host_name()].into_iter().chain(own_addresses()).collect()
 }
 
 /// A configuration without comments, layout, and the names and addresses that must differ between nodes.

@@ -8,10 +8,12 @@ use std::time::Duration;
 
 use cluster_configuration::directories;
 use cluster_drill::MAX_REPORT;
+use cluster_files::AtomicFile;
 use rustix::fs::OFlags;
 use serde::{Deserialize, Serialize};
 
 use crate::calls::{Call, Here};
+use crate::input::FileError;
 
 const DIRECTORY: &str = "drill";
 const FILE: &str = "last.json";
@@ -21,13 +23,13 @@ const PIECE_BYTES: usize = 96 << 10;
 const ABANDONED: Duration = Duration::from_secs(3600);
 
 /// The file with the last result on the node that has this state directory.
-pub(crate) fn last_result(state: &Path) -> PathBuf {
+pub fn last_result(state: &Path) -> PathBuf {
     directories::existing(state, DIRECTORY).join(FILE)
 }
 
 /// A piece of a report's JSON. The last one replaces the stored report.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct StorePiece {
+pub struct StorePiece {
     /// Distinguishes drills that run at the same time.
     run: u64,
     offset: u64,
@@ -52,11 +54,11 @@ pub(super) fn pieces(json: &str, is_private: bool) -> Vec<StorePiece> {
 impl Call for StorePiece {
     const NAME: &'static str = "drill-store";
     type Answer = ();
-    type Error = String;
+    type Error = FileError;
 
-    fn answer(self, here: &Here) -> Result<(), String> {
+    fn answer(self, here: &Here) -> Result<(), FileError> {
         let directory = directories::directory(&here.state, DIRECTORY);
-        self.write(&directory).map_err(|error| format!("{}: {error}", directory.display()))
+        self.write(&directory).map_err(FileError::at(&directory))
     }
 }
 
@@ -84,7 +86,8 @@ impl StorePiece {
                 0o644
             }))?;
             file.sync_all()?;
-            fs::rename(path, directory.join(FILE))?;
+            AtomicFile::new(&directory.join(FILE)).create_with(|new| fs::hard_link(&path, new))?;
+            fs::remove_file(path)?;
             remove_abandoned(directory)?;
         }
         Ok(())

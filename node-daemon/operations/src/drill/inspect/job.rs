@@ -1,7 +1,6 @@
 //! Passes each inspection that runs an agent to the executor, which starts this binary for it.
 
-use std::io::{self, Write};
-use std::process::ExitCode;
+use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
@@ -34,29 +33,39 @@ pub(super) enum Job {
     Sandbox(Sandboxed),
 }
 
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Error {
+    #[error("the executor does not answer: {0}")]
+    NoAnswer(#[from] cluster_client::ClientError),
+    #[error(transparent)]
+    Encode(#[from] serde_json::Error),
+    #[error("{0}")]
+    Failed(String),
+    #[error("the executor runs another release")]
+    OtherRelease,
+    #[error("the node is busy with an action of the cluster")]
+    Busy,
+}
+
 /// Runs a job between the actions of `resource`, unless that is empty.
 pub(super) fn in_executor<A: DeserializeOwned>(
     resource: &str,
     job: &Job,
     timeout: Duration,
-) -> Result<A, String> {
-    let failed = |error| format!("the executor does not answer: {error}");
-    let request =
-        check::request(resource, &serde_json::to_string(job).map_err(|it| it.to_string())?);
-    let mut executor =
-        Client::connect(&Place::from_environment(), Endpoint::Executor).map_err(failed)?;
+) -> Result<A, Error> {
+    let request = check::request(resource, &serde_json::to_string(job)?);
+    let mut executor = Client::connect(&Place::from_environment(), Endpoint::Executor)?;
     let began = Instant::now();
     while began.elapsed() < QUEUE_TIMEOUT {
-        let response = executor.ask(&request, timeout).map_err(failed)?;
+        let response = executor.ask(&request, timeout)?;
         if let Some(reason) = response.strip_prefix(check::FAILED) {
-            return Err(reason.to_owned());
+            return Err(Error::Failed(reason.to_owned()));
         } else if response != check::BUSY {
-            return serde_json::from_str(&response)
-                .map_err(|_| "the executor runs another release".to_owned());
+            return serde_json::from_str(&response).map_err(|_| Error::OtherRelease);
         }
         thread::sleep(PAUSE);
     }
-    Err("the node is busy with an action of the cluster".to_owned())
+    Err(Error::Busy)
 }
 
 pub(super) fn in_child<A: DeserializeOwned>(job: &Job, timeout: Duration) -> io::Result<A> {
@@ -68,25 +77,21 @@ pub(super) fn in_child<A: DeserializeOwned>(job: &Job, timeout: Duration) -> io:
     serde_json::from_str(&ran.stdout).map_err(|_| io::Error::other("its process gave no result"))
 }
 
-/// The hidden subcommand: reads a job from standard input, and prints its answer.
-pub fn check() -> ExitCode {
-    let serve = || -> io::Result<()> {
-        let answer = match serde_json::from_reader(io::stdin().lock())? {
-            Job::Sandbox(program) => serde_json::to_vec(&program.serve()),
-            Job::Resource(here, terms, question) => {
-                kill_children_on_sigterm()?;
-                serde_json::to_vec(&agent::inspect(&here, &terms, &question))
-            }
-            Job::Device(here, terms, question) => {
-                kill_children_on_sigterm()?;
-                serde_json::to_vec(&device::inspect(&here, &terms, &question))
-            }
-        };
-        exit_if_cancelled();
-        io::stdout().write_all(&answer?)
+/// Runs a job and returns its answer. It needs a process of its own, which exits if the job is cancelled.
+pub fn serve(job: impl io::Read) -> io::Result<Vec<u8>> {
+    let answer = match serde_json::from_reader(job)? {
+        Job::Sandbox(program) => serde_json::to_vec(&program.serve()),
+        Job::Resource(here, terms, question) => {
+            kill_children_on_sigterm()?;
+            serde_json::to_vec(&agent::inspect(&here, &terms, &question))
+        }
+        Job::Device(here, terms, question) => {
+            kill_children_on_sigterm()?;
+            serde_json::to_vec(&device::inspect(&here, &terms, &question))
+        }
     };
-    // The error may quote a secret, and the executor would log it.
-    serve().map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
+    exit_if_cancelled();
+    Ok(answer?)
 }
 
 /// The job then exits only after its agent, so that the action which waits for it does not overlap with the agent.

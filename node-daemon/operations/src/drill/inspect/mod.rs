@@ -12,8 +12,9 @@ mod sockets;
 mod unit;
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::fs::File;
-use std::io::Read;
+use std::io::{self, Read};
 use std::path::Path;
 use std::time::Duration;
 
@@ -23,7 +24,8 @@ use cluster_messaging::calls::MAX_TIMEOUT;
 use serde::{Deserialize, Serialize};
 
 use self::job::Job;
-pub use self::job::check;
+
+pub use self::job::serve;
 use crate::calls::{Call, Here};
 
 /// How much of a file is read.
@@ -65,22 +67,22 @@ fn read_text(path: impl AsRef<Path>) -> String {
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct InspectHost {
+pub struct InspectHost {
     pub(super) terms: Terms,
 }
 
 impl Call for InspectHost {
     const NAME: &'static str = "drill-host";
     type Answer = Host;
-    type Error = String;
+    type Error = io::Error;
 
-    fn answer(self, here: &Here) -> Result<Host, String> {
+    fn answer(self, here: &Here) -> io::Result<Host> {
         host::inspect(here, &self.terms)
     }
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct InspectResources {
+pub struct InspectResources {
     pub(super) terms: Terms,
     pub(super) questions: Vec<ResourceQuestion>,
 }
@@ -107,22 +109,22 @@ impl InspectResources {
         };
         let job = Job::Resource(here.clone(), terms, question.clone());
         job::in_executor(queue, &job, self.timeout_of(question))
-            .unwrap_or_else(|it| agent::unknown(&it))
+            .unwrap_or_else(|it| agent::unknown(&it.to_string()))
     }
 }
 
 impl Call for InspectResources {
     const NAME: &'static str = "drill-resources-2";
     type Answer = BTreeMap<String, ResourceAnswer>;
-    type Error = String;
+    type Error = Infallible;
 
-    fn answer(self, here: &Here) -> Result<Self::Answer, String> {
+    fn answer(self, here: &Here) -> Result<Self::Answer, Infallible> {
         Ok(self.questions.iter().map(|it| (it.id.clone(), self.inspect(here, it))).collect())
     }
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct InspectDevice {
+pub struct InspectDevice {
     pub(super) terms: Terms,
     pub(super) question: DeviceQuestion,
 }
@@ -130,13 +132,17 @@ pub(crate) struct InspectDevice {
 impl Call for InspectDevice {
     const NAME: &'static str = "drill-device-2";
     type Answer = DeviceAnswer;
-    type Error = String;
+    type Error = Infallible;
 
-    fn answer(self, here: &Here) -> Result<DeviceAnswer, String> {
+    fn answer(self, here: &Here) -> Result<DeviceAnswer, Infallible> {
         let InspectDevice { terms, question } = self;
         let job = Job::Device(here.clone(), terms, question.clone());
         Ok(job::in_executor(&question.id, &job, MAX_TIMEOUT).unwrap_or_else(|reason| {
-            question.targets.into_iter().map(|it| (it, Reach::Untested(reason.clone()))).collect()
+            question
+                .targets
+                .into_iter()
+                .map(|it| (it, Reach::Untested(reason.to_string())))
+                .collect()
         }))
     }
 }

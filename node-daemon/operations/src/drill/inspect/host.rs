@@ -1,6 +1,7 @@
 //! Inspects the node itself.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::path::Path;
 
 use cluster_configuration::sbd::{Sbd, parse_timeout};
@@ -14,14 +15,14 @@ use cluster_incident::files;
 use cluster_ipc::Place;
 use cluster_ipc::endpoint::DIRECTORY_VARIABLE;
 use cluster_messaging::{RingReport, report_socket};
-use cluster_operations::check::{self, Environment};
 use cpg::configuration::{ConfigurationMap, Crypto};
 use quorum::votes::NodeState;
 
 use super::{Terms, needs, read, sockets, unit};
 use crate::calls::Here;
-use crate::install::UNIT;
+use crate::check::{self, Environment};
 use crate::status::processes;
+use crate::systemd::UNIT;
 
 /// Keys of `corosync.conf` that may differ between nodes.
 const LOCAL_KEYS: [&str; 5] = ["logging.", "system.", "qb.", "uidgid.", "totem.keyfile"];
@@ -29,9 +30,9 @@ const LOCAL_KEYS: [&str; 5] = ["logging.", "system.", "qb.", "uidgid.", "totem.k
 const MAX_FENCINGS: usize = 64;
 const MAX_OPERATION_BYTES: usize = 96 << 10;
 
-pub(super) fn inspect(here: &Here, terms: &Terms) -> Result<Host, String> {
+pub(super) fn inspect(here: &Here, terms: &Terms) -> io::Result<Host> {
     let ring = report_socket::look(&here.state)
-        .map_err(|error| format!("messaging does not answer: {error}"))?;
+        .map_err(|error| io::Error::other(format!("messaging does not answer: {error}")))?;
     let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
     let remote_key =
         variable("PCMK_authkey_location").unwrap_or_else(|| lrm::remote::KEY_FILE.to_owned());
